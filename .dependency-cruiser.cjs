@@ -1,53 +1,67 @@
 /** The direction of dependencies. scripts/folders.cjs has the folders, and docs/development/architecture.md shows them. */
-const { parts, layers, namesOf, foldersOf } = require('./scripts/folders.cjs')
+const { layers, limits, namesOf } = require('./scripts/folders.cjs')
 
-/** Matches a folder below src, or a file of that name. */
-const toPattern = (path) => `^src/${path}(/|\\.ts$)`
+/** Matches a folder, or a file of that name. `*` stands for any name. */
+const toPattern = (path) => `^${path.replace('*', '[^/]+')}(/|\\.ts$)`
+const inSources = (paths) => paths.map((path) => toPattern(`src/${path}`))
 
-const ruleOfPart = ({ name, imports, isPure, usesNodeJs }) => ({
-  name,
-  comment: 'a part imports only what scripts/folders.cjs lists for it',
-  severity: 'error',
-  from: { path: `^src/${name}/` },
-  to: isPure
-    ? { pathNot: [name, ...imports].map(toPattern), ...(usesNodeJs && { dependencyTypesNot: ['core'] }) }
-    : { path: '^src/', pathNot: [name, 'model', 'base', ...imports].map(toPattern) }
-})
-
-const rulesOfOrder = (part, order) =>
+const rulesOfOrder = (folder, order) =>
   order.flatMap((line, index) => {
-    const below = order.slice(index + 1).flatMap(namesOf)
+    const higher = order.slice(index + 1).flatMap(namesOf)
     const beside = (name) => (Array.isArray(line) ? line.filter((other) => other !== name) : [])
     return namesOf(line)
-      .map((name) => ({ name, forbidden: [...below, ...beside(name)] }))
+      .map((name) => ({ name, forbidden: [...higher, ...beside(name)] }))
       .filter(({ forbidden }) => forbidden.length > 0)
       .map(({ name, forbidden }) => ({
-        name: `${part}/${name}`,
-        comment: 'a folder imports only from the lines above its own in scripts/folders.cjs',
+        name: `${folder}/${name}`,
+        comment: 'a folder imports only from lower layers; see scripts/folders.cjs',
         severity: 'error',
-        from: { path: toPattern(`${part}/${name}`) },
-        to: { path: forbidden.map((other) => toPattern(`${part}/${other}`)) }
+        from: { path: toPattern(`${folder}/${name}`) },
+        to: { path: forbidden.map((other) => toPattern(`${folder}/${other}`)) }
       }))
   })
 
-const ruleOfUnlisted = (parent, names) => ({
+const ruleOfUnlisted = (folder, names) => ({
   name: 'unlisted-folder',
   comment: 'a folder that scripts/folders.cjs does not list escapes its rules and the table of folders',
   severity: 'error',
   from: {},
-  to: { path: `^${parent}/[^/]+/`, pathNot: names.map((name) => `^${parent}/${name}/`) }
+  to: { path: `^${folder}/[^/]+/`, pathNot: names.map((name) => `^${folder}/${name}/`) }
 })
 
-const partNames = parts.map(({ name }) => name)
+function rulesOfLimit(name, { only, nothingBut, never }) {
+  const inner = Object.keys(limits).filter((other) => other.startsWith(`${name}/`))
+  const forbid = (to) => ({
+    name,
+    comment: 'an import beyond the limits of this folder in scripts/folders.cjs',
+    severity: 'error',
+    from: { path: inSources([name]), ...(inner.length > 0 && { pathNot: inSources(inner) }) },
+    to
+  })
+  if (never !== undefined) return [forbid({ path: inSources(namesOf(never)), pathNot: inSources([name]) })]
+  const allowed = [name, ...namesOf(only ?? nothingBut)]
+  const outside =
+    only === undefined
+      ? { pathNot: inSources(allowed), ...(allowed.includes('node:') && { dependencyTypesNot: ['core'] }) }
+      : { path: '^src/', pathNot: inSources([...allowed, 'base/model', 'base/util']) }
+  // A subfolder with wider limits must not be a way around these.
+  return [forbid(outside), ...inner.map((folder) => forbid({ path: inSources([folder]) }))]
+}
 
 module.exports = {
   forbidden: [
-    ...parts.map(ruleOfPart),
-    ruleOfUnlisted('src', partNames),
-    ...Object.entries(layers).flatMap(([part, inner]) => [
-      ...rulesOfOrder(part, inner.order),
-      ruleOfUnlisted(`src/${part}`, foldersOf(inner))
+    ...Object.entries(layers).flatMap(([folder, { order, jobs }]) => [
+      ...rulesOfOrder(folder, order),
+      ruleOfUnlisted(folder, Object.keys(jobs))
     ]),
+    ...Object.entries(limits).flatMap(([name, limit]) => rulesOfLimit(name, limit)),
+    {
+      name: 'native-is-c',
+      comment: 'the native programs are started, and never imported',
+      severity: 'error',
+      from: { pathNot: '^src/contract/native/' },
+      to: { path: '^src/contract/native/' }
+    },
     {
       name: 'no-circular',
       severity: 'error',
@@ -69,9 +83,9 @@ module.exports = {
     },
     {
       name: 'libc-in-one-place',
-      comment: 'only src/system calls into the C library',
+      comment: 'only src/base/system calls into the C library',
       severity: 'error',
-      from: { path: '^src/', pathNot: '^src/system/' },
+      from: { path: '^src/', pathNot: '^src/base/system/' },
       to: { path: 'node_modules/koffi/' }
     }
   ],

@@ -83,7 +83,11 @@ const replacing = (filter, text, replacement, shorten = (source) => source) => (
 
 /** libsodium's wrapper is bundled, and loads the copy of its machine code that bundle.mjs makes. */
 const sodium = (shorten) => [
-  replacing(/src\/crypto\/sodium\.ts$/, "createRequire(import.meta.url)('sodium-native')", "require('sodium-native')"),
+  replacing(
+    /src\/base\/crypto\/sodium\.ts$/,
+    "createRequire(import.meta.url)('sodium-native')",
+    "require('sodium-native')"
+  ),
   replacing(
     /sodium-native\/index\.js$/,
     "const binding = require('./binding')",

@@ -92,7 +92,7 @@ for (const system of readdirSync(SODIUM).filter((name) => /^(linux|darwin)-/.tes
 // The thread that verifies a crowd's signatures loads only this.
 await bundleForNode({
   ...COMMON_JS,
-  entryPoints: ['src/crypto/verifier-main.ts'],
+  entryPoints: ['src/base/crypto/verifier-main.ts'],
   outfile: `${OUT}/verifier.cjs`,
   plugins: VERIFIER_PLUGINS,
   minify: true
@@ -105,15 +105,15 @@ await bundleForNode({
   banner: { js: '// The adapters of hp-p2p, with its contract library (MIT licence). docs/adapters.md is the manual.' }
 })
 
-// `check` puts this beside the adapter for its profiling run (src/debug/check/survey.ts).
+// `check` puts this beside the adapter for its profiling run (src/cli/debug/check/survey.ts).
 await bundleForNode({
-  entryPoints: ['src/debug/check/visitor/visitor.ts'],
+  entryPoints: ['src/cli/debug/check/visitor/visitor.ts'],
   outfile: `${OUT}/hp-visitor.mjs`
 })
 
 // An operator's query runs in a process of its own. SQLite looks for its WebAssembly beside the script.
 const query = await bundleForNode({
-  entryPoints: ['src/query/main.ts'],
+  entryPoints: ['src/operator/query/main.ts'],
   outfile: `${OUT}/query/main.mjs`,
   minifyWhitespace: true,
   lineLimit: 200,
@@ -125,11 +125,13 @@ cpSync(fileURLToPath(import.meta.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm')
 stateVersions()
 
 rmSync('dist/native', { recursive: true, force: true })
-cpSync('src/native/prebuilt', 'dist/native/prebuilt', { recursive: true })
+cpSync('src/contract/native/prebuilt', 'dist/native/prebuilt', { recursive: true })
 
 // The console's page runs in a browser. The node serves these files as they are.
 const page = await build({
-  entryPoints: ['index.html', 'icon.svg', 'main.tsx', 'style.css'].map((name) => `src/console/page/${name}`),
+  entryPoints: ['index.html', 'icon.svg', 'main.tsx', 'style.css'].map(
+    (name) => `src/operator/web-console/page/${name}`
+  ),
   outdir: `${OUT}/console`,
   loader: { '.html': 'copy', '.svg': 'copy' },
   bundle: true,

@@ -27,7 +27,7 @@
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { messageOf } from '../src/base/thrown.js'
+import { messageOf } from '../src/base/util/thrown.js'
 import { findMissingTools, install, setRequestTimeout } from '../test/gallery/install.js'
 import { listPageCells, listPageTitles } from '../test/gallery/page-table.js'
 import { type PageTimes, timePages } from '../test/gallery/pages.js'

@@ -1,4 +1,4 @@
-// Generates src/codec/pb/*.ts from protocols/*.proto. The result is committed, so that a build needs no protobuf tool.
+// Generates src/base/codec/pb/*.ts from protocols/*.proto. The result is committed, so that a build needs no protobuf tool.
 import { readdirSync, writeFileSync } from 'node:fs'
 import protobuf from 'protobufjs'
 
@@ -20,7 +20,7 @@ function presenceOf({ repeated, options, partOf, resolvedType }) {
 function describe(field, index) {
   const { id, name, type, resolvedType } = field
   const isKnown = !field.map && (type in SCALARS || resolvedType instanceof protobuf.Type)
-  if (!isKnown) throw new Error(`${field.fullName}: src/codec/protobuf does not know this type`)
+  if (!isKnown) throw new Error(`${field.fullName}: src/base/codec/protobuf does not know this type`)
   if (id !== index + 1) throw new Error(`${field.fullName}: number the fields from 1, in order and without gaps`)
   const presence = presenceOf(field)
   const [typeName, empty] = SCALARS[type] ?? [type]
@@ -54,5 +54,5 @@ for (const file of readdirSync('protocols').filter((name) => name.endsWith('.pro
 import { MessageType } from '../protobuf/message-type.js'
 import { NO_BYTES } from '../protobuf/schema.js'
 `
-  writeFileSync(`src/codec/pb/${file.replace(/proto$/, 'ts')}`, [head, ...[...types].map(render)].join('\n'))
+  writeFileSync(`src/base/codec/pb/${file.replace(/proto$/, 'ts')}`, [head, ...[...types].map(render)].join('\n'))
 }

@@ -1,9 +1,9 @@
-// Compiles src/native with a pinned compiler, which gives the same bytes on every machine.
+// Compiles src/contract/native with a pinned compiler, which gives the same bytes on every machine.
 //
 //   node scripts/native.mjs check [FOLDER]   compares the result with the programs in FOLDER
 //   node scripts/native.mjs write [FOLDER]   replaces the programs in FOLDER
 //
-// FOLDER is src/native/prebuilt by default. The first run needs pip, which fetches the compiler.
+// FOLDER is src/contract/native/prebuilt by default. The first run needs pip, which fetches the compiler.
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
@@ -20,7 +20,7 @@ import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const SOURCES = fileURLToPath(new URL('../src/native', import.meta.url))
+const SOURCES = fileURLToPath(new URL('../src/contract/native', import.meta.url))
 const REQUIREMENTS = join(SOURCES, 'compiler.txt')
 const PROGRAMS = ['launcher', 'tracer']
 /** By the names of process.arch. The headers are folders of Zig's copy of glibc and Linux; no library is linked. */
@@ -127,6 +127,8 @@ if (action === 'write') {
   for (const [name, bytes] of built) writeFileSync(join(folder, name), bytes)
 }
 if (!check(folder, built)) {
-  console.error(`${folder} is not what src/native compiles to. After a change of the sources: npm run generate:native`)
+  console.error(
+    `${folder} is not what src/contract/native compiles to. After a change of the sources: npm run generate:native`
+  )
   process.exit(1)
 }

@@ -5,16 +5,7 @@
  * writes queue behind each other in the default four threads.
  */
 
-export {
-  AdminError,
-  type AdminErrorCode,
-  type AdminSource,
-  adminRequest,
-  type LedgerRef,
-  type NodeStatus,
-  type PeerRow
-} from './admin/index.js'
-export { VERSION } from './base/package.js'
+export { VERSION } from './base/util/package.js'
 export {
   ConfigError,
   type ConfigErrorCode,
@@ -28,7 +19,16 @@ export {
   loadConfig,
   type NodeConfig,
   type RekeyResult
-} from './config/index.js'
-export type { LedgerSummary, LedgerView, VerifyReport } from './ledger/index.js'
+} from './engine/config/index.js'
+export type { LedgerSummary, LedgerView, VerifyReport } from './engine/ledger/index.js'
 export { NodeError, openOfflineLedgers, type RunningNode, type StartOptions, startNode } from './node/index.js'
+export {
+  AdminError,
+  type AdminErrorCode,
+  type AdminSource,
+  adminRequest,
+  type LedgerRef,
+  type NodeStatus,
+  type PeerRow
+} from './operator/admin-api/index.js'
 export { rekeyContractDir } from './operator/offline/rekey.js'

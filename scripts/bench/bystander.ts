@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { createKeyPair, Signer } from '../../src/crypto/index.js'
+import { createKeyPair, Signer } from '../../src/base/crypto/index.js'
 import type { AttackRun } from '../../test/helpers/attack.js'
 
 const ROUND_MS = 10

@@ -2,11 +2,11 @@ import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { adminRequest, type NodeStatus } from '../../dist/admin/index.js'
 import { openNetwork } from '../../dist/cli/devnet/network.js'
 import { NodeProcess } from '../../dist/cli/devnet/node-process.js'
 import { HotPocketClient } from '../../dist/client/node.js'
-import { parseConfigText, readConfigText, writeConfig } from '../../dist/config/index.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../dist/engine/config/index.js'
+import { adminRequest, type NodeStatus } from '../../dist/operator/admin-api/index.js'
 import { userUrls } from '../../src/cli/devnet/ports.js'
 
 const START_TIMEOUT_MS = 120_000

@@ -1,9 +1,9 @@
 /** `npm run bench scale` counts what one answer takes in simulated networks of real cores, where every message takes one delay. */
-import { genesisLedger } from '../../src/codec/index.js'
+import { genesisLedger } from '../../src/base/codec/index.js'
+import { WIRE } from '../../src/base/model/wire.js'
 import { tipOf } from '../../src/consensus/close-ledger.js'
 import { Consensus } from '../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent } from '../../src/consensus/events.js'
-import { WIRE } from '../../src/model/wire.js'
 import { SIGNATURE } from '../../test/sim/messages.js'
 import { hashOf, makeConfig, makeProposal, RESULT } from '../../test/unit/consensus/helpers.js'
 

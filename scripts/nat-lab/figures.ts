@@ -1,4 +1,4 @@
-import { adminRequest } from '../../src/admin/index.js'
+import { adminRequest } from '../../src/operator/admin-api/index.js'
 import type { LabNetwork } from './network.js'
 
 export interface Spread {

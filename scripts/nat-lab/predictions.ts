@@ -4,7 +4,7 @@
  * nodes of another build may answer that something is not known.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminPost, adminRequest, type NodeStatus, type Resilience } from '../../src/admin/index.js'
+import { adminPost, adminRequest, type NodeStatus, type Resilience } from '../../src/operator/admin-api/index.js'
 import type { Story } from './story.js'
 import type { Machine } from './topology.js'
 

@@ -1,5 +1,5 @@
-import { OPERATIONS } from '../../src/admin/requests.js'
-import { READS } from '../../src/admin/routes.js'
+import { OPERATIONS } from '../../src/operator/admin-api/requests.js'
+import { READS } from '../../src/operator/admin-api/routes.js'
 import { blocks, table } from './markdown.js'
 
 /** A route stands in the first section whose pattern fits its path. */

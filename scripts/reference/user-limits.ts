@@ -1,6 +1,6 @@
-import type { ConfigKey } from '../../src/config/keys.js'
-import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from '../../src/config/user-limits.js'
-import { CloseCode } from '../../src/users/close-codes.js'
+import type { ConfigKey } from '../../src/engine/config/keys.js'
+import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from '../../src/engine/config/user-limits.js'
+import { CloseCode } from '../../src/users/server/close-codes.js'
 import { readPropertyDocs, requireDoc } from './exports.js'
 import { showDefault, table } from './markdown.js'
 
@@ -22,7 +22,7 @@ const LIMITS: Record<keyof UserLimits, { key?: ConfigKey; code?: CloseCode }> = 
 }
 
 export function describeUserLimits(): string {
-  const limitDocs = readPropertyDocs('config/user-limits.ts', 'UserLimits')
+  const limitDocs = readPropertyDocs('engine/config/user-limits.ts', 'UserLimits')
   const defaults = new Map(Object.entries(DEFAULT_USER_LIMITS))
   const limits = Object.entries(LIMITS).map(([name, { key, code }]) => [
     requireDoc(limitDocs, name),
@@ -30,7 +30,7 @@ export function describeUserLimits(): string {
     key === undefined ? '' : `\`${key}\``,
     String(code ?? '')
   ])
-  const codeDocs = readPropertyDocs('users/close-codes.ts', 'CloseCode')
+  const codeDocs = readPropertyDocs('users/server/close-codes.ts', 'CloseCode')
   const codes = Object.entries(CloseCode).map(([name, code]) => [String(code), requireDoc(codeDocs, name)])
   return `# Users' limits and close codes
 

@@ -1,6 +1,6 @@
 /** Lets a lying validator search for attacks on the real driver, pool and fetcher. See docs/development/simulator.md. */
 import { resolve } from 'node:path'
-import { WIRE } from '../../src/model/wire.js'
+import { WIRE } from '../../src/base/model/wire.js'
 import { loadPlotter } from '../../test/sim/plots/load.js'
 import { PLOT_MUTANTS } from '../../test/sim/plots/mutants.js'
 import { parseOptions, readCount, refuse } from '../options.js'

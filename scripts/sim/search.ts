@@ -1,5 +1,5 @@
 /** Lets a Byzantine validator search for attacks on the real cores. See docs/development/simulator.md. */
-import { WIRE } from '../../src/model/wire.js'
+import { WIRE } from '../../src/base/model/wire.js'
 import { importBundled } from '../../test/sim/bundle.js'
 import { parseOptions, readCount, refuse } from '../options.js'
 

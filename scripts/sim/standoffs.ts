@@ -1,6 +1,6 @@
 /** Tries every combination of pledges and locks on the real cores. See docs/development/simulator.md. */
 
-import { WIRE } from '../../src/model/wire.js'
+import { WIRE } from '../../src/base/model/wire.js'
 import { importBundled } from '../../test/sim/bundle.js'
 import { parseOptions, readCount, refuse } from '../options.js'
 

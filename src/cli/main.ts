@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /** The entry point of the bundled program: runs one command line, and exits once its output is flushed. */
-import { errorCodeOf, messageOf } from '../base/thrown.js'
+import { errorCodeOf, messageOf } from '../base/util/thrown.js'
 import { EXIT, lostOutput } from './errors.js'
 import { exitNow } from './start/exit.js'
 import { runProgram } from './start/run-program.js'

@@ -5,10 +5,10 @@ import { open, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { formatBytes } from '../base/format.js'
-import { decodeSavedText } from '../base/saved-text.js'
-import { errorCodeOf, messageOf } from '../base/thrown.js'
-import { hasLeftRoot } from '../system/credentials.js'
+import { hasLeftRoot } from '../base/system/credentials.js'
+import { formatBytes } from '../base/util/format.js'
+import { decodeSavedText } from '../base/util/saved-text.js'
+import { errorCodeOf, messageOf } from '../base/util/thrown.js'
 import { CliError, usageError } from './errors.js'
 import { untilSignal } from './operator/long-task.js'
 import { mayAccess } from './sudo/become.js'
@@ -20,7 +20,7 @@ const TEXT_BYTES_MAX = 256 * 1024 * 1024
 const REASONS: Record<string, string> = { ENOENT: 'there is no such file', EISDIR: 'it is a folder' }
 
 /** It loads machine code, which most commands do not need. */
-const loadReserve = () => import('../system/disk-reserve.js')
+const loadReserve = () => import('../base/system/disk-reserve.js')
 
 export const describeFile = (path: string): string => (path === STDIO ? 'the standard input' : path)
 

@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs'
 import { mkdtemp, realpath } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { removeTree } from '../state/disk/files.js'
+import { removeTree } from '../engine/state/disk/files.js'
 
 /** Runs `work` in a temporary folder, and removes whatever a contract has left there. */
 export async function inWorkFolder<T>(

@@ -1,6 +1,7 @@
 /** The events that an application can listen for on a client, and the emitter that filters and decodes them. */
-import { Emitter } from '../base/collections/emitter.js'
-import { isFrame, NO_ID, splitFrames } from '../codec/frames.js'
+
+import { isFrame, NO_ID, splitFrames } from '../base/codec/frames.js'
+import { Emitter } from '../base/util/collections/emitter.js'
 import type { HotPocketClientError } from './errors.js'
 import { decodeAnswer } from './frames.js'
 import type { Notice } from './messages.js'

@@ -4,8 +4,8 @@
  * `PendingRequests` matches the answers of unsigned requests, and `Subscriptions` follows events.
  */
 
-import { answerOfRead, isFrame, splitFrames, tryDecodeText } from '../codec/frames.js'
-import type { RequestAnswer } from '../model/index.js'
+import { answerOfRead, isFrame, splitFrames, tryDecodeText } from '../base/codec/frames.js'
+import type { RequestAnswer } from '../base/model/index.js'
 import { checkUrls } from './addresses.js'
 import { CallLine, LINES } from './calls/line.js'
 import { ClientEmitter, type ClientEvents, type Output } from './client-events.js'

@@ -1,8 +1,8 @@
 /** Converts between an application's values and the payloads of frames. */
 
-import { fitsJsonBounds, type JsonBounds } from '../base/json.js'
-import { decodeText, encodeText, type Frame, toLine, tryDecodeText } from '../codec/frames.js'
-import type { RequestAnswer } from '../model/index.js'
+import { decodeText, encodeText, type Frame, toLine, tryDecodeText } from '../base/codec/frames.js'
+import type { RequestAnswer } from '../base/model/index.js'
+import { fitsJsonBounds, type JsonBounds } from '../base/util/json.js'
 import { isWellFormed, parseExact, toJson } from '../sdk/node/exact-json.js'
 import { HotPocketClientError } from './errors.js'
 

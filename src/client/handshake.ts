@@ -3,7 +3,7 @@
  * `helo`. `Connector` calls it for each attempt to connect. See protocols/users.md, "Messages".
  */
 import { bytesToHex, randomBytes } from '@noble/hashes/utils.js'
-import { messageOf } from '../base/thrown.js'
+import { messageOf } from '../base/util/thrown.js'
 import { CALL_TAG_BYTES, Calls } from './calls/calls.js'
 import { HotPocketClientError } from './errors.js'
 import type { KeyPair, KeyTools } from './keys.js'

@@ -1,6 +1,6 @@
 /** The user client library for browsers, and for any environment with WebSocket and WebCrypto. */
 
-export type { Receipt } from '../model/index.js'
+export type { Receipt } from '../base/model/index.js'
 export { type ClientEvents, type ClientOptions, HotPocketClient, type Output } from './client.js'
 export { type ClientErrorCode, HotPocketClientError } from './errors.js'
 export type { ContractEvent, Gap } from './events/messages.js'

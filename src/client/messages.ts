@@ -1,7 +1,7 @@
 /**
  * The client's side of the JSON messages in protocols/users.md: the node's challenge, the user's `helo`, and notices.
  */
-import { type JsonBounds, parseJson, tryParseJson } from '../base/json.js'
+import { type JsonBounds, parseJson, tryParseJson } from '../base/util/json.js'
 import { HotPocketClientError } from './errors.js'
 
 /** A report from the node about inputs or ledgers. */

@@ -1,5 +1,5 @@
 /** The options of a client, with their defaults and their validation. */
-import { NETWORK_ID_RULE, parseNetworkId } from '../model/network-id.js'
+import { NETWORK_ID_RULE, parseNetworkId } from '../base/model/network-id.js'
 import { HotPocketClientError } from './errors.js'
 import { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
 import { type OpenWebSocket, openGlobalWebSocket } from './web-socket.js'

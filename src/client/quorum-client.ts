@@ -3,8 +3,8 @@
  * and accepts an answer once enough of them agree. If it knows the network's id, one verified receipt is enough.
  */
 
-import { answerOfRead, type Frame, isSameBytes } from '../codec/frames.js'
-import type { RequestAnswer } from '../model/index.js'
+import { answerOfRead, type Frame, isSameBytes } from '../base/codec/frames.js'
+import type { RequestAnswer } from '../base/model/index.js'
 import { checkUrls, hasTwins } from './addresses.js'
 import { LINES } from './calls/line.js'
 import { HotPocketClientError, isUncertain } from './errors.js'

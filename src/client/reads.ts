@@ -3,8 +3,9 @@
  * answers without consensus. Before a read, the client sends its position, which is the newest ledger that it has seen,
  * so that the node does not answer from an older state. See protocols/users.md, "Reads".
  */
-import { parseJson } from '../base/json.js'
-import { decodeText } from '../codec/frames.js'
+
+import { decodeText } from '../base/codec/frames.js'
+import { parseJson } from '../base/util/json.js'
 import { isTagged } from './calls/calls.js'
 import { HotPocketClientError } from './errors.js'
 import type { Notice } from './messages.js'

@@ -7,7 +7,7 @@
  */
 import { blake3 } from '@noble/hashes/blake3.js'
 import { bytesToHex, concatBytes, hexToBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
-import { encodeFrame, type Frame, isSameBytes, tryDecodeText } from '../codec/frames.js'
+import { encodeFrame, type Frame, isSameBytes, tryDecodeText } from '../base/codec/frames.js'
 import { HotPocketClientError } from './errors.js'
 import type { Notice } from './messages.js'
 import { type Ending, Waiters } from './waiting.js'

@@ -12,8 +12,8 @@
 import { ed25519 } from '@noble/curves/ed25519.js'
 import { base64, bech32 } from '@scure/base'
 import { armor, Decrypter, Encrypter } from 'age-encryption'
-import { fitsJsonBounds, tryParseJson } from '../base/json.js'
-import { decodeSavedText } from '../base/saved-text.js'
+import { fitsJsonBounds, tryParseJson } from '../base/util/json.js'
+import { decodeSavedText } from '../base/util/saved-text.js'
 import { parseExact, toJson } from '../sdk/node/exact-json.js'
 import type { KeyPair } from './keys.js'
 

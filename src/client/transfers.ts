@@ -5,8 +5,9 @@
  *
  * Only bytes earn time, so a node that stalls or trickles is given up.
  */
-import { setExtensibleTimeout, TimeCredit } from '../base/rates/pace.js'
-import { decodeReport, PIECE_BYTES, REPORT } from '../codec/transfers.js'
+
+import { decodeReport, PIECE_BYTES, REPORT } from '../base/codec/transfers.js'
+import { setExtensibleTimeout, TimeCredit } from '../base/util/rates/pace.js'
 import type { SentBytes } from './sent-bytes.js'
 import { EXTENSION_MIN_MS } from './waiting.js'
 

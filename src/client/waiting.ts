@@ -2,7 +2,7 @@
  * Timeouts and cancellation for the client's calls. `withDeadline` gives each call an `Ending`, which is a lightweight
  * AbortSignal, and `Waiters` holds the promises that wait for a reply.
  */
-import { LightSignal, type Signal } from '../base/light-signal.js'
+import { LightSignal, type Signal } from '../base/util/light-signal.js'
 import { HotPocketClientError } from './errors.js'
 
 /** The options that all calls have. */

@@ -3,7 +3,7 @@
  * vote.
  */
 
-import { isFrame, splitFrames } from '../codec/frames.js'
+import { isFrame, splitFrames } from '../base/codec/frames.js'
 import { HotPocketClient } from './client.js'
 import { HotPocketClientError } from './errors.js'
 import { closedError } from './handshake.js'

@@ -5,12 +5,12 @@
  * config.
  */
 
-import { CodecError } from '../codec/canonical.js'
-import { checkConsensusConfig } from '../codec/genesis.js'
-import { CONFIG_NUMBERS } from '../codec/limits.js'
-import { checkKey } from '../crypto/index.js'
-import { numberOf, withNumber } from '../model/config-numbers.js'
-import type { ApprovalList, ConfigApproval, ConsensusConfig, Hash, Proposal } from '../model/index.js'
+import { CodecError } from '../base/codec/canonical.js'
+import { checkConsensusConfig } from '../base/codec/genesis.js'
+import { CONFIG_NUMBERS } from '../base/codec/limits.js'
+import { checkKey } from '../base/crypto/index.js'
+import { numberOf, withNumber } from '../base/model/config-numbers.js'
+import type { ApprovalList, ConfigApproval, ConsensusConfig, Hash, Proposal } from '../base/model/index.js'
 import { quorumOf } from './quorum.js'
 
 /** An approval of this hash leads back to the original program, which each node's hp.cfg names. */

@@ -4,9 +4,9 @@
  * that number. See protocols/consensus.md, "Early answers".
  */
 
-import { numberOf, withNumber } from '../model/config-numbers.js'
-import type { ConsensusConfig } from '../model/index.js'
-import { WIRE, wireOf, YOUNG_LEDGERS } from '../model/wire.js'
+import { numberOf, withNumber } from '../base/model/config-numbers.js'
+import type { ConsensusConfig } from '../base/model/index.js'
+import { WIRE, wireOf, YOUNG_LEDGERS } from '../base/model/wire.js'
 import { liveFaults, quorumOf, safeFaults, supportNeeded } from './quorum.js'
 
 /** The number of Byzantine validators that an early answer must tolerate. */

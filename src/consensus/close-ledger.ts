@@ -16,10 +16,10 @@ import {
   ledgerHashOf,
   retryHashOf,
   usersHashOf
-} from '../codec/ledger.js'
-import { LIMITS } from '../codec/limits.js'
-import { REQUEST_BATCH } from '../codec/request-batch.js'
-import { blake3Hex } from '../crypto/index.js'
+} from '../base/codec/ledger.js'
+import { LIMITS } from '../base/codec/limits.js'
+import { REQUEST_BATCH } from '../base/codec/request-batch.js'
+import { blake3Hex } from '../base/crypto/index.js'
 import type {
   AgreedResult,
   ConsensusConfig,
@@ -30,10 +30,10 @@ import type {
   Proposal,
   ProposalInput,
   PublicKey
-} from '../model/index.js'
-import { isBatch, isSigned, requestsIn } from '../model/inputs/index.js'
-import { carriedIn, workOf } from '../model/retry.js'
-import { WIRE, wireOf } from '../model/wire.js'
+} from '../base/model/index.js'
+import { isBatch, isSigned, requestsIn } from '../base/model/inputs/index.js'
+import { carriedIn, workOf } from '../base/model/retry.js'
+import { WIRE, wireOf } from '../base/model/wire.js'
 import { changeConfig } from './approvals.js'
 import { keepStrictAnswers } from './certainty.js'
 import { advanceDedupLog, type DedupLog, dedupLogAt, linkAfter } from './dedup-log.js'

@@ -1,4 +1,4 @@
-import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../model/index.js'
+import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../base/model/index.js'
 import type { ContentFinder } from './content-finder.js'
 import type { Content } from './proposal-book.js'
 import { mayCloseUnanimously } from './unanimity.js'

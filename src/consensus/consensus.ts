@@ -8,10 +8,10 @@ import type {
   Proposal,
   PublicKey,
   Vote
-} from '../model/index.js'
-import { isBatch } from '../model/inputs/index.js'
-import { WIRE } from '../model/wire.js'
-import { wireNeededBy } from '../model/wire-needs.js'
+} from '../base/model/index.js'
+import { isBatch } from '../base/model/inputs/index.js'
+import { WIRE } from '../base/model/wire.js'
+import { wireNeededBy } from '../base/model/wire-needs.js'
 import { Abstention, type AbstentionReason } from './abstention.js'
 import { isCurrent } from './approvals.js'
 import { type LedgerTip, nextTip } from './close-ledger.js'

@@ -4,7 +4,7 @@
  * ledger, and asks a hint's author for the proposals that are missing here.
  */
 
-import type { Hash, PublicKey } from '../model/index.js'
+import type { Hash, PublicKey } from '../base/model/index.js'
 import type { ConsensusEffect } from './events.js'
 import type { Content, ProposalBook } from './proposal-book.js'
 import type { Timers } from './timers.js'

@@ -12,7 +12,7 @@
  * protocols/consensus.md has the proofs.
  */
 
-import type { Candidate, ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteKind } from '../model/index.js'
+import type { Candidate, ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteKind } from '../base/model/index.js'
 import { CandidateBook } from './candidates.js'
 import type { LedgerTip } from './close-ledger.js'
 import { type Closed, Closing } from './closing.js'

@@ -1,4 +1,4 @@
-import type { Hash, PublicKey } from '../model/index.js'
+import type { Hash, PublicKey } from '../base/model/index.js'
 import { safeFaults } from './quorum.js'
 import type { VoteBook } from './vote-book.js'
 

@@ -1,5 +1,5 @@
 /**
- * The interface of the consensus core. The core is a pure state machine: the driver in src/replication/driver feeds it
+ * The interface of the consensus core. The core is a pure state machine: the driver in src/engine/replication/driver feeds it
  * events, such as messages and expired timers, and performs the effects that it returns, such as signing a vote.
  */
 
@@ -17,7 +17,7 @@ import type {
   Vote,
   VoteKind,
   VoteSet
-} from '../model/index.js'
+} from '../base/model/index.js'
 import type { AbstentionReason } from './abstention.js'
 import type { LedgerTip } from './close-ledger.js'
 

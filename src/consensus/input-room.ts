@@ -4,10 +4,10 @@
  * protocols/retries.md, "Room for new inputs", has the argument.
  */
 
-import { LIMITS } from '../codec/limits.js'
-import type { ConsensusConfig, LedgerInput } from '../model/index.js'
-import { requestsIn } from '../model/inputs/index.js'
-import { WIRE, wireOf } from '../model/wire.js'
+import { LIMITS } from '../base/codec/limits.js'
+import type { ConsensusConfig, LedgerInput } from '../base/model/index.js'
+import { requestsIn } from '../base/model/inputs/index.js'
+import { WIRE, wireOf } from '../base/model/wire.js'
 import { CROWDED_FAMILIES } from './retries.js'
 
 export interface InputRoom {

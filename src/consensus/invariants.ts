@@ -15,7 +15,7 @@
  * for Y from round 2 or 3. protocols/consensus.md, "Invariants", lists the rules.
  */
 
-import type { ConsensusConfig, ExecutionResult, Hash, PublicKey, VoteKind, VoteSet } from '../model/index.js'
+import type { ConsensusConfig, ExecutionResult, Hash, PublicKey, VoteKind, VoteSet } from '../base/model/index.js'
 import { type LedgerTip, resultKeyOf } from './close-ledger.js'
 import type { Closed } from './closing.js'
 import type { ConsensusEffect, Journaled, Lock } from './events.js'

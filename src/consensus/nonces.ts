@@ -4,9 +4,9 @@
  * signature a second time, or an input after a later one of the same user.
  */
 
-import { LIMITS } from '../codec/limits.js'
-import type { Hash, Input, PublicKey } from '../model/index.js'
-import { isSigned } from '../model/inputs/index.js'
+import { LIMITS } from '../base/codec/limits.js'
+import type { Hash, Input, PublicKey } from '../base/model/index.js'
+import { isSigned } from '../base/model/inputs/index.js'
 
 /** A user's last signed input, and the ledger that took it. */
 export interface LastNonce {

@@ -1,4 +1,4 @@
-import type { ConsensusConfig, Hash, Ledger, Proposal, PublicKey } from '../model/index.js'
+import type { ConsensusConfig, Hash, Ledger, Proposal, PublicKey } from '../base/model/index.js'
 import { closeLedger, type LedgerTip } from './close-ledger.js'
 import { quorumOf } from './quorum.js'
 

@@ -1,4 +1,4 @@
-import type { ConsensusConfig, ExecutionResult } from '../model/index.js'
+import type { ConsensusConfig, ExecutionResult } from '../base/model/index.js'
 import type { SchedulerTimerKind } from './events.js'
 import type { Outlook } from './result-tally.js'
 import type { Timers } from './timers.js'

@@ -4,9 +4,9 @@
  * protocols/requests.md has the argument.
  */
 
-import { REQUEST_BATCH } from '../codec/request-batch.js'
-import type { Hash, Input, LedgerInput, Proposal, PublicKey } from '../model/index.js'
-import { isBatch } from '../model/inputs/index.js'
+import { REQUEST_BATCH } from '../base/codec/request-batch.js'
+import type { Hash, Input, LedgerInput, Proposal, PublicKey } from '../base/model/index.js'
+import { isBatch } from '../base/model/inputs/index.js'
 import { type DedupLog, findTaken, isCrowded, loggedIdOf } from './dedup-log.js'
 
 export type BatchInput = LedgerInput<'batch'>

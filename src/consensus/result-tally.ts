@@ -1,4 +1,4 @@
-import type { ConsensusConfig, ExecutionResult, PublicKey } from '../model/index.js'
+import type { ConsensusConfig, ExecutionResult, PublicKey } from '../base/model/index.js'
 import { certaintyNeeded } from './certainty.js'
 import { resultKeyOf } from './close-ledger.js'
 

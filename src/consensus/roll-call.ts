@@ -10,7 +10,7 @@
  * them.
  */
 
-import type { Proposal, PublicKey, VoteKind } from '../model/index.js'
+import type { Proposal, PublicKey, VoteKind } from '../base/model/index.js'
 import type { ProposalBook } from './proposal-book.js'
 import type { RoundTimeouts } from './round-timeouts.js'
 import { type Selection, selectProposals } from './selection.js'

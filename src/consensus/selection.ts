@@ -14,8 +14,8 @@
  * safety. See protocols/consensus.md, "Slow validators".
  */
 
-import type { Proposal, PublicKey } from '../model/index.js'
-import { WIRE } from '../model/wire.js'
+import type { Proposal, PublicKey } from '../base/model/index.js'
+import { WIRE } from '../base/model/wire.js'
 import { countApprovals } from './approvals.js'
 import type { RoundTimeouts } from './round-timeouts.js'
 import type { SlowValidatorDetector } from './slow-validator-detector.js'

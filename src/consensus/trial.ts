@@ -2,8 +2,8 @@
  * A deployed program is on trial for one ledger, which takes no inputs. The agreed result of that ledger keeps the
  * program, or brings back the one before it. protocols/deploy.md has the argument.
  */
-import type { AgreedResult, ConsensusConfig } from '../model/index.js'
-import { WIRE, wireOf } from '../model/wire.js'
+import type { AgreedResult, ConsensusConfig } from '../base/model/index.js'
+import { WIRE, wireOf } from '../base/model/wire.js'
 import { ORIGINAL_PROGRAM } from './approvals.js'
 
 /** True if the ledger that puts this config in force is the trial of its program. */

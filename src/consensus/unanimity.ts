@@ -1,5 +1,5 @@
-import type { ConsensusConfig } from '../model/index.js'
-import { WIRE } from '../model/wire.js'
+import type { ConsensusConfig } from '../base/model/index.js'
+import { WIRE } from '../base/model/wire.js'
 import { quorumOf, safeFaults } from './quorum.js'
 
 /**

@@ -2,7 +2,7 @@
 
 import { accessSync, constants, statSync } from 'node:fs'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
-import { adviseOnNotExecutable } from '../base/executable.js'
+import { adviseOnNotExecutable } from '../base/util/executable.js'
 import { ContractError } from './errors.js'
 
 /**

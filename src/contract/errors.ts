@@ -1,6 +1,6 @@
 /** The errors for a contract that could not be started, with advice for the operator on each common system error. */
 
-import { errorCodeOf, messageOf } from '../base/thrown.js'
+import { errorCodeOf, messageOf } from '../base/util/thrown.js'
 import { checkShebang } from './shebang.js'
 
 export type ContractErrorCode =

@@ -1,6 +1,6 @@
 /** The resource limits of a contract, with their defaults and valid ranges. */
 
-import { CONFIG_RANGES } from '../codec/limits.js'
+import { CONFIG_RANGES } from '../base/codec/limits.js'
 import { ContractError } from './errors.js'
 
 /** The limits of one execution. Exceeding a limit kills the contract's processes and fails the execution. */

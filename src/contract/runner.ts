@@ -5,11 +5,11 @@
  * and rolling back the state are left to the caller.
  */
 
-import { BoundedMap } from '../base/collections/index.js'
-import { findEditionIn } from '../compat/edition.js'
-import type { Hash, PublicKey } from '../model/index.js'
-import { describeProgramFault } from '../model/program-fault.js'
-import { describeLacks } from '../system/libc.js'
+import { findEditionIn } from '../base/compat/edition.js'
+import type { Hash, PublicKey } from '../base/model/index.js'
+import { describeProgramFault } from '../base/model/program-fault.js'
+import { describeLacks } from '../base/system/libc.js'
+import { BoundedMap } from '../base/util/collections/index.js'
 import { ContractError } from './errors.js'
 import { runFdList } from './fdlist/run.js'
 import { HotPocketInterface } from './hotpocket/run.js'

@@ -13,9 +13,9 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { errorCodeOf } from '../base/thrown.js'
-import { measureDisk, measureSizedDisk } from '../system/disk-room.js'
-import { type BoundLibc, hasCalls, type Libc } from '../system/libc.js'
+import { measureDisk, measureSizedDisk } from '../base/system/disk-room.js'
+import { type BoundLibc, hasCalls, type Libc } from '../base/system/libc.js'
+import { errorCodeOf } from '../base/util/thrown.js'
 
 /** O_TMPFILE of Linux (a file without a name), which node:fs does not list. O_DIRECTORY has another value on ARM64. */
 const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY

@@ -6,12 +6,12 @@
  */
 
 import type { Logger } from 'pino'
-import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../model/index.js'
-import type { JobReport } from '../model/jobs.js'
-import type { ProgramFault } from '../model/program-fault.js'
-import type { RequestReport } from '../model/retry.js'
-import type { WrittenFile } from '../system/file-writes.js'
-import type { BoundLibc } from '../system/libc.js'
+import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../base/model/index.js'
+import type { JobReport } from '../base/model/jobs.js'
+import type { ProgramFault } from '../base/model/program-fault.js'
+import type { RequestReport } from '../base/model/retry.js'
+import type { WrittenFile } from '../base/system/file-writes.js'
+import type { BoundLibc } from '../base/system/libc.js'
 import type { ContractLimits } from './limits.js'
 import type { SandboxOptions } from './sandbox/types.js'
 import type { Intercept } from './start/types.js'

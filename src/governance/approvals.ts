@@ -13,13 +13,13 @@
  */
 
 import type { Logger } from 'pino'
-import { APPROVALS_MAX, decodeApprovals, encodeApprovals } from '../codec/index.js'
-import * as pb from '../codec/pb/consensus.js'
+import { APPROVALS_MAX, decodeApprovals, encodeApprovals } from '../base/codec/index.js'
+import * as pb from '../base/codec/pb/consensus.js'
+import { targetOfApproval } from '../base/model/approval-target.js'
+import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PublicKey } from '../base/model/index.js'
 import { applyApprovals, compareApprovals, isFulfilled } from '../consensus/approvals.js'
 import { isOnTrial } from '../consensus/trial.js'
-import { targetOfApproval } from '../model/approval-target.js'
-import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PublicKey } from '../model/index.js'
-import type { MetaStore } from '../replication/stored-json.js'
+import type { MetaStore } from '../engine/replication/stored-json.js'
 
 /** A change of the config that at least one node approves, and that is not in force yet. */
 export interface PendingChange {

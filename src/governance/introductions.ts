@@ -11,16 +11,16 @@
  * for which it would be banned. "Through a relay" in protocols/join.md has the wire format.
  */
 
-import { BoundedMap } from '../base/collections/index.js'
-import { pause } from '../base/pause.js'
-import { TokenBucket } from '../base/rates/token-bucket.js'
-import { decodeCanonical, hashOf, hashToBytes, LIMITS } from '../codec/index.js'
-import * as pb from '../codec/pb/join.js'
-import type { Hash, PublicKey } from '../model/index.js'
+import { decodeCanonical, hashOf, hashToBytes, LIMITS } from '../base/codec/index.js'
+import * as pb from '../base/codec/pb/join.js'
+import type { Hash, PublicKey } from '../base/model/index.js'
+import { BoundedMap } from '../base/util/collections/index.js'
+import { pause } from '../base/util/pause.js'
+import { TokenBucket } from '../base/util/rates/token-bucket.js'
+import type { Chain } from '../engine/replication/driver/chain.js'
+import { JOIN_SERVICES } from '../engine/replication/fetch/services.js'
+import { readRequest } from '../engine/replication/read-request.js'
 import { type Network, RequestError } from '../network/index.js'
-import type { Chain } from '../replication/driver/chain.js'
-import { JOIN_SERVICES } from '../replication/fetch/services.js'
-import { readRequest } from '../replication/read-request.js'
 import { INVITATIONS_MAX, type Invitations } from './invitations.js'
 import { decodeIntroduction, encodeIntroduction, INTRODUCTION_BYTES, openClaim } from './join/claims.js'
 

@@ -13,11 +13,11 @@
  */
 
 import * as v from 'valibot'
-import type { ConfigApproval, Hash, Ledger, PublicKey } from '../model/index.js'
+import type { ConfigApproval, Hash, Ledger, PublicKey } from '../base/model/index.js'
+import type { Chain, LedgerListener } from '../engine/replication/driver/chain.js'
+import { JOIN_SERVICES } from '../engine/replication/fetch/services.js'
+import { type MetaStore, readStored, writeStored } from '../engine/replication/stored-json.js'
 import { type Network, RequestError } from '../network/index.js'
-import type { Chain, LedgerListener } from '../replication/driver/chain.js'
-import { JOIN_SERVICES } from '../replication/fetch/services.js'
-import { type MetaStore, readStored, writeStored } from '../replication/stored-json.js'
 import type { ApprovalSource } from './approvals.js'
 import { CLAIM_BYTES, openClaim } from './join/claims.js'
 import type { Guest, GuestLists } from './join/guest-lists.js'

@@ -6,12 +6,12 @@
  */
 
 import type { Logger } from 'pino'
-import { abbreviate } from '../base/format.js'
-import { NodeError } from '../base/node-error.js'
-import type { ConfigApproval, Ledger, PublicKey } from '../model/index.js'
-import { WIRE, wireOf, YOUNG_LEDGERS } from '../model/wire.js'
+import type { ConfigApproval, Ledger, PublicKey } from '../base/model/index.js'
+import { WIRE, wireOf, YOUNG_LEDGERS } from '../base/model/wire.js'
+import { abbreviate } from '../base/util/format.js'
+import { NodeError } from '../base/util/node-error.js'
+import type { Chain, LedgerListener } from '../engine/replication/driver/chain.js'
 import type { Network } from '../network/index.js'
-import type { Chain, LedgerListener } from '../replication/driver/chain.js'
 import type { ApprovalSource } from './approvals.js'
 
 type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>

@@ -6,7 +6,7 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import type { PublicKey } from '../model/index.js'
+import type { PublicKey } from '../base/model/index.js'
 import { isRelayed } from './addresses/addresses.js'
 import { chooseEvicted, groupOf } from './addresses/eviction.js'
 import type { Context } from './context.js'

@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import type { PrivateKey } from '@libp2p/interface'
 import { LevelDatastore } from 'datastore-level'
-import { messageOf } from '../base/thrown.js'
+import { messageOf } from '../base/util/thrown.js'
 import { AddressBook } from './addresses/address-book.js'
 import { toPrivateKey } from './addresses/peer-id.js'
 import { Admission } from './admission.js'

@@ -4,9 +4,9 @@
  */
 
 import type { Logger } from 'pino'
-import { Emitter } from '../base/collections/index.js'
-import { openFilesMax } from '../base/rates/open-files.js'
-import type { PublicKey } from '../model/index.js'
+import type { PublicKey } from '../base/model/index.js'
+import { Emitter } from '../base/util/collections/index.js'
+import { openFilesMax } from '../base/util/rates/open-files.js'
 import { DialGate } from './addresses/address-rules.js'
 import { DEFAULT_LIMITS, DEFAULT_REACH, fitToOpenFiles, type NetworkLimits } from './limits.js'
 import { Members } from './members.js'

@@ -2,7 +2,7 @@
  * The errors of the network layer: `NetworkError` for its own operations, and `RequestError` for a request to a peer.
  */
 
-import { messageOf } from '../base/thrown.js'
+import { messageOf } from '../base/util/thrown.js'
 
 export type NetworkErrorCode =
   | 'port-in-use'

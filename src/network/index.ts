@@ -5,7 +5,7 @@
  * protocols/network.md specifies the behaviour on the wire.
  */
 
-export { PeerTimes } from '../base/rates/peer-rates.js'
+export { PeerTimes } from '../base/util/rates/peer-rates.js'
 export { parseAddress } from './addresses/addresses.js'
 export { groupOf } from './addresses/eviction.js'
 export { toPeerId, toPublicKey } from './addresses/peer-id.js'

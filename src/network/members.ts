@@ -4,7 +4,7 @@
  * is a multiaddr without its final /p2p part.
  */
 
-import type { PublicKey } from '../model/index.js'
+import type { PublicKey } from '../base/model/index.js'
 import type { LocalNode } from './types.js'
 
 /** The validators and the configured peers, by public key. */

@@ -5,9 +5,9 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import { startActiveClock } from '../base/active-clock.js'
-import { messageOf } from '../base/thrown.js'
-import type { PublicKey } from '../model/index.js'
+import type { PublicKey } from '../base/model/index.js'
+import { startActiveClock } from '../base/util/active-clock.js'
+import { messageOf } from '../base/util/thrown.js'
 import { needsRelay, parseAddress, withoutCircuit } from './addresses/addresses.js'
 import { toPeerId, toPublicKey } from './addresses/peer-id.js'
 import { assemble, type Parts } from './assemble.js'

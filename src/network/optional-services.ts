@@ -5,7 +5,7 @@
 import { compileFunction, constants } from 'node:vm'
 import type { PeerDiscovery } from '@libp2p/interface'
 import { type MulticastDNSComponents, mdns } from '@libp2p/mdns'
-import { errorCodeOf, messageOf } from '../base/thrown.js'
+import { errorCodeOf, messageOf } from '../base/util/thrown.js'
 import { isLoopback } from './addresses/addresses.js'
 import { toPublicKey } from './addresses/peer-id.js'
 import type { Context } from './context.js'

@@ -4,7 +4,7 @@
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { PublicKey } from '../model/index.js'
+import type { PublicKey } from '../base/model/index.js'
 import { isRelayed, relayOf, transportName } from './addresses/addresses.js'
 import { toPeerId, toPublicKey } from './addresses/peer-id.js'
 import type { Dialer } from './dialing/dialer.js'

@@ -3,8 +3,8 @@
  * the peer for a while. The operator's bans are held here too; peers/ban-store.ts persists those.
  */
 
-import { BoundedMap } from '../base/collections/index.js'
-import type { PublicKey } from '../model/index.js'
+import type { PublicKey } from '../base/model/index.js'
+import { BoundedMap } from '../base/util/collections/index.js'
 import type { NetworkLimits } from './limits.js'
 
 /** The penalty for each offence. A peer at or below `limits.banBelowScore` (-100) is disconnected and banned for a while. */

@@ -5,8 +5,8 @@
  */
 
 import type { Logger } from 'pino'
-import type { KeyPair } from '../crypto/index.js'
-import type { Hash, PublicKey } from '../model/index.js'
+import type { KeyPair } from '../base/crypto/index.js'
+import type { Hash, PublicKey } from '../base/model/index.js'
 import type { FailedDial } from './dial-outcome.js'
 import type { NetworkLimits } from './limits.js'
 import type { NonVotingReason } from './non-voting-reasons.js'

@@ -5,30 +5,37 @@
  */
 
 import type { Logger } from 'pino'
-import type { AdminSource, LedgerRef, LedgerSearch, LedgersFound, StateRootView, SyncState } from '../admin/index.js'
-import { rethrowAsAdminError } from '../admin/index.js'
-import type { RequestSearch, RequestsFound } from '../admin/request-list.js'
-import { openLedgerStore } from '../backup/stores.js'
-import type { StrayErrors } from '../base/stray-errors.js'
-import type { NodeConfig } from '../config/index.js'
-import { fullNetworkIdOf } from '../ledger/config-dates.js'
+import type { ConsensusConfig, Hash } from '../base/model/index.js'
+import { acquireNodeLock } from '../base/system/directory-lock.js'
+import type { StrayErrors } from '../base/util/stray-errors.js'
+import type { NodeConfig } from '../engine/config/index.js'
+import { fullNetworkIdOf } from '../engine/ledger/config-dates.js'
 import {
   type LedgerStore,
   type LedgerSummary,
   type LedgerView,
   type VerifyReport,
   verifyKept
-} from '../ledger/index.js'
-import type { ConsensusConfig, Hash } from '../model/index.js'
+} from '../engine/ledger/index.js'
+import type { SyncProgress } from '../engine/state/index.js'
+import type {
+  AdminSource,
+  LedgerRef,
+  LedgerSearch,
+  LedgersFound,
+  StateRootView,
+  SyncState
+} from '../operator/admin-api/index.js'
+import { rethrowAsAdminError } from '../operator/admin-api/index.js'
+import type { RequestSearch, RequestsFound } from '../operator/admin-api/request-list.js'
+import { openLedgerStore } from '../operator/backup/stores.js'
 import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.js'
 import { searchRequests } from '../operator/requests/search.js'
 import { findStateRoot } from '../operator/state-diff.js'
-import type { SyncProgress } from '../state/index.js'
-import { acquireNodeLock } from '../system/directory-lock.js'
 import { createDefaultLog } from './default-log.js'
 import { type HotPocketNode, openNode } from './node.js'
 
-export { NodeError } from '../base/node-error.js'
+export { NodeError } from '../base/util/node-error.js'
 export { type Joined, type JoinOptions, prepareJoin } from '../governance/join/prepare.js'
 export { forgetVotes } from '../operator/offline/forget-votes.js'
 export { acceptRecoveries, type RecoveryReport, recover } from '../operator/offline/recover.js'

@@ -4,18 +4,18 @@
  */
 
 import type { Logger } from 'pino'
-import { durationMs } from '../base/duration.js'
-import { VERSION } from '../base/package.js'
-import { contractPaths, type NodeConfig } from '../config/index.js'
+import { durationMs } from '../base/util/duration.js'
+import { VERSION } from '../base/util/package.js'
+import { contractPaths, type NodeConfig } from '../engine/config/index.js'
+import type { Disk } from '../engine/replication/disk.js'
+import { describeNetwork } from '../engine/replication/genesis.js'
+import { keepsFullHistory } from '../engine/replication/history/full-history.js'
+import type { UserInputs } from '../engine/replication/inputs/user-inputs.js'
 import type { Guests } from '../governance/guests.js'
 import { invitationOf } from '../governance/join/join-services.js'
 import type { WireUpgrade } from '../governance/wire-upgrade.js'
 import type { NetworkOptions } from '../network/index.js'
 import type { OwnNonVotingReasons } from '../operator/own-non-voting-reasons.js'
-import type { Disk } from '../replication/disk.js'
-import { describeNetwork } from '../replication/genesis.js'
-import { keepsFullHistory } from '../replication/history/full-history.js'
-import type { UserInputs } from '../replication/inputs/user-inputs.js'
 
 export function networkOptions(
   config: NodeConfig,

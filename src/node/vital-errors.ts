@@ -1,8 +1,8 @@
-import { causesOf } from '../base/thrown.js'
+import { causesOf } from '../base/util/thrown.js'
 import { InvariantError } from '../consensus/invariants.js'
-import { LedgerStoreError } from '../ledger/index.js'
-import { JournalError } from '../replication/driver/journal.js'
-import { StateError } from '../state/index.js'
+import { LedgerStoreError } from '../engine/ledger/index.js'
+import { JournalError } from '../engine/replication/driver/journal.js'
+import { StateError } from '../engine/state/index.js'
 
 const VITAL = [InvariantError, JournalError, LedgerStoreError, StateError]
 

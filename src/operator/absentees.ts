@@ -4,9 +4,9 @@
  * comes from a peer, so a hostile peer cannot give the operator instructions.
  */
 
-import type { Absentee } from '../admin/index.js'
 import { explainAbstention, isAbstentionCause } from '../consensus/abstention.js'
 import type { NonVotingReason } from '../network/index.js'
+import type { Absentee } from './admin-api/index.js'
 import { IF_MOVED, mayLackPath } from './missing-peers.js'
 import { quorumNeeded } from './node-view.js'
 import { type Obstacle, Voters, type VotersView } from './voters.js'

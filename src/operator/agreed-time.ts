@@ -5,7 +5,7 @@
  */
 
 import type { Logger } from 'pino'
-import { describeSpan } from '../base/duration.js'
+import { describeSpan } from '../base/util/duration.js'
 import type { NodeView } from './node-view.js'
 
 /** Clocks of machines that are set by NTP differ by far less. */

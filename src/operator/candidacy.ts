@@ -4,10 +4,10 @@
  * The loop ends when the node is a validator or the invitation has expired.
  */
 
-import { pause } from '../base/pause.js'
+import type { PublicKey } from '../base/model/index.js'
+import { pause } from '../base/util/pause.js'
+import { USUAL_BACKLOG } from '../engine/replication/execution/backlog.js'
 import { loadClaim, saveClaim, sendClaim } from '../governance/join/claims.js'
-import type { PublicKey } from '../model/index.js'
-import { USUAL_BACKLOG } from '../replication/execution/backlog.js'
 import type { NodeView } from './node-view.js'
 
 const INTERVAL_MS = 1000

@@ -6,7 +6,7 @@
  * that of the sync state in `status`.
  */
 
-import type { CutOff } from '../users/reads.js'
+import type { CutOff } from '../users/reads/types.js'
 import { type NodeView, quorumNeeded } from './node-view.js'
 import { reachesQuorum, type SurveyView } from './resilience/survey.js'
 import { findStandstill } from './standstill.js'

@@ -6,10 +6,14 @@
 
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
-import { AdminError, type DeploymentsView, type ProgramView } from '../admin/index.js'
-import { NodeError } from '../base/node-error.js'
-import { shellWord } from '../base/shell-word.js'
-import { errorCodeOf, messageOf } from '../base/thrown.js'
+import type { Hash } from '../base/model/index.js'
+import { WIRE, wireOf } from '../base/model/wire.js'
+import { NodeError } from '../base/util/node-error.js'
+import { shellWord } from '../base/util/shell-word.js'
+import { errorCodeOf, messageOf } from '../base/util/thrown.js'
+import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
+import { resolveBinary } from '../contract/binary.js'
+import { CONTRACT_PATH } from '../contract/process/command.js'
 import {
   contractPaths,
   describeGrantCost,
@@ -17,18 +21,14 @@ import {
   findUnmetNeeds,
   formatNeeds,
   grantsOf
-} from '../config/index.js'
-import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
-import { resolveBinary } from '../contract/binary.js'
-import { CONTRACT_PATH } from '../contract/process/command.js'
+} from '../engine/config/index.js'
 import { readDeployments, traceRollbacks } from '../governance/deploy/history.js'
-import type { Hash } from '../model/index.js'
-import { WIRE, wireOf } from '../model/wire.js'
-import { checkBudget } from '../programs/budget.js'
-import { findDeployedBinary } from '../programs/command.js'
-import { checkReplaceable } from '../programs/folders.js'
-import { describeTooNew } from '../programs/manifest.js'
-import { commandOf, readManifest } from '../programs/published.js'
+import { checkBudget } from '../governance/programs/budget.js'
+import { findDeployedBinary } from '../governance/programs/command.js'
+import { checkReplaceable } from '../governance/programs/folders.js'
+import { describeTooNew } from '../governance/programs/manifest.js'
+import { commandOf, readManifest } from '../governance/programs/published.js'
+import { AdminError, type DeploymentsView, type ProgramView } from './admin-api/index.js'
 import type { NodeView } from './node-view.js'
 
 const SELF_UPGRADING =

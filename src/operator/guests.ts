@@ -3,11 +3,11 @@
  * because a validator, its host, vouches for it. governance/guests.ts distributes the lists.
  */
 
-import { AdminError, type GuestRow } from '../admin/index.js'
-import { checkKey } from '../crypto/index.js'
+import { checkKey } from '../base/crypto/index.js'
+import type { PublicKey } from '../base/model/index.js'
 import { OBSERVERS_MAX } from '../governance/join/guest-lists.js'
-import type { PublicKey } from '../model/index.js'
-import { CLOSING_ADVICE } from '../programs/exposure.js'
+import { CLOSING_ADVICE } from '../governance/programs/exposure.js'
+import { AdminError, type GuestRow } from './admin-api/index.js'
 import type { NodeView } from './node-view.js'
 
 export function viewGuests({ guests, invitations, network, publicKey }: NodeView): GuestRow[] {

@@ -3,9 +3,9 @@
  * administrative operations. node.ts calls `serveOperator` once the node's components are built.
  */
 
-import { type AdminSource, createAdminServer } from '../admin/index.js'
-import type { Lifecycle } from '../replication/lifecycle.js'
-import type { NodeLock } from '../system/directory-lock.js'
+import type { NodeLock } from '../base/system/directory-lock.js'
+import type { Lifecycle } from '../engine/replication/lifecycle.js'
+import { type AdminSource, createAdminServer } from './admin-api/index.js'
 import { TimeWatch } from './agreed-time.js'
 import { seekAdmission } from './candidacy.js'
 import { describeRisks } from './doctor/risks.js'

@@ -1,11 +1,11 @@
 /** Reads stored ledgers for the admin API and for programs that embed a node, and explains why a ledger is missing. */
 
-import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type LedgersFound } from '../admin/index.js'
-import { describeSpan } from '../base/duration.js'
-import { isFrame, splitFrames } from '../codec/frames.js'
-import { EMPTY_INPUTS_HASH } from '../codec/index.js'
-import { findEditionIn } from '../compat/edition.js'
-import { contractPaths } from '../config/index.js'
+import { isFrame, splitFrames } from '../base/codec/frames.js'
+import { EMPTY_INPUTS_HASH } from '../base/codec/index.js'
+import { findEditionIn } from '../base/compat/edition.js'
+import { workOf } from '../base/model/retry.js'
+import { describeSpan } from '../base/util/duration.js'
+import { contractPaths } from '../engine/config/index.js'
 import {
   describeRanges,
   type LedgerStore,
@@ -14,8 +14,8 @@ import {
   orNull,
   summary,
   view
-} from '../ledger/index.js'
-import { workOf } from '../model/retry.js'
+} from '../engine/ledger/index.js'
+import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type LedgersFound } from './admin-api/index.js'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
 const SEARCHED = { ledgers: 5000, bytes: 32 * 1024 * 1024 }

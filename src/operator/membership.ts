@@ -5,6 +5,14 @@
  * would halt the network, unless the operator forces them.
  */
 
+import { CodecError, configHashOf, LIMITS } from '../base/codec/index.js'
+import { checkKey } from '../base/crypto/index.js'
+import { targetOfApproval } from '../base/model/approval-target.js'
+import type { ConfigApproval, PublicKey } from '../base/model/index.js'
+import { isQuiet } from '../base/model/pace.js'
+import { isFulfilled } from '../consensus/approvals.js'
+import type { PendingChange } from '../governance/approvals.js'
+import { InvitationRefused } from '../governance/invitations.js'
 import {
   AdminError,
   type ApprovalRequest,
@@ -14,15 +22,7 @@ import {
   type PendingChangeView,
   type UnlRow,
   type UnlView
-} from '../admin/index.js'
-import { CodecError, configHashOf, LIMITS } from '../codec/index.js'
-import { isFulfilled } from '../consensus/approvals.js'
-import { checkKey } from '../crypto/index.js'
-import type { PendingChange } from '../governance/approvals.js'
-import { InvitationRefused } from '../governance/invitations.js'
-import { targetOfApproval } from '../model/approval-target.js'
-import type { ConfigApproval, PublicKey } from '../model/index.js'
-import { isQuiet } from '../model/pace.js'
+} from './admin-api/index.js'
 import { checkExecTimeout, prepareApproval } from './deploys.js'
 import { describeLostGuests } from './guests.js'
 import { type NodeView, quorumNeeded, quorumStatus } from './node-view.js'

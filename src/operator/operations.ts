@@ -4,6 +4,12 @@
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
+import type { PublicKey } from '../base/model/index.js'
+import { ReserveError } from '../base/system/disk-reserve.js'
+import { errorCodeOf } from '../base/util/thrown.js'
+import { peerToMultiaddr } from '../engine/config/index.js'
+import { isProgramWhole } from '../governance/deploy/store.js'
+import { NetworkError, toPublicKey } from '../network/index.js'
 import {
   AdminError,
   type AdminOperations,
@@ -13,14 +19,8 @@ import {
   type ExportRequest,
   type ExportView,
   type PingResult
-} from '../admin/index.js'
-import { ArchiveError, backUp, exportLedgers as exportChain } from '../backup/index.js'
-import { errorCodeOf } from '../base/thrown.js'
-import { peerToMultiaddr } from '../config/index.js'
-import { isProgramWhole } from '../governance/deploy/store.js'
-import type { PublicKey } from '../model/index.js'
-import { NetworkError, toPublicKey } from '../network/index.js'
-import { ReserveError } from '../system/disk-reserve.js'
+} from './admin-api/index.js'
+import { ArchiveError, backUp, exportLedgers as exportChain } from './backup/index.js'
 import { describeProgram, viewDeployments } from './deploys.js'
 import { admitGuest, expelGuest, viewGuests } from './guests.js'
 import { approve, approveInvitation } from './membership.js'

@@ -1,6 +1,6 @@
 /**
  * Runs an operator's queries on the agreed state. Each borrows a replica from the reads, and starts the process of
- * src/query on it. No ledger waits for a replica, and the node only passes the process's bytes on, so a query can be
+ * src/operator/query on it. No ledger waits for a replica, and the node only passes the process's bytes on, so a query can be
  * slow or large at no cost to the ledgers.
  *
  * The replica is returned when the process has exited, and the process is killed at the query's deadline. A caller that
@@ -9,10 +9,10 @@
 
 import { dirname } from 'node:path'
 import { PassThrough, type Readable } from 'node:stream'
-import { AdminError } from '../admin/index.js'
-import { QUERY_SECONDS, type QueryRequest } from '../admin/query.js'
-import { messageOf } from '../base/thrown.js'
-import type { ContractReads } from '../services/reads/contract-reads.js'
+import { messageOf } from '../base/util/thrown.js'
+import type { ContractReads } from '../users/reads/service/contract-reads.js'
+import { AdminError } from './admin-api/index.js'
+import { QUERY_SECONDS, type QueryRequest } from './admin-api/query.js'
 import { describeOverdue, endAnswer, runProcess } from './query-process.js'
 
 /** Each running query may cost one more copy of the state. */

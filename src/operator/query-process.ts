@@ -1,13 +1,13 @@
-/** Starts the process of src/query: for a running node's queries, and for the commands that read a state without a node. */
+/** Starts the process of src/operator/query: for a running node's queries, and for the commands that read a state without a node. */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
-import { type QueryEnd, type QueryReader, readQueryAnswer } from '../admin/query.js'
-import { PACKAGE_DIR } from '../base/package.js'
-import { messageOf } from '../base/thrown.js'
-import type { QueryJob } from '../query/main.js'
+import { PACKAGE_DIR } from '../base/util/package.js'
+import { messageOf } from '../base/util/thrown.js'
+import { type QueryEnd, type QueryReader, readQueryAnswer } from './admin-api/query.js'
+import type { QueryJob } from './query/main.js'
 
 /** scripts/bundle.mjs builds it. */
 const PROGRAM = join(PACKAGE_DIR, 'dist', 'program', 'query', 'main.mjs')

@@ -8,13 +8,13 @@
  * resilience/judge.ts whether they would hear each other: a removed validator may have been their only relay.
  */
 
-import { NOT_READY_YET } from '../admin/index.js'
-import { SECOND_RELAY } from '../admin/resilience-words.js'
-import { abbreviate } from '../base/format.js'
+import type { ConfigApproval, ConsensusConfig, PublicKey } from '../base/model/index.js'
+import { abbreviate } from '../base/util/format.js'
 import { applyApprovals, isFulfilled } from '../consensus/approvals.js'
 import { quorumOf } from '../consensus/quorum.js'
-import type { ConfigApproval, ConsensusConfig, PublicKey } from '../model/index.js'
 import { describeObstacle } from './absentees.js'
+import { NOT_READY_YET } from './admin-api/index.js'
+import { SECOND_RELAY } from './admin-api/resilience-words.js'
 import { judgeChange, listRelays, type NetworkMap } from './resilience/judge.js'
 import { type SurveyView, surveyNetwork } from './resilience/survey.js'
 import { type UnlSize, Voters } from './voters.js'

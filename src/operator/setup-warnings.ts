@@ -3,10 +3,10 @@
  * later.
  */
 
-import { LOG_EVENT } from '../base/log-events.js'
-import { findWeakValidator } from '../codec/index.js'
-import { BLAKE3_WARNINGS } from '../crypto/index.js'
-import type { ConsensusConfig } from '../model/index.js'
+import { findWeakValidator } from '../base/codec/index.js'
+import { BLAKE3_WARNINGS } from '../base/crypto/index.js'
+import type { ConsensusConfig } from '../base/model/index.js'
+import { LOG_EVENT } from '../base/util/log-events.js'
 import { describeChain, describeOwnAbstention } from './after-restore.js'
 import type { NodeView } from './node-view.js'
 

@@ -3,8 +3,8 @@
  * messages keep arriving late, and stops waiting for it. This file only reports that.
  */
 
-import type { Absentee, Finding } from '../admin/index.js'
-import type { PublicKey } from '../model/index.js'
+import type { PublicKey } from '../base/model/index.js'
+import type { Absentee, Finding } from './admin-api/index.js'
 import type { NodeView } from './node-view.js'
 
 type View = Pick<NodeView, 'driver' | 'network' | 'publicKey'>

@@ -5,8 +5,8 @@
  */
 
 import type { Logger } from 'pino'
-import type { PublicKey } from '../model/index.js'
-import { BRISK_ROUNDTIME_MS } from '../model/pace.js'
+import type { PublicKey } from '../base/model/index.js'
+import { BRISK_ROUNDTIME_MS } from '../base/model/pace.js'
 import type { UserNotice } from '../users/index.js'
 import { missingValidators, type NodeView } from './node-view.js'
 import { HEARD_MS } from './voters.js'

@@ -3,13 +3,13 @@
  * that differ. Operators use it to find out where a contract is not deterministic.
  */
 
-import { AdminError, type StateDiffRequest, type StateDiffView, type StateRootView } from '../admin/index.js'
-import { contractPaths } from '../config/index.js'
-import type { LedgerStore } from '../ledger/index.js'
-import type { Hash, PublicKey } from '../model/index.js'
+import type { Hash, PublicKey } from '../base/model/index.js'
+import { contractPaths } from '../engine/config/index.js'
+import type { LedgerStore } from '../engine/ledger/index.js'
+import { diffWithPeer } from '../engine/replication/fetch/state-copy.js'
+import { type DirNode, hashState, StateError } from '../engine/state/index.js'
 import { RequestError, withDeadline } from '../network/index.js'
-import { diffWithPeer } from '../replication/fetch/state-copy.js'
-import { type DirNode, hashState, StateError } from '../state/index.js'
+import { AdminError, type StateDiffRequest, type StateDiffView, type StateRootView } from './admin-api/index.js'
 import type { NodeView } from './node-view.js'
 
 /** This many of the newest ledgers are searched for a root. */

@@ -1,23 +1,23 @@
 /**
- * Connects a running node to the admin API (src/admin). It builds the JSON for `hp-p2p status`, `peers` and `state`
+ * Connects a running node to the admin API (src/operator/admin-api). It builds the JSON for `hp-p2p status`, `peers` and `state`
  * from the node's components, derives the sync state, and gathers all current warnings for the operator.
  */
 
-import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from '../admin/index.js'
-import { readBackupStatus } from '../backup/index.js'
-import { VERSION } from '../base/package.js'
-import { contractPaths } from '../config/index.js'
+import { BLAKE3_WARNINGS } from '../base/crypto/index.js'
+import { describeProgramFault } from '../base/model/program-fault.js'
+import { VERSION } from '../base/util/package.js'
 import { LATE_SAVE_REMEDY } from '../contract/run/late-saves.js'
-import { BLAKE3_WARNINGS } from '../crypto/index.js'
-import { verifyKept } from '../ledger/index.js'
-import { describeProgramFault } from '../model/program-fault.js'
+import { contractPaths } from '../engine/config/index.js'
+import { verifyKept } from '../engine/ledger/index.js'
+import { describeFailures } from '../engine/replication/execution/failures.js'
+import { measureTree, type SyncProgress } from '../engine/state/index.js'
+import { formatFault } from '../governance/programs/known-faults.js'
 import { DUPLICATE_KEY_ADVICE } from '../network/index.js'
-import { formatFault } from '../programs/known-faults.js'
-import { describeFailures } from '../replication/execution/failures.js'
-import { measureTree, type SyncProgress } from '../state/index.js'
 import { findAbsentees } from './absentees.js'
+import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from './admin-api/index.js'
 import { describeChain, describeOwnAbstention, mayLackLedgers } from './after-restore.js'
 import { describeTimeAhead, timeAheadMs } from './agreed-time.js'
+import { readBackupStatus } from './backup/index.js'
 import { describeUnmetNeeds } from './deploys.js'
 import { describeRisks } from './doctor/risks.js'
 import { examineNode } from './doctor/running.js'

@@ -5,9 +5,9 @@
  * to explain an outage. Consensus itself never uses it.
  */
 
+import type { PublicKey } from '../base/model/index.js'
+import { WIRE, wireOf } from '../base/model/wire.js'
 import { forcesAbstention, isAbstentionCause } from '../consensus/abstention.js'
-import type { PublicKey } from '../model/index.js'
-import { WIRE, wireOf } from '../model/wire.js'
 import type { NonVotingReason, PeerInfo } from '../network/index.js'
 import type { NodeView } from './node-view.js'
 

@@ -3,10 +3,7 @@
  * outputs. Start with user-server.ts. protocols/users.md and protocols/http.md specify the wire formats.
  */
 
-export { checkUserLimits, DEFAULT_USER_LIMITS, type UserLimits } from '../config/user-limits.js'
-export { followCertificate, readCertificate } from './certificate.js'
-export { CloseCode } from './close-codes.js'
-export { ListenError, type TlsFiles } from './port.js'
+export { checkUserLimits, DEFAULT_USER_LIMITS, type UserLimits } from '../engine/config/user-limits.js'
 export {
   type OrderedReads,
   READS_PER_USER,
@@ -14,10 +11,13 @@ export {
   ReadError,
   type ReadErrorCode,
   type Reads
-} from './reads.js'
-export type * from './types.js'
-export type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
-export { UserServer } from './user-server.js'
+} from './reads/types.js'
+export { followCertificate, readCertificate } from './server/certificate.js'
+export { CloseCode } from './server/close-codes.js'
+export { ListenError, type TlsFiles } from './server/port.js'
+export type * from './server/types.js'
+export type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from './server/user-protocol.js'
+export { UserServer } from './server/user-server.js'
 export type { Call, CallService } from './websocket/calls.js'
 export { createPrototypeProtocol, prototypeProtocol } from './websocket/protocol.js'
 export { RequestCalls, type RequestTerms } from './websocket/request-calls.js'

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { WIRE } from '../../src/base/model/wire.js'
 import { prepareContract } from '../../src/cli/devnet/contract.js'
 import * as client from '../../src/client/node.js'
-import { createContractDir } from '../../src/config/index.js'
-import { WIRE } from '../../src/model/wire.js'
+import { createContractDir } from '../../src/engine/config/index.js'
 import { MAIN } from '../helpers/node-process.js'
 
 /** The copy of hp-p2p under test. It makes the nodes' directories too, because another release may not understand ours. */
@@ -24,12 +24,14 @@ export async function loadBuild(root: string): Promise<Build> {
   const dist = resolve(root, 'dist')
   const main = join(dist, 'cli/bin.cjs')
   if (!existsSync(main)) throw new Error(`${main} is missing: run \`npm ci && npm run build\` in ${root}`)
-  const load = <Module>(file: string): Promise<Module> => import(pathToFileURL(join(dist, file)).href)
+  // Up to release 0.7, the modules lay one folder higher.
+  const pathOf = (file: string): string => join(dist, existsSync(join(dist, file)) ? file : file.replace(/^\w+\//, ''))
+  const load = <Module>(file: string): Promise<Module> => import(pathToFileURL(pathOf(file)).href)
   return {
     main,
-    wireVersion: (await load<{ WIRE: typeof WIRE }>('model/wire.js')).WIRE.newest,
+    wireVersion: (await load<{ WIRE: typeof WIRE }>('base/model/wire.js')).WIRE.newest,
     client: await load<Build['client']>('library/client.js'),
     prepareContract: (await load<Pick<Build, 'prepareContract'>>('cli/devnet/contract.js')).prepareContract,
-    createContractDir: (await load<Pick<Build, 'createContractDir'>>('config/index.js')).createContractDir
+    createContractDir: (await load<Pick<Build, 'createContractDir'>>('engine/config/index.js')).createContractDir
   }
 }

@@ -1,6 +1,6 @@
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { WIRE } from '../../src/model/wire.js'
+import { WIRE } from '../../src/base/model/wire.js'
 import { MAIN } from '../helpers/node-process.js'
 
 interface Change {
@@ -24,8 +24,8 @@ export const OTHER_VERSIONS: OtherVersion[] = [
   {
     name: `protocol version ${NEXT} in hello`,
     changes: [
-      { file: 'model/wire.js', from: `oldestPeer: ${WIRE.oldestPeer},`, to: `oldestPeer: ${NEXT},` },
-      { file: 'model/wire.js', from: `newest: ${WIRE.newest},`, to: `newest: ${NEXT},` }
+      { file: 'base/model/wire.js', from: `oldestPeer: ${WIRE.oldestPeer},`, to: `oldestPeer: ${NEXT},` },
+      { file: 'base/model/wire.js', from: `newest: ${WIRE.newest},`, to: `newest: ${NEXT},` }
     ],
     says: /your protocol version [^"]*/
   },

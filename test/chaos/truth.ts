@@ -1,4 +1,4 @@
-import type { Ledger } from '../../src/model/index.js'
+import type { Ledger } from '../../src/base/model/index.js'
 import type { Manifest } from './manifest.js'
 import type { Heard, Sent } from './traffic.js'
 import { Violation } from './violation.js'

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminRequest, type NodeStatus } from '../../src/admin/index.js'
-import { LOG_EVENT } from '../../src/base/log-events.js'
+import { LOG_EVENT } from '../../src/base/util/log-events.js'
+import { adminRequest, type NodeStatus } from '../../src/operator/admin-api/index.js'
 import type { ChaosNetwork } from './network.js'
 import type { Timeline } from './timeline.js'
 import { Violation } from './violation.js'

@@ -10,7 +10,7 @@
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { messageOf } from '../../src/base/thrown.js'
+import { messageOf } from '../../src/base/util/thrown.js'
 import type { GalleryNetwork } from '../gallery/network.js'
 import { MAIN } from '../helpers/node-process.js'
 import { dumpData, type Program, writeProject } from './programs.js'

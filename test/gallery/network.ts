@@ -2,10 +2,10 @@
 
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../src/base/log-events.js'
+import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../src/base/util/log-events.js'
 import { prepareContract } from '../../src/cli/devnet/contract.js'
 import { openNetwork } from '../../src/cli/devnet/network.js'
-import { loadConfig } from '../../src/config/index.js'
+import { loadConfig } from '../../src/engine/config/index.js'
 import { MAIN, NodeProcess } from '../helpers/node-process.js'
 import { findFreeRow, HOST } from '../helpers/ports.js'
 import type { Site } from './site.js'

@@ -1,6 +1,6 @@
 /** Takes one installed program through the tour, bare and replicated, and judges it. */
 import { join } from 'node:path'
-import { messageOf } from '../../src/base/thrown.js'
+import { messageOf } from '../../src/base/util/thrown.js'
 import { withBareProgram } from './bare.js'
 import { Browser } from './browser.js'
 import { GalleryNetwork, type Unrest } from './network.js'

@@ -1,6 +1,6 @@
 /** The one order of steps and faults that every program goes through. */
 import { createHash } from 'node:crypto'
-import { messageOf } from '../../src/base/thrown.js'
+import { messageOf } from '../../src/base/util/thrown.js'
 import { Browser, Session } from './browser.js'
 import type { Site } from './site.js'
 import { noteOf, type Visit } from './visit.js'

@@ -38,9 +38,9 @@ export const AREAS: Area[] = [
     tests: ['netns/', 'network/', ...words('peers join closed-network malicious-peer floods rolling-update')]
   },
   {
-    files: ['src/users/', 'src/mempool/', 'src/client/'],
+    files: ['src/users/', 'src/engine/mempool/', 'src/client/'],
     tests: [
-      ...['sim/whole/', 'users/', 'client/', 'events/', 'receipts/', 'libraries/python-client'],
+      ...['sim/whole/', 'users/', 'client/', 'engine/mempool/', 'libraries/python-client'],
       ...words(
         'http events reads receipts signed- outcomes overload moving-user hotpocket- old-client client-scenes bundlers'
       )
@@ -55,21 +55,26 @@ export const AREAS: Area[] = [
     tests: ['adapters/', ...words('adapt old-adapters agreed-world world-probes differential oracle gallery check')]
   },
   {
-    files: ['src/native/'],
+    files: ['src/contract/native/'],
     tests: ['adapters/', 'contract/', ...words('native agreed-world world-probes sandbox standing- check')]
   },
   {
-    files: ['src/debug/', 'src/compare/'],
-    tests: ['debug/', ...words('check replay differences dry-run adapted-life')]
+    files: ['src/cli/debug/', 'src/engine/compare/'],
+    tests: ['cli/debug/', ...words('check replay differences dry-run adapted-life')]
   },
-  { files: ['src/query/'], tests: words('query dry-run') },
+  { files: ['src/operator/query/'], tests: words('query dry-run') },
   {
-    files: ['src/backup/', 'src/replication/recovery/', 'src/ledger/recovery.ts', 'src/config/recoveries.ts'],
-    tests: ['backup/', ...words('operator/ ledger/ recovery releases histories procedures-small whole-restore')]
+    files: [
+      'src/operator/backup/',
+      'src/engine/replication/recovery/',
+      'src/engine/ledger/recovery.ts',
+      'src/engine/config/recoveries.ts'
+    ],
+    tests: [...words('operator/ engine/ledger/ recovery releases histories procedures-small whole-restore')]
   },
   {
-    files: ['src/console/', 'src/logs/', 'src/admin/', 'src/operator/'],
-    tests: ['admin/', 'operator/', ...words('monitoring operat health peers membership recovery releases')]
+    files: ['src/base/logs/', 'src/operator/'],
+    tests: ['operator/', ...words('monitoring operat health peers membership recovery releases')]
   },
   {
     files: ['src/cli/'],

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { KeyPair } from '../../src/crypto/index.js'
+import type { KeyPair } from '../../src/base/crypto/index.js'
 import type { Pace } from './hostile-user.js'
 
 /** The node that is attacked. */

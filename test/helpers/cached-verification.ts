@@ -1,5 +1,5 @@
 import { afterAll, beforeAll } from 'vitest'
-import { loadSodium } from '../../src/crypto/sodium.js'
+import { loadSodium } from '../../src/base/crypto/sodium.js'
 
 /**
  * Remembers libsodium's verdicts during the tests of a file that verifies one chain many times.

@@ -13,9 +13,9 @@ import {
   SIGNING_DOMAINS,
   signPayload,
   voteBytes
-} from '../../src/codec/index.js'
-import { type KeyPair, Signer } from '../../src/crypto/index.js'
-import type { Genesis, Hash, ProposalUser, VoteKind } from '../../src/model/index.js'
+} from '../../src/base/codec/index.js'
+import { type KeyPair, Signer } from '../../src/base/crypto/index.js'
+import type { Genesis, Hash, ProposalUser, VoteKind } from '../../src/base/model/index.js'
 
 /** Signs messages that an honest node would not send. */
 export class Forger {

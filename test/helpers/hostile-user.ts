@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type RawData, WebSocket } from 'ws'
+import { createKeyPair, type KeyPair, Signer } from '../../src/base/crypto/index.js'
 import { encodeHelo, readChallenge } from '../../src/client/messages.js'
-import { createKeyPair, type KeyPair, Signer } from '../../src/crypto/index.js'
 import type { User } from './user.js'
 
 const UPGRADE =

@@ -1,4 +1,4 @@
-import { createKeyPair, Signer } from '../../src/crypto/index.js'
+import { createKeyPair, Signer } from '../../src/base/crypto/index.js'
 import type { HotPocketBackend } from '../../src/users/hotpocket/types.js'
 
 const signer = new Signer(createKeyPair(Buffer.alloc(32, 6)))

@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import type { CheckReport } from '../../src/debug/check/report.js'
+import type { CheckReport } from '../../src/cli/debug/check/report.js'
 import { callCli } from './call-cli.js'
 
 export const LEAKY = 'test/fixtures/contracts/leaky.py'

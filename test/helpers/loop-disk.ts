@@ -11,8 +11,8 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { messageOf } from '../../src/base/thrown.js'
-import { usesLinux } from '../../src/system/platform.js'
+import { usesLinux } from '../../src/base/system/platform.js'
+import { messageOf } from '../../src/base/util/thrown.js'
 import { releaseDisk } from './small-disk.js'
 import { waitUntil } from './wait.js'
 

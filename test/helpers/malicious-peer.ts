@@ -6,14 +6,14 @@ import {
   decodeProposalPayload,
   encodeConsensusMessage,
   networkIdOf
-} from '../../src/codec/index.js'
-import { contractPaths, loadConfig } from '../../src/config/index.js'
-import { createKeyPair, type KeyPair } from '../../src/crypto/index.js'
-import { LedgerStore } from '../../src/ledger/index.js'
-import type { Genesis } from '../../src/model/index.js'
+} from '../../src/base/codec/index.js'
+import { createKeyPair, type KeyPair } from '../../src/base/crypto/index.js'
+import type { Genesis } from '../../src/base/model/index.js'
+import { acquireNodeLock } from '../../src/base/system/directory-lock.js'
+import { contractPaths, loadConfig } from '../../src/engine/config/index.js'
+import { LedgerStore } from '../../src/engine/ledger/index.js'
+import { describeNetwork } from '../../src/engine/replication/genesis.js'
 import { createNetwork, type Network } from '../../src/network/index.js'
-import { describeNetwork } from '../../src/replication/genesis.js'
-import { acquireNodeLock } from '../../src/system/directory-lock.js'
 import { makeTempDir, onCleanup } from './cluster.js'
 import { Forger } from './forger.js'
 import type { NodeProcess } from './node-process.js'

@@ -3,7 +3,13 @@ import { closeSync, openSync, readFileSync, readlinkSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { AdminError, adminRequest, type NodeStatus, type PeerRow, type StateView } from '../../src/admin/index.js'
+import {
+  AdminError,
+  adminRequest,
+  type NodeStatus,
+  type PeerRow,
+  type StateView
+} from '../../src/operator/admin-api/index.js'
 import { waitUntil } from './wait.js'
 
 /** The program under test: what `npm run build` made, or what HP_P2P_MAIN names. */

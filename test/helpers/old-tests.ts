@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { PACKAGE_DIR } from '../../src/base/package.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.js'
 
 export interface Report {
   testResults: {

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { parseConfigText, readConfigText, writeConfig } from '../../src/config/index.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
 import { callCli } from './call-cli.js'
 import { makeTempDir, onCleanup } from './cluster.js'
 import { NodeProcess } from './node-process.js'

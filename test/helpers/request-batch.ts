@@ -1,7 +1,7 @@
-import { encodeRequestBatch, openBatch } from '../../src/codec/index.js'
+import { encodeRequestBatch, openBatch } from '../../src/base/codec/index.js'
+import type { Signer } from '../../src/base/crypto/index.js'
+import type { Hash } from '../../src/base/model/index.js'
 import type { BatchInput } from '../../src/consensus/request-batches.js'
-import type { Signer } from '../../src/crypto/index.js'
-import type { Hash } from '../../src/model/index.js'
 
 export interface BatchParts {
   networkId: Hash

@@ -1,5 +1,5 @@
-import { adminRequest } from '../../src/admin/index.js'
-import { wireOf } from '../../src/model/wire.js'
+import { wireOf } from '../../src/base/model/wire.js'
+import { adminRequest } from '../../src/operator/admin-api/index.js'
 import type { NodeProcess } from './node-process.js'
 
 export const PAUSE_MS = 100

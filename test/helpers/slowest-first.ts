@@ -8,8 +8,8 @@ const SLOW = [
   /long\/(old-library-tests|all-releases|absence|rolling-update-load|procedures|change-nodejs|whole-restore)/,
   /process\/(web-application|releases|rolling-update|histories)\.test/,
   /test\/(sim|fuzz|smoke|libraries)\//,
-  /integration\/(ledger\/crash|state\/(sizes|crash\/kill|disk-full|cut-sync\.property|network-copy))\.test/,
-  /integration\/(contract\/(resident|ways)|adapters\/world|backup\/backup)\.test/,
+  /integration\/engine\/(ledger\/crash|state\/(sizes|crash\/kill|disk-full|cut-sync\.property|network-copy))\.test/,
+  /integration\/(contract\/(resident|ways)|adapters\/world|operator\/backup\/backup)\.test/,
   // These files mostly wait for timeouts, which costs nothing while the files above keep the cores busy.
   /integration\/(samples|network\/(hello|relays|admission|duplicate-keys|backoff|silence))\.test/
 ]

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { PACKAGE_DIR } from '../../src/base/package.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.js'
 import { IS_LONG } from './long.js'
 import { NEEDS_PYTHON, needs } from './needs.js'
 

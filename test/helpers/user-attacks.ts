@@ -1,7 +1,7 @@
 /** Attacks on the user port of one node. */
 import type { Socket } from 'node:net'
 import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises'
-import { createKeyPair } from '../../src/crypto/index.js'
+import { createKeyPair } from '../../src/base/crypto/index.js'
 import { type Attack, type AttackRun, keepOn, type Target } from './attack.js'
 import { HALF_UPGRADE, halfFrame, openRaw, type Pace, paceOf, RawUser, upgradeRaw } from './hostile-user.js'
 

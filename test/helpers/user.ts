@@ -1,6 +1,6 @@
 import { EventEmitter, once } from 'node:events'
+import { createKeyPair, type KeyPair } from '../../src/base/crypto/index.js'
 import { HotPocketClient, type Notice, wsOpener } from '../../src/client/node.js'
-import { createKeyPair, type KeyPair } from '../../src/crypto/index.js'
 import { PATIENCE_MS, waitUntil } from './wait.js'
 
 export interface ConnectOptions {

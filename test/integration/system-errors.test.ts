@@ -3,9 +3,9 @@ import { fstatSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { errnoName, errorCodeOf, isDiskFull, isOverQuota, messageOf } from '../../src/base/thrown.js'
+import { errnoName, errorCodeOf, isDiskFull, isOverQuota, messageOf } from '../../src/base/util/thrown.js'
 import { closeQuietly, TempFiles } from '../../src/contract/temp-files.js'
-import { explainNoRoom } from '../../src/state/index.js'
+import { explainNoRoom } from '../../src/engine/state/index.js'
 import { useBundledScript } from '../helpers/bundled-script.js'
 import { NEEDS_CC, NEEDS_LINUX } from '../helpers/needs.js'
 
@@ -15,7 +15,7 @@ const sourceOf = (path: string): string => new URL(`../../src/${path}`, import.m
 describe('the sources', () => {
   // Libraries and adapters become part of a program, and import nothing of the node.
   const files = readdirSync(sourceOf(''), { recursive: true, encoding: 'utf8' })
-    .filter((name) => /\.c?ts$/.test(name) && !/^(sdk\/|adapters\/|base\/thrown)/.test(name))
+    .filter((name) => /\.c?ts$/.test(name) && !/^(sdk\/|adapters\/|base\/util\/thrown)/.test(name))
     .map((name) => ({ name, text: readFileSync(sourceOf(name), 'utf8') }))
   const find = (pattern: RegExp) =>
     files.flatMap(({ name, text }) => [...text.matchAll(pattern)].map(([match]) => ({ name, match })))

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../src/base/package.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.js'
 import { splitMessages } from '../../src/sdk/node/framing.js'
 import { needsLanguage } from '../helpers/projects.js'
 

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { blake3Hex } from '../../src/crypto/index.js'
+import { blake3Hex } from '../../src/base/crypto/index.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
 import { MISSING_LANGUAGES } from '../helpers/projects.js'

@@ -1,7 +1,7 @@
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../src/base/package.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.js'
 import { findProgramFaults } from '../../src/contract/run/program-faults.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'

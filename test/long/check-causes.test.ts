@@ -7,7 +7,7 @@ import { makeTempDir } from '../helpers/cluster.js'
 import { installScriptContract } from '../helpers/hotpocket-script.js'
 import { check, LEAKY, lacks, leaksOf, PLANTED } from '../helpers/leaks.js'
 import { skipFor } from '../helpers/needs.js'
-import { writeFiles } from '../unit/debug/helpers.js'
+import { writeFiles } from '../unit/cli/debug/helpers.js'
 
 describe('check names the cause', { ...skipFor(lacks.join('; ') || null), timeout: 600_000 }, () => {
   it('of each of ten planted leaks', async () => {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { keyPairOf } from '../../src/sdk/testing/keys.js'
 import { callCli } from '../helpers/call-cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
-import { writeFiles } from '../unit/debug/helpers.js'
+import { writeFiles } from '../unit/cli/debug/helpers.js'
 
 it('check sends frames to a contract that answers them, so an input of two lines stays one request', async () => {
   const project = join(await makeTempDir(), 'project')

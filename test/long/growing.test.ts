@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { adminRequest, type ConfigView } from '../../src/admin/index.js'
+import { adminRequest, type ConfigView } from '../../src/operator/admin-api/index.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { type CliResult, runCli, runJson } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'

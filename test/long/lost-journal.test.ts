@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { adminRequest } from '../../src/admin/index.js'
+import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
 import { expectNoDoubleVotes } from '../helpers/double-votes.js'

@@ -2,8 +2,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
+import { JOBS_RUNNING } from '../../src/base/model/jobs.js'
 import { HotPocketClient } from '../../src/client/node.js'
-import { JOBS_RUNNING } from '../../src/model/jobs.js'
 import { ProjectNetwork, succeed } from '../helpers/project-network.js'
 import { waitUntil } from '../helpers/wait.js'
 

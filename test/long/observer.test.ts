@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest'
-import { adminRequest } from '../../src/admin/index.js'
+import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { checkOneChain, inputsOf } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
 import type { NodeProcess } from '../helpers/node-process.js'

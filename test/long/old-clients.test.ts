@@ -3,7 +3,7 @@
 import { copyFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../src/base/package.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { MAIN } from '../helpers/node-process.js'
 import { buildRelease, checkOut, hasCommit, OLD_RELEASES } from '../helpers/old-release.js'

@@ -2,7 +2,7 @@
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import type { LedgerSummary, LedgerView } from '../../src/admin/index.js'
+import type { LedgerSummary, LedgerView } from '../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { ProjectNetwork, succeed } from '../helpers/project-network.js'
 import { unpackRelease } from '../helpers/release.js'

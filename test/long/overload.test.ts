@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto'
 import { copyFile, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { withEdition } from '../../src/base/compat/library-source.js'
 import { HotPocketClient } from '../../src/client/node.js'
-import { withEdition } from '../../src/compat/library-source.js'
 import { Cluster } from '../helpers/cluster.js'
 
 // The requests sleep, so they overload a quick machine as much as a slow one. They have no budget to miss.

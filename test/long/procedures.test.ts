@@ -1,7 +1,7 @@
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { Absentee, DoctorReport } from '../../src/admin/index.js'
+import type { Absentee, DoctorReport } from '../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import { Section } from '../helpers/manual.js'

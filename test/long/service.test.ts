@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
-import { errorCodeOf } from '../../src/base/thrown.js'
+import { errorCodeOf } from '../../src/base/util/thrown.js'
 import { Cluster } from '../helpers/cluster.js'
 
 /** A process and all that it has started, as /proc has them. */

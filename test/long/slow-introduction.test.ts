@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../src/crypto/index.js'
+import { createKeyPair } from '../../src/base/crypto/index.js'
 import { askForInvitation } from '../../src/network/index.js'
 import { startNode } from '../unit/network/helpers.js'
 

@@ -1,7 +1,7 @@
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { adminRequest } from '../../src/admin/index.js'
+import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { checkOneChain, inputsOf } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
 

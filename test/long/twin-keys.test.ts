@@ -1,7 +1,7 @@
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { parseConfigText, readConfigText, writeConfig } from '../../src/config/index.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { NodeProcess } from '../helpers/node-process.js'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { WIRE } from '../../src/model/wire.js'
+import { WIRE } from '../../src/base/model/wire.js'
 import { Cluster } from '../helpers/cluster.js'
 import { MAIN } from '../helpers/node-process.js'
 import { buildRelease, hasCommit, OLD_RELEASES } from '../helpers/old-release.js'

@@ -2,7 +2,7 @@
 import { lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { adminRequest, type DoctorReport } from '../../src/admin/index.js'
+import { adminRequest, type DoctorReport } from '../../src/operator/admin-api/index.js'
 import { callCli } from '../helpers/call-cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import { skipFor } from '../helpers/needs.js'

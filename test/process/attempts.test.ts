@@ -1,7 +1,7 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { ATTEMPTS_MAX } from '../../src/ledger/index.js'
+import { ATTEMPTS_MAX } from '../../src/engine/ledger/index.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import type { NodeProcess } from '../helpers/node-process.js'
 

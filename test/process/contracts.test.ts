@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { Ledger } from '../../src/model/index.js'
+import type { Ledger } from '../../src/base/model/index.js'
 import { checkOneChain, isExecuted } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
 

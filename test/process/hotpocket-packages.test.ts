@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
-import { adminRequest } from '../../src/admin/index.js'
+import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import { installScriptContract } from '../helpers/hotpocket-script.js'

@@ -17,7 +17,7 @@ import { decodeReport, encodeSetup } from '../../src/contract/launcher/protocol.
 import { makeTempDir } from '../helpers/cluster.js'
 import { needs } from '../helpers/needs.js'
 
-const PREBUILT = 'src/native/prebuilt'
+const PREBUILT = 'src/contract/native/prebuilt'
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'hp-p2p')
 const HAS_COMPILER = existsSync(CACHE) && readdirSync(CACHE).some((name) => name.startsWith('compiler-'))
 const HAS_QEMU = spawnSync('qemu-aarch64', ['--version']).status === 0

@@ -2,9 +2,9 @@
 
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { adminRequest } from '../../src/admin/index.js'
-import type { ReplayReport } from '../../src/debug/replay/replay.js'
-import { WIRE, wireOf } from '../../src/model/wire.js'
+import { WIRE, wireOf } from '../../src/base/model/wire.js'
+import type { ReplayReport } from '../../src/cli/debug/replay/replay.js'
+import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'

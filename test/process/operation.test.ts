@@ -1,6 +1,13 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { LedgerSummary, LedgerView, NodeId, NodeStatus, PeerRow, VerifyResult } from '../../src/admin/index.js'
+import type {
+  LedgerSummary,
+  LedgerView,
+  NodeId,
+  NodeStatus,
+  PeerRow,
+  VerifyResult
+} from '../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { runCli, runJson } from '../helpers/cli.js'

@@ -1,7 +1,7 @@
 import { rename, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { DoctorReport } from '../../src/admin/index.js'
+import type { DoctorReport } from '../../src/operator/admin-api/index.js'
 import { callCli } from '../helpers/call-cli.js'
 import { Cluster } from '../helpers/cluster.js'
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import type { DoctorReport, PeerRow, PingResult, StateView } from '../../src/admin/index.js'
-import { adminRequest } from '../../src/admin/index.js'
+import type { DoctorReport, PeerRow, PingResult, StateView } from '../../src/operator/admin-api/index.js'
+import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { runCli, runJson } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'

@@ -3,8 +3,8 @@ import { cp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
-import { adminRequest, type LedgerSummary, type NodeStatus } from '../../src/admin/index.js'
-import { STORAGE_FORMAT } from '../../src/base/storage-format.js'
+import { WIRE, wireOf } from '../../src/base/model/wire.js'
+import { STORAGE_FORMAT } from '../../src/base/util/storage-format.js'
 import {
   type ContractEvent,
   fromRecoveryPhrase,
@@ -13,7 +13,7 @@ import {
   verifyReceipt
 } from '../../src/client/node.js'
 import { unseal } from '../../src/client/seal.js'
-import { WIRE, wireOf } from '../../src/model/wire.js'
+import { adminRequest, type LedgerSummary, type NodeStatus } from '../../src/operator/admin-api/index.js'
 import { fillIn, readPlace, sendRequest, USER } from '../helpers/admin-questions.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { runCli, runJson } from '../helpers/cli.js'

@@ -17,6 +17,7 @@ import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Logger, pino } from 'pino'
 import { describe, expect, it } from 'vitest'
+import type { BoundLibc } from '../../src/base/system/libc.js'
 import {
   type ContractLimits,
   ContractRunner,
@@ -24,7 +25,6 @@ import {
   type ExecutionOutcome,
   type SandboxOptions
 } from '../../src/contract/index.js'
-import type { BoundLibc } from '../../src/system/libc.js'
 import { useBundledScript } from '../helpers/bundled-script.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { MINIMAL_LIBC } from '../helpers/minimal-libc.js'

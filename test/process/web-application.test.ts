@@ -1,7 +1,7 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import type { Page } from 'playwright-core'
 import { expect, it } from 'vitest'
-import { adminRequest } from '../../src/admin/index.js'
+import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { openPage } from '../helpers/browser.js'
 import { OPTIONS, type Reader, startReader } from '../helpers/web-guide.js'
 import {

@@ -1,5 +1,5 @@
-import { configHashOf } from '../../src/codec/ledger.js'
-import { blake3Hex } from '../../src/crypto/index.js'
+import { configHashOf } from '../../src/base/codec/ledger.js'
+import { blake3Hex } from '../../src/base/crypto/index.js'
 import type {
   Attestation,
   Candidate,
@@ -10,7 +10,7 @@ import type {
   PublicKey,
   Vote,
   VoteSet
-} from '../../src/model/index.js'
+} from '../../src/base/model/index.js'
 import type { ClosedLedger, Message, Peer } from './messages.js'
 import type { Random } from './random.js'
 import type { Scene } from './scene.js'

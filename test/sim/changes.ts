@@ -1,5 +1,5 @@
+import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../src/base/model/index.js'
 import { applyApprovals, isFulfilled } from '../../src/consensus/approvals.js'
-import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../src/model/index.js'
 import { expectedQuorum } from './profile.js'
 import type { Random } from './random.js'
 

@@ -1,5 +1,4 @@
-import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/codec/ledger.js'
-import type { Lock } from '../../src/consensus/events.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/base/codec/ledger.js'
 import type {
   AgreedResult,
   Attestation,
@@ -11,7 +10,8 @@ import type {
   Proposal,
   PublicKey,
   Vote
-} from '../../src/model/index.js'
+} from '../../src/base/model/index.js'
+import type { Lock } from '../../src/consensus/events.js'
 import type { ClosedLedger, Signatures } from './messages.js'
 import { mayDropOutputs } from './own-outputs.js'
 import { expectedQuorum, type Profile } from './profile.js'

@@ -1,5 +1,5 @@
-import { blake3Hex } from '../../src/crypto/index.js'
-import type { ExecutionResult, Hash, Proposal, PublicKey, Vote } from '../../src/model/index.js'
+import { blake3Hex } from '../../src/base/crypto/index.js'
+import type { ExecutionResult, Hash, Proposal, PublicKey, Vote } from '../../src/base/model/index.js'
 import type { ClosedLedger, Message, Peer } from './messages.js'
 import { expectedQuorum } from './profile.js'
 import type { Scene } from './scene.js'

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { genesisLedger } from '../../src/codec/ledger.js'
+import { genesisLedger } from '../../src/base/codec/ledger.js'
+import type { Ledger, PublicKey, Vote } from '../../src/base/model/index.js'
 import { tipOf } from '../../src/consensus/close-ledger.js'
 import { Consensus } from '../../src/consensus/consensus.js'
-import type { Ledger, PublicKey, Vote } from '../../src/model/index.js'
-import { makeConfig, SIGNERS } from '../unit/ledger/chain.js'
+import { makeConfig, SIGNERS } from '../unit/engine/ledger/chain.js'
 import { SIGNATURE } from './messages.js'
 
 const config = makeConfig(SIGNERS.slice(0, 4))

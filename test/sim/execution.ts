@@ -1,6 +1,6 @@
-import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/codec/ledger.js'
-import { blake3Hex } from '../../src/crypto/index.js'
-import type { ExecutionResult, Ledger } from '../../src/model/index.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/base/codec/ledger.js'
+import { blake3Hex } from '../../src/base/crypto/index.js'
+import type { ExecutionResult, Ledger } from '../../src/base/model/index.js'
 import { answersOwnWay } from './own-outputs.js'
 import type { World } from './world.js'
 

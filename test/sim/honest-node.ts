@@ -1,8 +1,5 @@
-import { LIMITS } from '../../src/codec/limits.js'
-import { isFulfilled } from '../../src/consensus/approvals.js'
-import type { Consensus } from '../../src/consensus/consensus.js'
-import type { ConsensusEffect, ConsensusEvent, Journaled, Lock } from '../../src/consensus/events.js'
-import { blake3Hex } from '../../src/crypto/index.js'
+import { LIMITS } from '../../src/base/codec/limits.js'
+import { blake3Hex } from '../../src/base/crypto/index.js'
 import type {
   Candidate,
   ConfigApproval,
@@ -12,7 +9,10 @@ import type {
   ProposalUser,
   PublicKey,
   Vote
-} from '../../src/model/index.js'
+} from '../../src/base/model/index.js'
+import { isFulfilled } from '../../src/consensus/approvals.js'
+import type { Consensus } from '../../src/consensus/consensus.js'
+import type { ConsensusEffect, ConsensusEvent, Journaled, Lock } from '../../src/consensus/events.js'
 import { execute } from './execution.js'
 import { idOf } from './ids.js'
 import { type ClosedLedger, type Message, type Peer, SIGNATURE } from './messages.js'

@@ -1,6 +1,6 @@
-import { BoundedMap } from '../../src/base/collections/index.js'
-import { blake3Hex } from '../../src/crypto/index.js'
-import type { Hash } from '../../src/model/index.js'
+import { blake3Hex } from '../../src/base/crypto/index.js'
+import type { Hash } from '../../src/base/model/index.js'
+import { BoundedMap } from '../../src/base/util/collections/index.js'
 
 const known = new BoundedMap<string, Hash>(20_000)
 

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { Journal, JournalError } from '../../src/replication/driver/journal.js'
+import { Journal, JournalError } from '../../src/engine/replication/driver/journal.js'
 import { Random } from './random.js'
 import { SimDisk } from './sim-disk.js'
 

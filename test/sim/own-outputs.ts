@@ -1,4 +1,4 @@
-import type { ConsensusConfig } from '../../src/model/index.js'
+import type { ConsensusConfig } from '../../src/base/model/index.js'
 import { Random } from './random.js'
 
 /** Kept apart from the code under test on purpose: it is what that is checked against. */

@@ -1,6 +1,6 @@
+import type { ConsensusConfig, PublicKey } from '../../src/base/model/index.js'
 import { Consensus } from '../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent } from '../../src/consensus/events.js'
-import type { ConsensusConfig, PublicKey } from '../../src/model/index.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../unit/consensus/helpers.js'
 import { Clock } from './clock.js'
 import { Random } from './random.js'

@@ -1,5 +1,5 @@
+import type { ConfigApproval, ConsensusConfig } from '../../src/base/model/index.js'
 import { applyApprovals } from '../../src/consensus/approvals.js'
-import type { ConfigApproval, ConsensusConfig } from '../../src/model/index.js'
 import type { Changes } from './changes.js'
 import type { Random } from './random.js'
 

@@ -1,5 +1,5 @@
-import type { ConsensusConfig, PublicKey } from '../../src/model/index.js'
-import { WIRE } from '../../src/model/wire.js'
+import type { ConsensusConfig, PublicKey } from '../../src/base/model/index.js'
+import { WIRE } from '../../src/base/model/wire.js'
 import { idOf } from './ids.js'
 import { deriveRandom } from './own-outputs.js'
 import type { Random } from './random.js'

@@ -1,4 +1,3 @@
-import type { LedgerTip } from '../../src/consensus/close-ledger.js'
 import type {
   Candidate,
   ConsensusConfig,
@@ -7,7 +6,8 @@ import type {
   ProposalInput,
   ProposalUser,
   Vote
-} from '../../src/model/index.js'
+} from '../../src/base/model/index.js'
+import type { LedgerTip } from '../../src/consensus/close-ledger.js'
 import type { Clock } from './clock.js'
 import type { ClosedLedger, Message } from './messages.js'
 import type { Random } from './random.js'

@@ -1,4 +1,4 @@
-import type { JournalFile } from '../../src/replication/driver/journal.js'
+import type { JournalFile } from '../../src/engine/replication/driver/journal.js'
 import type { Random } from './random.js'
 
 /** A file on a disk that forgets: what was not synced may be lost in a power cut, or be there in part. */

@@ -1,4 +1,4 @@
-import { blake3Hex } from '../../src/crypto/index.js'
+import { blake3Hex } from '../../src/base/crypto/index.js'
 import { proposalHash } from './honest-node.js'
 import { SIGNATURE } from './messages.js'
 import { mayDropOutputs } from './own-outputs.js'

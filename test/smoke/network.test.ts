@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest'
-import type { PeerRow } from '../../src/admin/index.js'
-import { parseConfigText, readConfigText, writeConfig } from '../../src/config/index.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
+import type { PeerRow } from '../../src/operator/admin-api/index.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { runJson } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'

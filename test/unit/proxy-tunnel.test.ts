@@ -1,7 +1,7 @@
 /** A machine whose HTTPS_PROXY is of no use must connect as well as one without the variable. */
 import { Socket } from 'node:net'
 import { afterEach, expect, it, vi } from 'vitest'
-import { connectOrTunnel } from '../../src/base/proxy-tunnel.js'
+import { connectOrTunnel } from '../../src/base/util/proxy-tunnel.js'
 import { connectUser } from '../../src/cli/user/connect.js'
 import { wsOpener } from '../../src/client/node.js'
 import { classifyDialError } from '../../src/network/dial-outcome.js'

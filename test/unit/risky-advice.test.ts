@@ -11,8 +11,8 @@ const COMMENT = /^\s*(\/\/|\/?\*)/
 
 /** The number of such lines in each file, and why they are safe. Names in brackets are the tests that show it. */
 const KNOWN: Record<string, [lines: number, why: string]> = {
-  'backup/archive.ts': [1, 'names the command that reads a backup; a restore overwrites nothing [backup]'],
-  'base/storage-format.ts': [1, 'only for a newer format, and into a new directory [storage-format]'],
+  'operator/backup/archive.ts': [1, 'names the command that reads a backup; a restore overwrites nothing [backup]'],
+  'base/util/storage-format.ts': [1, 'only for a newer format, and into a new directory [storage-format]'],
   'cli/commands/backup.ts': [
     4,
     'help; a spare directory; forget-votes only for a lone validator, if no backup is newer'
@@ -23,11 +23,11 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'cli/operator/recovery-option.ts': [1, 'says where a hash comes from'],
   'cli/project/dev-network.ts': [2, 'concerns only the trial network of `dev`'],
   'cli/service/move.ts': [1, 'moves a folder that is in the way as a whole, which loses nothing'],
-  'config/keys.ts': [1, 'says where a hash comes from'],
-  'config/read.ts': [2, 'only for a missing key, after the advice to put it back [load]'],
+  'engine/config/keys.ts': [1, 'says where a hash comes from'],
+  'engine/config/read.ts': [2, 'only for a missing key, after the advice to put it back [load]'],
   'consensus/abstention.ts': [1, 'only for a lone validator that awaits no other node [after-restore]'],
   'consensus/invariants.ts': [1, 'warns against the step'],
-  'ledger/recovery.ts': [1, 'accepting a recovery removes nothing [recover]'],
+  'engine/ledger/recovery.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'network/peers/duplicate-keys.ts': [1, 'only while a second node has the key [duplicate-keys]'],
   'operator/absentees.ts': [3, 'only after a standstill that no other node can end [absentees, refusals]'],
   'operator/doctor/running.ts': [1, 'only without the agreed state, and into a new directory'],
@@ -36,10 +36,10 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'operator/offline/recover.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'operator/offline/recovery-plan.ts': [2, 'only if no survivor has what the journal shows [recover]'],
   'operator/setup-warnings.ts': [1, 'only for a damaged state, and into a new directory [state-scrub]'],
-  'replication/driver/journal-format.ts': [3, 'only for a journal that the node cannot use [journal, rekey]'],
-  'replication/driver/journaled.ts': [1, 'only for a damaged journal; the validator then abstains [journaled]'],
-  'replication/recovery/gap.ts': [2, 'discards only abandoned ledgers, after a backup [recover]'],
-  'replication/recovery/recoveries.ts': [1, 'accepting a recovery removes nothing [recover]'],
+  'engine/replication/driver/journal-format.ts': [3, 'only for a journal that the node cannot use [journal, rekey]'],
+  'engine/replication/driver/journaled.ts': [1, 'only for a damaged journal; the validator then abstains [journaled]'],
+  'engine/replication/recovery/gap.ts': [2, 'discards only abandoned ledgers, after a backup [recover]'],
+  'engine/replication/recovery/recoveries.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'users/hotpocket/self-signed.ts': [1, 'only for an unusable certificate that the node has made [hotpocket]']
 }
 

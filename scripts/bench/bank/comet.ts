@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { createKeyPair, Signer } from '../../../dist/crypto/index.js'
+import { createKeyPair, Signer } from '../../../dist/base/crypto/index.js'
 import { Books, type Teller } from '../../../test/helpers/bank.js'
 import { type Cluster, type Site, type User, userOf } from '../rival/cluster.js'
 import { type Application, createCometNetwork } from '../rival/comet.js'

@@ -7,7 +7,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { PACKAGE_DIR } from '../../../dist/base/package.js'
+import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
 import { parseOptions, readCount, refuse } from '../../options.js'
 import type { Cluster } from '../rival/cluster.js'
 import { CROWD, Loads } from '../rival/loads.js'

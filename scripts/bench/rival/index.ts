@@ -1,6 +1,6 @@
 /** `npm run bench rival` measures hp-p2p and CometBFT in turns. The method is in docs/development/benchmarks.md. */
 import { spawnSync } from 'node:child_process'
-import { PACKAGE_DIR } from '../../../dist/base/package.js'
+import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
 import { parseOptions, readCount, refuse } from '../../options.js'
 import type { System } from './cluster.js'
 import { createCometCluster } from './comet.js'

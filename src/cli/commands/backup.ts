@@ -1,17 +1,17 @@
 /**
  * `hp-p2p backup` and `hp-p2p restore`. A running node writes its own backup through the admin API. For a stopped node,
- * the command reads the directory itself. src/backup has the file format.
+ * the command reads the directory itself. src/operator/backup has the file format.
  */
 
 import { constants } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { Command } from 'commander'
-import { adminPost, type BackupResult } from '../../admin/index.js'
-import type { RestoreReport } from '../../backup/index.js'
-import { shellWord } from '../../base/shell-word.js'
-import { parseConfigText, readConfigText } from '../../config/index.js'
-import { hasLeftRoot } from '../../system/credentials.js'
-import { withCommandLock } from '../../system/directory-lock.js'
+import { hasLeftRoot } from '../../base/system/credentials.js'
+import { withCommandLock } from '../../base/system/directory-lock.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { parseConfigText, readConfigText } from '../../engine/config/index.js'
+import { adminPost, type BackupResult } from '../../operator/admin-api/index.js'
+import type { RestoreReport } from '../../operator/backup/index.js'
 import { CliError, usageError } from '../errors.js'
 import { checkBinaryStdout, STDIO, withInputFile, withOutputFile } from '../named-file.js'
 import { describeUnrenewed } from '../operator/approvals.js'

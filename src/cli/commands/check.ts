@@ -1,23 +1,23 @@
 /**
  * `hp-p2p check` tests whether a contract is deterministic, without a network. This file prepares the program and its
- * inputs, and prints the report. src/debug/check runs the program in two different environments and compares the
+ * inputs, and prints the report. src/cli/debug/check runs the program in two different environments and compares the
  * results. For an adapted program, it also finds the settings that contract.json lacks.
  */
 
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
-import { formatCount } from '../../base/format.js'
-import { describeStaleRead } from '../../compare/stale-read.js'
-import { ConfigError } from '../../config/index.js'
-import { describeCoverage, isAllRefused } from '../../debug/check/coverage.js'
-import { describeLeak } from '../../debug/check/describe-leak.js'
-import { describeMissingHomeFile, hasNeverStarted, withoutLogAdvice } from '../../debug/check/failures.js'
-import type { SettingsReport } from '../../debug/check/find-settings.js'
-import type { Subject } from '../../debug/check/lab.js'
-import type { Need, Settings } from '../../debug/check/needs.js'
-import type { CheckReport } from '../../debug/check/report.js'
-import { SpareCopies } from '../../debug/check/spare-copies.js'
+import { formatCount } from '../../base/util/format.js'
+import { describeStaleRead } from '../../engine/compare/stale-read.js'
+import { ConfigError } from '../../engine/config/index.js'
+import { describeCoverage, isAllRefused } from '../debug/check/coverage.js'
+import { describeLeak } from '../debug/check/describe-leak.js'
+import { describeMissingHomeFile, hasNeverStarted, withoutLogAdvice } from '../debug/check/failures.js'
+import type { SettingsReport } from '../debug/check/find-settings.js'
+import type { Subject } from '../debug/check/lab.js'
+import type { Need, Settings } from '../debug/check/needs.js'
+import type { CheckReport } from '../debug/check/report.js'
+import { SpareCopies } from '../debug/check/spare-copies.js'
 import { type Contract, prepareContract } from '../devnet/contract.js'
 import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js'
 import { CliError } from '../errors.js'
@@ -150,8 +150,8 @@ async function checkAdapted(
   inputs: Uint8Array[],
   { senders, copies, workDir, signal, options, shown }: AdaptedRun
 ): Promise<SettingsReport> {
-  const { SettingsSearch } = await import('../../debug/check/find-settings.js')
-  const { adaptedCommandOf, settingsOf } = await import('../../debug/check/lab.js')
+  const { SettingsSearch } = await import('../debug/check/find-settings.js')
+  const { adaptedCommandOf, settingsOf } = await import('../debug/check/lab.js')
   const { root } = seed
   const amend = async (changes: Settings): Promise<Subject | string> => {
     try {
@@ -198,8 +198,8 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const filed = options.inputs === undefined ? [] : await readInputFile(options.inputs)
   const given = [...(options.input ?? []), ...ofLastUser(filed)]
   const isHotPocket = options.interface === undefined ? isDevkitFolder(named) : options.interface === 'hotpocket'
-  const { checkContract } = await import('../../debug/check/check.js')
-  const { adaptedCommandOf } = await import('../../debug/check/lab.js')
+  const { checkContract } = await import('../debug/check/check.js')
+  const { adaptedCommandOf } = await import('../debug/check/lab.js')
   let settings: unknown
   const shown = new CheckProgress()
   const report = await untilSignal((signal) =>

@@ -4,8 +4,10 @@
  * `wish`.
  */
 import type { Command } from 'commander'
-import { adminRequest, type ConfigView } from '../../admin/index.js'
-import { formatCount } from '../../base/format.js'
+import { numberOf } from '../../base/model/config-numbers.js'
+import type { ConfigNumber } from '../../base/model/index.js'
+import { wireOf } from '../../base/model/wire.js'
+import { formatCount } from '../../base/util/format.js'
 import {
   AGREED_KEYS,
   AGREED_NUMBERS,
@@ -14,12 +16,10 @@ import {
   type ConfigKey,
   parseConfigText,
   readConfigText
-} from '../../config/index.js'
-import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../config/key-groups.js'
-import type { NodeNames } from '../../config/names.js'
-import { numberOf } from '../../model/config-numbers.js'
-import type { ConfigNumber } from '../../model/index.js'
-import { wireOf } from '../../model/wire.js'
+} from '../../engine/config/index.js'
+import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../engine/config/key-groups.js'
+import type { NodeNames } from '../../engine/config/names.js'
+import { adminRequest, type ConfigView } from '../../operator/admin-api/index.js'
 import { usageError } from '../errors.js'
 import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'
 import { readSetApproval } from '../operator/config-names.js'

@@ -8,15 +8,21 @@ import { existsSync } from 'node:fs'
 import { readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { type Command, Option } from 'commander'
-import { makeDurable } from '../../base/durable-file.js'
-import { removeAll } from '../../base/files.js'
-import { shellWord } from '../../base/shell-word.js'
-import { CONFIG_KEY_NAMES, CONFIG_KEYS, contractPaths, createContractDir, loadConfig } from '../../config/index.js'
-import type { History } from '../../model/history.js'
-import { hasSecretName } from '../../programs/left-out.js'
-import { byPath } from '../../programs/manifest.js'
-import { DirectoryError } from '../../system/directory-error.js'
-import { withCommandLock } from '../../system/directory-lock.js'
+import type { History } from '../../base/model/history.js'
+import { DirectoryError } from '../../base/system/directory-error.js'
+import { withCommandLock } from '../../base/system/directory-lock.js'
+import { makeDurable } from '../../base/util/durable-file.js'
+import { removeAll } from '../../base/util/files.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import {
+  CONFIG_KEY_NAMES,
+  CONFIG_KEYS,
+  contractPaths,
+  createContractDir,
+  loadConfig
+} from '../../engine/config/index.js'
+import { hasSecretName } from '../../governance/programs/left-out.js'
+import { byPath } from '../../governance/programs/manifest.js'
 import { readDevkitFolder } from '../devnet/devkit.js'
 import { CliError, usageError } from '../errors.js'
 import { readPlainHistory } from '../operator/history-option.js'

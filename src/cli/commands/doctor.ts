@@ -3,8 +3,8 @@
  * process does.
  */
 import type { Command } from 'commander'
-import { adminRequest, type DoctorReport } from '../../admin/index.js'
-import { formatCount } from '../../base/format.js'
+import { formatCount } from '../../base/util/format.js'
+import { adminRequest, type DoctorReport } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { orOffline } from '../operator/node-api.js'
 import { type JsonOption, requireContractDir } from '../options.js'

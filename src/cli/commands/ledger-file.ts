@@ -4,9 +4,9 @@
  */
 
 import type { Command } from 'commander'
-import { adminPost, MAX_SEQ } from '../../admin/index.js'
-import { formatCount } from '../../base/format.js'
-import type { Recovery } from '../../ledger/index.js'
+import { formatCount } from '../../base/util/format.js'
+import type { Recovery } from '../../engine/ledger/index.js'
+import { adminPost, MAX_SEQ } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { STDIO, withInputFile, withOutputFile } from '../named-file.js'
 import { noteIfCutOff } from '../operator/data-age.js'

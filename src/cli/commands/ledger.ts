@@ -4,6 +4,10 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander'
+import { statOrNull } from '../../base/util/files.js'
+import { formatCount } from '../../base/util/format.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { isContractDir } from '../../engine/config/index.js'
 import {
   AdminError,
   adminPost,
@@ -19,11 +23,7 @@ import {
   MAX_SEQ,
   parseLedgerRef,
   type VerifyResult
-} from '../../admin/index.js'
-import { statOrNull } from '../../base/files.js'
-import { formatCount } from '../../base/format.js'
-import { shellWord } from '../../base/shell-word.js'
-import { isContractDir } from '../../config/index.js'
+} from '../../operator/admin-api/index.js'
 import { CliError, usageError } from '../errors.js'
 import { STDIO } from '../named-file.js'
 import { noteIfCutOff } from '../operator/data-age.js'

@@ -5,7 +5,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { adminPost, adminRequest, type GuestRow, MAX_BAN_S, MAX_PINGS } from '../../admin/index.js'
+import { adminPost, adminRequest, type GuestRow, MAX_BAN_S, MAX_PINGS } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { loadNames, resolveName, saveName, withName } from '../operator/node-names.js'
 import { explainMissing, formatPeers, formatWidePeers, shortKey } from '../operator/peer-table.js'

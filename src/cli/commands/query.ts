@@ -7,7 +7,9 @@
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
-import { AdminError, adminQuery } from '../../admin/index.js'
+import { statOrNull } from '../../base/util/files.js'
+import { formatCount } from '../../base/util/format.js'
+import { AdminError, adminQuery } from '../../operator/admin-api/index.js'
 import {
   type Cell,
   QUERY_SECONDS,
@@ -15,10 +17,8 @@ import {
   type QueryHead,
   type QueryReader,
   type QueryRequest
-} from '../../admin/query.js'
-import { createExporter, type ExportFormat, textOfCell } from '../../admin/query-export.js'
-import { statOrNull } from '../../base/files.js'
-import { formatCount } from '../../base/format.js'
+} from '../../operator/admin-api/query.js'
+import { createExporter, type ExportFormat, textOfCell } from '../../operator/admin-api/query-export.js'
 import { placeDirs } from '../default-dir.js'
 import { CliError, usageError } from '../errors.js'
 import { requireRoomOnStdout } from '../named-file.js'

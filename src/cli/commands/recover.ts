@@ -5,11 +5,11 @@
  */
 
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { shellWord } from '../../base/shell-word.js'
-import { LIMITS } from '../../codec/limits.js'
-import { loadConfig } from '../../config/index.js'
-import { checkKey } from '../../crypto/index.js'
-import type { Hash, PublicKey } from '../../model/index.js'
+import { LIMITS } from '../../base/codec/limits.js'
+import { checkKey } from '../../base/crypto/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { loadConfig } from '../../engine/config/index.js'
 import type { RecoveryReport } from '../../node/index.js'
 import { usageError } from '../errors.js'
 import { readFullNetworkId } from '../operator/network-id.js'

@@ -1,19 +1,19 @@
 /**
  * `hp-p2p replay` executes agreed ledgers again on a copy of the state, and compares the results with the agreed ones,
- * optionally under a debugger. This file supplies the ledgers and prints the report; src/debug/replay does the rest.
+ * optionally under a debugger. This file supplies the ledgers and prints the report; src/cli/debug/replay does the rest.
  */
 
 import { mkdir, realpath } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { adminPost, adminRequest, MAX_SEQ } from '../../admin/index.js'
-import { makeDirs } from '../../base/files.js'
-import { formatCount } from '../../base/format.js'
-import { isWithin } from '../../base/is-within.js'
-import { errorCodeOf } from '../../base/thrown.js'
-import { loadConfig } from '../../config/index.js'
-import type { LedgerSource } from '../../debug/replay/ledgers.js'
-import type { ReplayOutcome, ReplayReport, VERDICTS } from '../../debug/replay/replay.js'
+import { makeDirs } from '../../base/util/files.js'
+import { formatCount } from '../../base/util/format.js'
+import { isWithin } from '../../base/util/is-within.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
+import { loadConfig } from '../../engine/config/index.js'
+import { adminPost, adminRequest, MAX_SEQ } from '../../operator/admin-api/index.js'
+import type { LedgerSource } from '../debug/replay/ledgers.js'
+import type { ReplayOutcome, ReplayReport, VERDICTS } from '../debug/replay/replay.js'
 import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { loadBackup, orOffline, readLedger, readLedgers } from '../operator/node-api.js'
@@ -93,8 +93,8 @@ async function runReplay(dir: string, options: ReplayCommandOptions): Promise<vo
   await requireContractDir(dir)
   if (state !== undefined) await requireOpenToOwner(resolve(state), 'read')
   if (keep !== undefined) await requireOpenToOwner(dirname(resolve(keep)), 'write to')
-  const { replayLedgers, VERDICTS } = await import('../../debug/replay/replay.js')
-  const { startDebugger } = await import('../../debug/replay/debugger.js')
+  const { replayLedgers, VERDICTS } = await import('../debug/replay/replay.js')
+  const { startDebugger } = await import('../debug/replay/debugger.js')
   const onStart = (folder: string): void => {
     if (shell)
       printNote(`This shell has the state from before ledger ${seq}, in ${folder}, without a sandbox.\n${SHELL_HELP}`)

@@ -1,6 +1,8 @@
 /** `hp-p2p requests` lists what users have asked and got: on a running or stopped node, or in a file of `ledger export`. */
 import { type Command, InvalidArgumentError } from 'commander'
-import { AdminError, adminPost, MAX_SEQ } from '../../admin/index.js'
+import { statOrNull } from '../../base/util/files.js'
+import { formatBytes, formatCount } from '../../base/util/format.js'
+import { AdminError, adminPost, MAX_SEQ } from '../../operator/admin-api/index.js'
 import {
   OUTCOME_WORDS,
   REQUESTS_LISTED,
@@ -8,9 +10,7 @@ import {
   type RequestSearch,
   type RequestsFound,
   type RequestText
-} from '../../admin/request-list.js'
-import { statOrNull } from '../../base/files.js'
-import { formatBytes, formatCount } from '../../base/format.js'
+} from '../../operator/admin-api/request-list.js'
 import { CliError } from '../errors.js'
 import { STDIO, withInputFile } from '../named-file.js'
 import { noteIfCutOff } from '../operator/data-age.js'

@@ -5,9 +5,10 @@
 
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
-import { makeDurable } from '../../base/durable-file.js'
-import { exists } from '../../base/files.js'
-import { StrayErrors } from '../../base/stray-errors.js'
+import { acquireNodeLock } from '../../base/system/directory-lock.js'
+import { makeDurable } from '../../base/util/durable-file.js'
+import { exists } from '../../base/util/files.js'
+import { StrayErrors } from '../../base/util/stray-errors.js'
 import {
   checkPorts,
   contractPaths,
@@ -15,9 +16,8 @@ import {
   LOG_LEVELS,
   loadConfig,
   type NodeConfig
-} from '../../config/index.js'
+} from '../../engine/config/index.js'
 import type { RunningNode } from '../../node/index.js'
-import { acquireNodeLock } from '../../system/directory-lock.js'
 import { CliError } from '../errors.js'
 import { loadNode } from '../operator/node-api.js'
 import { listenAddress } from '../options.js'

@@ -2,7 +2,7 @@
 
 import { writeFile } from 'node:fs/promises'
 import type { Command } from 'commander'
-import { errorCodeOf } from '../../base/thrown.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import { readKeyFile } from '../../client/key-file.js'
 import type { KeyPair } from '../../client/keys.js'
 import { CliError, usageError } from '../errors.js'

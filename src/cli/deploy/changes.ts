@@ -1,11 +1,11 @@
 /** Describes how a new program differs from the one in force, so that an operator sees what `deploy` would approve. */
 import { isDeepStrictEqual } from 'node:util'
-import type { ProgramView } from '../../admin/index.js'
-import { formatBytes, formatCount } from '../../base/format.js'
-import { shellWord } from '../../base/shell-word.js'
-import { isNeed } from '../../config/index.js'
-import { findDeployedBinary } from '../../programs/command.js'
-import { PAGE_FOLDER } from '../../programs/page.js'
+import { formatBytes, formatCount } from '../../base/util/format.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { isNeed } from '../../engine/config/index.js'
+import { findDeployedBinary } from '../../governance/programs/command.js'
+import { PAGE_FOLDER } from '../../governance/programs/page.js'
+import type { ProgramView } from '../../operator/admin-api/index.js'
 import { hasHashedName } from '../../users/http/hashed-names.js'
 
 const LISTED_MAX = 40

@@ -1,7 +1,8 @@
 /** Prints what the program of a dry run has done to the data. */
-import { DEFAULT_DATABASE } from '../../admin/query.js'
-import { describeDataChange, needsBackup } from '../../base/data-change-words.js'
-import type { DataChange } from '../../debug/count-changes.js'
+
+import { describeDataChange, needsBackup } from '../../base/util/data-change-words.js'
+import { DEFAULT_DATABASE } from '../../operator/admin-api/query.js'
+import type { DataChange } from '../debug/count-changes.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
 

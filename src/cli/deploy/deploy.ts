@@ -10,31 +10,37 @@
  */
 
 import { stat } from 'node:fs/promises'
-import { AdminError, adminPost, adminRequest, type Deployment, type ProgramView } from '../../admin/index.js'
-import { statOrNull } from '../../base/files.js'
-import { errorCodeOf } from '../../base/thrown.js'
-import { describeGrantCost, formatNeeds, loadConfig, readRecoveries } from '../../config/index.js'
+import type { Hash } from '../../base/model/index.js'
+import { WIRE } from '../../base/model/wire.js'
+import { hasLeftRoot } from '../../base/system/credentials.js'
+import { refuseNewerFormat } from '../../base/system/directory-lock.js'
+import { asOwnerOf } from '../../base/system/directory-owner.js'
+import { statOrNull } from '../../base/util/files.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import { describeGrantCost, formatNeeds, loadConfig, readRecoveries } from '../../engine/config/index.js'
 import { findStoredFaults } from '../../governance/deploy/fault-watch.js'
 import { findLastDeploy, hasRun, isUndone, traceRollbacks, withoutUndone } from '../../governance/deploy/history.js'
 import { ProgramStore } from '../../governance/deploy/store.js'
-import type { Hash } from '../../model/index.js'
-import { WIRE } from '../../model/wire.js'
-import { checkBudget, raiseByConfigSet } from '../../programs/budget.js'
-import { CLOSING_ADVICE } from '../../programs/exposure.js'
-import { copyFiles } from '../../programs/files.js'
-import { holdsFirstData } from '../../programs/first-data.js'
-import { type FaultyFile, findFaults } from '../../programs/known-faults.js'
+import { checkBudget, raiseByConfigSet } from '../../governance/programs/budget.js'
+import { CLOSING_ADVICE } from '../../governance/programs/exposure.js'
+import { copyFiles } from '../../governance/programs/files.js'
+import { holdsFirstData } from '../../governance/programs/first-data.js'
+import { type FaultyFile, findFaults } from '../../governance/programs/known-faults.js'
 import {
   type ContractManifest,
   describeTooNew,
   manifestHash,
   withFilesForLinks,
   withoutFramesSetting
-} from '../../programs/manifest.js'
-import { hasLeftRoot } from '../../system/credentials.js'
-import { refuseNewerFormat } from '../../system/directory-lock.js'
-import { asOwnerOf } from '../../system/directory-owner.js'
+} from '../../governance/programs/manifest.js'
+import {
+  AdminError,
+  adminPost,
+  adminRequest,
+  type Deployment,
+  type ProgramView
+} from '../../operator/admin-api/index.js'
 import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, describePending, nameProgram, submitApproval, waitMsOf } from '../operator/approvals.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'

@@ -3,14 +3,14 @@
  * trial of a real deploy.
  */
 import { join } from 'node:path'
-import { adminPost, adminRequest, type ProgramView } from '../../admin/index.js'
-import { shellWord } from '../../base/shell-word.js'
-import { loadConfig, type NodeConfig } from '../../config/index.js'
+import type { Hash } from '../../base/model/index.js'
+import { shellWord } from '../../base/util/shell-word.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { selectLastWords } from '../../contract/run/hints.js'
-import type { TrialReport } from '../../debug/try-program.js'
+import { loadConfig, type NodeConfig } from '../../engine/config/index.js'
 import { findProgram } from '../../governance/deploy/store.js'
-import type { Hash } from '../../model/index.js'
+import { adminPost, adminRequest, type ProgramView } from '../../operator/admin-api/index.js'
+import type { TrialReport } from '../debug/try-program.js'
 import { CliError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
@@ -71,7 +71,7 @@ export async function tryOnCopy(
     backUp: (path: string) =>
       adminPost(dir, '/v1/backup', { path, keys: false }, { timeoutMs: LONG_TASK_TIMEOUT_MS, signal })
   }
-  const { tryProgram } = await import('../../debug/try-program.js')
+  const { tryProgram } = await import('../debug/try-program.js')
   return await tryProgram(program, node, { workDir: join(workDir, 'trial'), isTrusted }, signal)
 }
 

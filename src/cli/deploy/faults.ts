@@ -1,9 +1,9 @@
 /**
  * Reports the known faults of a program to be deployed, such as an outdated library. A fault that would destroy data
- * refuses the deploy, and any other is a warning. src/programs/known-faults.ts has the list.
+ * refuses the deploy, and any other is a warning. src/governance/programs/known-faults.ts has the list.
  */
-import { describeProgramFault, type ProgramFault } from '../../model/program-fault.js'
-import { checkKnownFaults, type FaultyFile, formatFault, reportFaults } from '../../programs/known-faults.js'
+import { describeProgramFault, type ProgramFault } from '../../base/model/program-fault.js'
+import { checkKnownFaults, type FaultyFile, formatFault, reportFaults } from '../../governance/programs/known-faults.js'
 import { CliError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'
 

@@ -4,9 +4,9 @@
  * tells the operator how to go back.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminRequest, type Deployment, type LedgerView } from '../../admin/index.js'
-import { shellWord } from '../../base/shell-word.js'
+import { shellWord } from '../../base/util/shell-word.js'
 import { traceRollbacks } from '../../governance/deploy/history.js'
+import { adminRequest, type Deployment, type LedgerView } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { nameProgram } from '../operator/approvals.js'
 import { refuseUndone } from './undone.js'

@@ -3,10 +3,10 @@
  * shows whether one has moved, and a deploy does not run it unasked, since it may reach other services.
  */
 import { join } from 'node:path'
-import { findTexts, listFilesBelow } from '../../base/file-texts.js'
-import { statOrNull } from '../../base/files.js'
+import type { Hash } from '../../base/model/index.js'
+import { findTexts, listFilesBelow } from '../../base/util/file-texts.js'
+import { statOrNull } from '../../base/util/files.js'
 import { ProgramStore } from '../../governance/deploy/store.js'
-import type { Hash } from '../../model/index.js'
 import { printNote } from '../terminal/output.js'
 
 /** Of the libraries that keep checksums, only those that do not look for a moved step have this text. */

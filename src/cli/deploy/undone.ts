@@ -4,9 +4,9 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { AdminError, adminRequest, type UndoneDeploy } from '../../admin/index.js'
+import type { Hash } from '../../base/model/index.js'
 import { selectLastWords } from '../../contract/run/hints.js'
-import type { Hash } from '../../model/index.js'
+import { AdminError, adminRequest, type UndoneDeploy } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { nameProgram } from '../operator/approvals.js'
 import { printable, printNote } from '../terminal/output.js'

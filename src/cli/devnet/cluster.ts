@@ -3,8 +3,8 @@
  * the second kills them, and the third exits without cleaning up.
  */
 import { once } from 'node:events'
-import { formatCount } from '../../base/format.js'
-import { shellWord } from '../../base/shell-word.js'
+import { formatCount } from '../../base/util/format.js'
+import { shellWord } from '../../base/util/shell-word.js'
 import { CliError } from '../errors.js'
 import { onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { printLine, printNote } from '../terminal/output.js'

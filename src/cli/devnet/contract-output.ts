@@ -2,8 +2,8 @@
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
-import { contractPaths } from '../../config/index.js'
-import { LOG_FILES } from '../../logs/index.js'
+import { LOG_FILES } from '../../base/logs/index.js'
+import { contractPaths } from '../../engine/config/index.js'
 import { printable } from '../terminal/output.js'
 
 const POLL_MS = 100

@@ -3,8 +3,8 @@
  * of a local network. `devnet`, `dev` and `check` use it.
  */
 import { basename, join, resolve } from 'node:path'
-import { exists, statOrNull } from '../../base/files.js'
-import { findInPath, isNeed } from '../../config/index.js'
+import { exists, statOrNull } from '../../base/util/files.js'
+import { findInPath, isNeed } from '../../engine/config/index.js'
 import { CliError } from '../errors.js'
 import { checkProgram } from '../operator/own-program.js'
 import { type AdapterFlags, isAdapter } from '../project/adapters/choice.js'

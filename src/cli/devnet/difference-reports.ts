@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../base/log-events.js'
-import { parseLogFields } from '../../logs/index.js'
+import { parseLogFields } from '../../base/logs/index.js'
+import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../base/util/log-events.js'
 import { printable } from '../terminal/output.js'
 import type { NodeProcess } from './node-process.js'
 

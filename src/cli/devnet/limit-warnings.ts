@@ -1,4 +1,4 @@
-import { parseLogFields } from '../../logs/index.js'
+import { parseLogFields } from '../../base/logs/index.js'
 import { printable } from '../terminal/output.js'
 import type { NodeProcess } from './node-process.js'
 

@@ -9,10 +9,13 @@ import { readdir, readFile, rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
-import { makeDurable, replaceFile } from '../../base/durable-file.js'
-import { makeDirs, removeAll, withTempDir } from '../../base/files.js'
-import { formatCount } from '../../base/format.js'
-import { errorCodeOf } from '../../base/thrown.js'
+import { createKeyPair } from '../../base/crypto/index.js'
+import { WIRE } from '../../base/model/wire.js'
+import { acquireNodeLock, refuseNewerFormat } from '../../base/system/directory-lock.js'
+import { makeDurable, replaceFile } from '../../base/util/durable-file.js'
+import { makeDirs, removeAll, withTempDir } from '../../base/util/files.js'
+import { formatCount } from '../../base/util/format.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import {
   createContractDir,
   isDeployed,
@@ -20,10 +23,7 @@ import {
   parseConfigText,
   readConfigText,
   writeConfig
-} from '../../config/index.js'
-import { createKeyPair } from '../../crypto/index.js'
-import { WIRE } from '../../model/wire.js'
-import { acquireNodeLock, refuseNewerFormat } from '../../system/directory-lock.js'
+} from '../../engine/config/index.js'
 import { CliError, usageError } from '../errors.js'
 import { peerIdOf } from '../operator/identity.js'
 import type { AdapterFlags } from '../project/adapters/choice.js'

@@ -1,8 +1,8 @@
 /** Assigns the loopback ports of a local network's nodes, and finds a free range for them. */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
-import { formatCount } from '../../base/format.js'
-import { tryPort } from '../../config/index.js'
+import { formatCount } from '../../base/util/format.js'
+import { tryPort } from '../../engine/config/index.js'
 import { CliError, usageError } from '../errors.js'
 
 export const HOST = '127.0.0.1'

@@ -7,6 +7,11 @@
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, InvalidArgumentError } from 'commander'
+import type { ConfigApproval } from '../../base/model/index.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import { AGREED_KEYS } from '../../engine/config/index.js'
+import type { NodeNames } from '../../engine/config/names.js'
 import {
   AdminError,
   type ApprovalResult,
@@ -15,12 +20,7 @@ import {
   type ConfigView,
   NOT_READY_YET,
   type PendingChangeView
-} from '../../admin/index.js'
-import { shellWord } from '../../base/shell-word.js'
-import { AGREED_KEYS } from '../../config/index.js'
-import type { NodeNames } from '../../config/names.js'
-import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import type { ConfigApproval } from '../../model/index.js'
+} from '../../operator/admin-api/index.js'
 import { CliError, EXIT } from '../errors.js'
 import { requireContractDir, seconds } from '../options.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'

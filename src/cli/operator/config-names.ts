@@ -1,7 +1,8 @@
 /** Turns the name and value of `config set` into an approval, or explains how that setting is changed instead. */
-import { messageOf } from '../../base/thrown.js'
-import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEY_NAMES, CONFIG_KEYS, nearestWord } from '../../config/index.js'
-import type { ConfigApproval } from '../../model/index.js'
+
+import type { ConfigApproval } from '../../base/model/index.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEY_NAMES, CONFIG_KEYS, nearestWord } from '../../engine/config/index.js'
 import { CliError, usageError } from '../errors.js'
 
 /** Explains how to change a key of hp.cfg that `config set` does not handle. */

@@ -1,5 +1,5 @@
 /** Warns that a command's data comes from a node that is cut off. The note goes to stderr, which scripts do not parse. */
-import { AdminError, adminRequest } from '../../admin/index.js'
+import { AdminError, adminRequest } from '../../operator/admin-api/index.js'
 import { formatSeconds, printNote } from '../terminal/output.js'
 
 export async function noteIfCutOff(dir: string): Promise<void> {

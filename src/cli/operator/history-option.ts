@@ -1,8 +1,8 @@
 /** Reads the option `--history` of `new` and `join`, which becomes `history` in hp.cfg. */
 import { InvalidArgumentError } from 'commander'
-import { hasThousandsPoint, isDuration, spellOutAmbiguous } from '../../base/duration.js'
-import { HISTORY_MIN } from '../../config/index.js'
-import type { History } from '../../model/history.js'
+import type { History } from '../../base/model/history.js'
+import { hasThousandsPoint, isDuration, spellOutAmbiguous } from '../../base/util/duration.js'
+import { HISTORY_MIN } from '../../engine/config/index.js'
 
 const HISTORY_MAX = 10_000_000
 

@@ -1,8 +1,8 @@
 /** Chooses the few addresses of an invitation. Nobody knows where the new node is, so they serve as many places as they can. */
 
-import type { NodeStatus } from '../../admin/index.js'
 import { isLoopback, isRelayed, needsRelay } from '../../network/addresses/addresses.js'
 import { isPublicRealm, onePerRealm, realmOf } from '../../network/addresses/realms.js'
+import type { NodeStatus } from '../../operator/admin-api/index.js'
 import { ADDRESSES_MAX } from './invitation-line.js'
 
 const isPublic = (address: string): boolean => isPublicRealm(realmOf(address))

@@ -12,11 +12,11 @@ import {
   hashOf,
   hashToBytes,
   LIMITS
-} from '../../codec/index.js'
-import * as pb from '../../codec/pb/join.js'
-import { blake3Hex } from '../../crypto/index.js'
-import type { Hash, PublicKey } from '../../model/index.js'
-import { formatNetworkId, type NamedValidators, parseNetworkId } from '../../model/network-id.js'
+} from '../../base/codec/index.js'
+import * as pb from '../../base/codec/pb/join.js'
+import { blake3Hex } from '../../base/crypto/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import { formatNetworkId, type NamedValidators, parseNetworkId } from '../../base/model/network-id.js'
 import { CliError, usageError } from '../errors.js'
 import { formatTime } from '../terminal/output.js'
 import { INVITATION_PREFIX } from '../terminal/pasted.js'

@@ -3,9 +3,9 @@
  * one-time key. Its "holder" is the node that has joined with that key.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminPost, adminRequest, type InvitationRequest } from '../../admin/index.js'
-import { createKeyPair } from '../../crypto/index.js'
-import type { PublicKey } from '../../model/index.js'
+import { createKeyPair } from '../../base/crypto/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { adminPost, adminRequest, type InvitationRequest } from '../../operator/admin-api/index.js'
 import { CliError, usageError } from '../errors.js'
 import { requireContractDir } from '../options.js'
 import { formatTime, printLine, printValue } from '../terminal/output.js'

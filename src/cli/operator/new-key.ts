@@ -2,9 +2,10 @@
  * Advice after `rekey` or `restore` has given a directory a new key: the network does not know that key, so the
  * operator must have it admitted, and perhaps have the old one removed.
  */
-import type { RekeyResult } from '../../config/index.js'
+
+import type { ConsensusConfig } from '../../base/model/index.js'
 import { quorumOf } from '../../consensus/quorum.js'
-import type { ConsensusConfig } from '../../model/index.js'
+import type { RekeyResult } from '../../engine/config/index.js'
 import { withLedgersIfAny } from './node-api.js'
 
 export const loadRekey = () => import('../../operator/offline/rekey.js')

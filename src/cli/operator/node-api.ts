@@ -3,13 +3,13 @@
  * itself only if no node answers.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { AdminError, adminRequest, type LedgerRef } from '../../admin/index.js'
-import { withOpen } from '../../base/files.js'
-import type { LedgerView } from '../../ledger/index.js'
-import type { Hash } from '../../model/index.js'
+import type { Hash } from '../../base/model/index.js'
+import { DirectoryError } from '../../base/system/directory-error.js'
+import { hasLedgers } from '../../base/system/directory-owner.js'
+import { withOpen } from '../../base/util/files.js'
+import type { LedgerView } from '../../engine/ledger/index.js'
 import type { openOfflineLedgers } from '../../node/index.js'
-import { DirectoryError } from '../../system/directory-error.js'
-import { hasLedgers } from '../../system/directory-owner.js'
+import { AdminError, adminRequest, type LedgerRef } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { requireContractDir } from '../options.js'
 import { printNote } from '../terminal/output.js'
@@ -19,7 +19,7 @@ export type OfflineLedgers = Awaited<ReturnType<typeof openOfflineLedgers>>
 
 // These modules are loaded on demand, so that short commands start quickly.
 export const loadNode = () => import('../../node/index.js')
-export const loadBackup = () => import('../../backup/index.js')
+export const loadBackup = () => import('../../operator/backup/index.js')
 
 /** A start can take minutes if the node must first hash a large state. */
 const START_WAIT_MS = 300_000

@@ -2,12 +2,13 @@
  * The nicknames that an operator gives to public keys with `peers name`. They are stored in hp.cfg, and are local to
  * that node.
  */
-import { writeConfig } from '../../config/create.js'
-import { ConfigError } from '../../config/index.js'
-import { type NodeNames, namesKey } from '../../config/names.js'
-import { parseConfigText, readConfigText, readNodeNames } from '../../config/read.js'
-import { WrongValue } from '../../config/specs.js'
-import type { PublicKey } from '../../model/index.js'
+
+import type { PublicKey } from '../../base/model/index.js'
+import { writeConfig } from '../../engine/config/create.js'
+import { ConfigError } from '../../engine/config/index.js'
+import { type NodeNames, namesKey } from '../../engine/config/names.js'
+import { parseConfigText, readConfigText, readNodeNames } from '../../engine/config/read.js'
+import { WrongValue } from '../../engine/config/specs.js'
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
 

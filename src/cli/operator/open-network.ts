@@ -1,4 +1,4 @@
-import { describeExposure } from '../../programs/exposure.js'
+import { describeExposure } from '../../governance/programs/exposure.js'
 import { printNote } from '../terminal/output.js'
 
 /** Warns before a server that runs under an adapter is put into an open network, whose ledgers anybody can fetch. */

@@ -8,12 +8,12 @@
 import { constants } from 'node:fs'
 import { access, readFile, realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
-import { adviseOnNotExecutable } from '../../base/executable.js'
-import { isFile, isReachable, statOrNull } from '../../base/files.js'
-import { shellWord } from '../../base/shell-word.js'
-import { findInPath } from '../../config/index.js'
+import { adviseOnNotExecutable } from '../../base/util/executable.js'
+import { isFile, isReachable, statOrNull } from '../../base/util/files.js'
+import { shellWord } from '../../base/util/shell-word.js'
 import { isInSystem } from '../../contract/sandbox/system-paths.js'
 import { checkShebang } from '../../contract/shebang.js'
+import { findInPath } from '../../engine/config/index.js'
 import { CliError } from '../errors.js'
 
 /** Matches a path in the new contract directory, where the operator will put the program later. */

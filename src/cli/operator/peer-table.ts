@@ -1,7 +1,8 @@
 /** Formats the brief and the wide table of `hp-p2p peers`. */
-import type { PeerRow } from '../../admin/index.js'
-import { formatBytes } from '../../base/format.js'
-import type { NodeNames } from '../../config/names.js'
+
+import { formatBytes } from '../../base/util/format.js'
+import type { NodeNames } from '../../engine/config/names.js'
+import type { PeerRow } from '../../operator/admin-api/index.js'
 import { formatMs, formatTime, formatYesNo, printable } from '../terminal/output.js'
 import { type Column, formatTable } from '../terminal/table.js'
 import { terminalWidth, wrapText } from '../terminal/terminal.js'

@@ -3,7 +3,7 @@
  * command trusts it only if the user names its hash.
  */
 import { InvalidArgumentError, Option } from 'commander'
-import type { Hash } from '../../model/index.js'
+import type { Hash } from '../../base/model/index.js'
 import { readHex32 } from '../terminal/pasted.js'
 
 export interface RecoveryOption {

@@ -2,9 +2,9 @@
 
 import { symlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { QUERY_SECONDS, type QueryReader, type QueryRequest } from '../../admin/query.js'
-import { parseBody, QUERY } from '../../admin/requests.js'
-import { extractState, type StoredState, withStoppedState } from '../../backup/stored-state.js'
+import { QUERY_SECONDS, type QueryReader, type QueryRequest } from '../../operator/admin-api/query.js'
+import { parseBody, QUERY } from '../../operator/admin-api/requests.js'
+import { extractState, type StoredState, withStoppedState } from '../../operator/backup/stored-state.js'
 import { checkRequest } from '../../operator/queries.js'
 import { describeOverdue, readFromProcess } from '../../operator/query-process.js'
 import { withInputFile } from '../named-file.js'

@@ -1,6 +1,6 @@
 /** Tries the addresses of an invitation in turn, and chooses the error with which `join` ends if none works. */
 
-import { errorCodeOf, messageOf } from '../../base/thrown.js'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { printable } from '../terminal/output.js'
 
 /** A failed dial has the transport's error as its cause. A relay's answer has none. */

@@ -4,12 +4,12 @@
  */
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { tryParseJson } from '../../base/json.js'
-import { isJsonObject } from '../../config/index.js'
+import { tryParseJson } from '../../base/util/json.js'
 import { UPDATE_LIBRARY } from '../../contract/run/hints.js'
 import { NO_NETWORK } from '../../contract/sandbox/hidden.js'
-import type { Listing } from '../../programs/listing.js'
-import { type ContractFile, hasBelow, type ProgramCommand } from '../../programs/manifest.js'
+import { isJsonObject } from '../../engine/config/index.js'
+import type { Listing } from '../../governance/programs/listing.js'
+import { type ContractFile, hasBelow, type ProgramCommand } from '../../governance/programs/manifest.js'
 
 /** A program may need a file of such a name, so it is not left out as a hidden one is. */
 const LIKE_SECRET =

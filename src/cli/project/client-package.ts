@@ -1,8 +1,8 @@
 /** `hp-p2p client --package`: writes the npm package without the node, for an application that only calls a contract. */
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ifThere } from '../../base/files.js'
-import { tryParseJson } from '../../base/json.js'
+import { ifThere } from '../../base/util/files.js'
+import { tryParseJson } from '../../base/util/json.js'
 import { CliError } from '../errors.js'
 import { writePackage } from './libraries.js'
 

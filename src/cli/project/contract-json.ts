@@ -2,7 +2,7 @@
 import { readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type AdapterOptions, OPTION_NAMES } from '../../adapters/options.js'
-import { errorCodeOf } from '../../base/thrown.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import {
   CONFIG_KEYS,
   ConfigError,
@@ -11,9 +11,9 @@ import {
   isJsonObject,
   nearestWord,
   SETTING_KEYS
-} from '../../config/index.js'
-import { findJsonProblem } from '../../config/json.js'
-import { showValue, WrongValue } from '../../config/specs.js'
+} from '../../engine/config/index.js'
+import { findJsonProblem } from '../../engine/config/json.js'
+import { showValue, WrongValue } from '../../engine/config/specs.js'
 import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
 import { readDataPaths } from './adapters/data.js'
 import { readIncludedPaths } from './include.js'

@@ -6,7 +6,7 @@
  */
 import { mkdtemp, realpath } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { exists, ifThere, makeDirs } from '../../base/files.js'
+import { exists, ifThere, makeDirs } from '../../base/util/files.js'
 import { CliError } from '../errors.js'
 import { type BuildOptions, buildProject } from './build.js'
 import { CONTRACT_JSON, readContractJson } from './contract-json.js'

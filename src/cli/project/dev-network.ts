@@ -1,11 +1,11 @@
 /** The local network that `hp-p2p dev` keeps in a project's .devnet folder, so that the state lasts between runs. */
 
 import { join } from 'node:path'
-import { listIfThere, removeAll } from '../../base/files.js'
-import { formatCount } from '../../base/format.js'
-import { messageOf } from '../../base/thrown.js'
-import { CONFIG_KEYS, isContractDir } from '../../config/index.js'
-import { acquireNodeLock, refuseNewerFormat } from '../../system/directory-lock.js'
+import { acquireNodeLock, refuseNewerFormat } from '../../base/system/directory-lock.js'
+import { listIfThere, removeAll } from '../../base/util/files.js'
+import { formatCount } from '../../base/util/format.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { CONFIG_KEYS, isContractDir } from '../../engine/config/index.js'
 import { type Contract, contractOf } from '../devnet/contract.js'
 import { type Network, openNetwork } from '../devnet/network.js'
 import { DEFAULT_NODES, findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.js'

@@ -7,7 +7,7 @@
  */
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { messageOf } from '../../base/thrown.js'
+import { messageOf } from '../../base/util/thrown.js'
 import { loadOrCreateKeyFile } from '../../client/node.js'
 import { Cluster, runCluster } from '../devnet/cluster.js'
 import { ContractOutput } from '../devnet/contract-output.js'

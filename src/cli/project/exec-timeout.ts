@@ -1,8 +1,8 @@
 /** The option `--exectimeout` of the commands that found a network from a project. */
 import { Option } from 'commander'
-import { CONFIG_RANGES } from '../../codec/limits.js'
-import { checkBudget, raiseByOption } from '../../programs/budget.js'
-import type { ProgramCommand } from '../../programs/manifest.js'
+import { CONFIG_RANGES } from '../../base/codec/limits.js'
+import { checkBudget, raiseByOption } from '../../governance/programs/budget.js'
+import type { ProgramCommand } from '../../governance/programs/manifest.js'
 import { wholeNumber } from '../options.js'
 import { printNote } from '../terminal/output.js'
 

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { CONTRACT_FILES_MAX } from '../../programs/manifest.js'
+import { CONTRACT_FILES_MAX } from '../../governance/programs/manifest.js'
 import { CliError } from '../errors.js'
 
 /** This leaves room for the folders and links of the largest program. */

@@ -4,10 +4,10 @@
  */
 import { isUtf8 } from 'node:buffer'
 import { open, readFile, stat } from 'node:fs/promises'
-import { readRange, withOpen } from '../../base/files.js'
-import { isJson } from '../../base/json.js'
-import { messageOf } from '../../base/thrown.js'
-import type { Listing } from '../../programs/listing.js'
+import { readRange, withOpen } from '../../base/util/files.js'
+import { isJson } from '../../base/util/json.js'
+import { messageOf } from '../../base/util/thrown.js'
+import type { Listing } from '../../governance/programs/listing.js'
 import { type FirstState, placeOf } from './first-state.js'
 
 const KEY_FILES = 'state/kv/'

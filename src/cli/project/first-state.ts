@@ -4,8 +4,8 @@
  */
 import { cp, readdir, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { findOmission } from '../../programs/left-out.js'
-import { checkLinkTarget } from '../../state/tree/tree.js'
+import { checkLinkTarget } from '../../engine/state/tree/tree.js'
+import { findOmission } from '../../governance/programs/left-out.js'
 import { CliError } from '../errors.js'
 
 export interface FirstState {

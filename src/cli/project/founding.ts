@@ -4,11 +4,11 @@
  * project's files.
  */
 import { basename, join } from 'node:path'
-import { findTexts, listFilesBelow } from '../../base/file-texts.js'
-import { findEdition } from '../../compat/edition.js'
-import { DEFAULT_CONTRACT_ID } from '../../config/index.js'
-import { BRISK_ROUNDTIME_MS, QUIET_ROUNDTIME_MS } from '../../model/pace.js'
-import { WIRE } from '../../model/wire.js'
+import { findEdition } from '../../base/compat/edition.js'
+import { BRISK_ROUNDTIME_MS, QUIET_ROUNDTIME_MS } from '../../base/model/pace.js'
+import { WIRE } from '../../base/model/wire.js'
+import { findTexts, listFilesBelow } from '../../base/util/file-texts.js'
+import { DEFAULT_CONTRACT_ID } from '../../engine/config/index.js'
 import { unwrap } from './adapters/wrap.js'
 import { readContractJson } from './contract-json.js'
 import { findProjectEdition } from './libraries.js'

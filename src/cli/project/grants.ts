@@ -4,8 +4,8 @@
  * into that node's hp.cfg. Only the author's local networks grant everything.
  */
 import { type Command, InvalidArgumentError } from 'commander'
-import { shellWord } from '../../base/shell-word.js'
-import { messageOf } from '../../base/thrown.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { messageOf } from '../../base/util/thrown.js'
 import {
   DEFAULT_GRANTS,
   findUnmetNeeds,
@@ -15,7 +15,7 @@ import {
   NEED_KEYS,
   NETWORK_ENDS_READS,
   parseSettings
-} from '../../config/index.js'
+} from '../../engine/config/index.js'
 import { CliError } from '../errors.js'
 import { collect } from '../options.js'
 import { printable, printNote } from '../terminal/output.js'

@@ -3,11 +3,11 @@
  * approves on all nodes, and waits for the program's trial, which is its first execution.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminPost, adminRequest, type Deployment, type UndoneDeploy } from '../../admin/index.js'
+import { WIRE } from '../../base/model/wire.js'
 import { ProgramStore } from '../../governance/deploy/store.js'
-import { WIRE } from '../../model/wire.js'
-import { copyFiles } from '../../programs/files.js'
-import { manifestHash } from '../../programs/manifest.js'
+import { copyFiles } from '../../governance/programs/files.js'
+import { manifestHash } from '../../governance/programs/manifest.js'
+import { adminPost, adminRequest, type Deployment, type UndoneDeploy } from '../../operator/admin-api/index.js'
 import { findUndone } from '../deploy/undone.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { CliError } from '../errors.js'

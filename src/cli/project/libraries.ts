@@ -1,10 +1,10 @@
 /** The files of this package that projects hold as copies. A copy needs no registry, and is the same on every node. */
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { makeDurable, replaceFile } from '../../base/durable-file.js'
-import { exists, makeDirs } from '../../base/files.js'
-import { PACKAGE_DIR } from '../../base/package.js'
-import { EDITIONS, type Edition, editionOf, withEdition } from '../../compat/library-source.js'
+import { EDITIONS, type Edition, editionOf, withEdition } from '../../base/compat/library-source.js'
+import { makeDurable, replaceFile } from '../../base/util/durable-file.js'
+import { exists, makeDirs } from '../../base/util/files.js'
+import { PACKAGE_DIR } from '../../base/util/package.js'
 import { CliError } from '../errors.js'
 
 /** Each file's text, by its place in the project. */
@@ -28,7 +28,7 @@ const COPIES = {
 }
 
 const PACKAGED_CONTRACT = 'dist/sdk/contract.js'
-/** The files that record an edition: the release that the project was written for (compat/library-source.ts). */
+/** The files that record an edition: the release that the project was written for (base/compat/library-source.ts). */
 const CONTRACT_LIBRARIES = ['bin/hp-contract.mjs', 'bin/hp_contract.py', 'hp/hp.go', `${VENDORED}/${PACKAGED_CONTRACT}`]
 
 export type LibraryName = keyof typeof COPIES | 'package'

@@ -1,5 +1,5 @@
 /** Keeps the secret keys of nodes out of a program and a first state, which every peer can fetch. */
-import { findSecretKeys, HOLDS_NODE_KEY, isNodeKey } from '../../programs/secret-keys.js'
+import { findSecretKeys, HOLDS_NODE_KEY, isNodeKey } from '../../governance/programs/secret-keys.js'
 import { CliError } from '../errors.js'
 
 /**

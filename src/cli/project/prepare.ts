@@ -12,14 +12,19 @@ import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, join, relative, resolve } from 'node:path'
 import { findCoveredData } from '../../adapters/local.js'
 import { type AdapterName, describeIdleOptions } from '../../adapters/options.js'
-import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/files.js'
-import { messageOf } from '../../base/thrown.js'
-import { toSettings } from '../../config/index.js'
-import { copyFiles, holds } from '../../programs/files.js'
-import { emptyFolder } from '../../programs/folders.js'
-import { hasSecretName, isIncludable } from '../../programs/left-out.js'
-import { type Listing, listProgram } from '../../programs/listing.js'
-import { type ContractManifest, decodeManifest, encodeManifest, type ProgramCommand } from '../../programs/manifest.js'
+import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/util/files.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { toSettings } from '../../engine/config/index.js'
+import { copyFiles, holds } from '../../governance/programs/files.js'
+import { emptyFolder } from '../../governance/programs/folders.js'
+import { hasSecretName, isIncludable } from '../../governance/programs/left-out.js'
+import { type Listing, listProgram } from '../../governance/programs/listing.js'
+import {
+  type ContractManifest,
+  decodeManifest,
+  encodeManifest,
+  type ProgramCommand
+} from '../../governance/programs/manifest.js'
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
 import { withBytecode } from './adapters/bytecode.js'

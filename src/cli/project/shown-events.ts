@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { parseCursor } from '../../base/codec/events/cursor.js'
 import type { HotPocketClient, Subscription } from '../../client/node.js'
-import { parseCursor } from '../../codec/events/cursor.js'
 import type { Answer } from '../user/session.js'
 import { formatEvent } from '../user/subscribe.js'
 

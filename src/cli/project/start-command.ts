@@ -4,11 +4,11 @@
  */
 import { stat } from 'node:fs/promises'
 import { basename, dirname, isAbsolute, join, normalize, relative, resolve } from 'node:path'
-import { isFile } from '../../base/files.js'
+import { isFile } from '../../base/util/files.js'
 import { checkShebang } from '../../contract/shebang.js'
-import { isIncludable, isLeftOut, isPipScriptFolder } from '../../programs/left-out.js'
-import type { Listing } from '../../programs/listing.js'
-import type { ContractFile, ProgramCommand } from '../../programs/manifest.js'
+import { isIncludable, isLeftOut, isPipScriptFolder } from '../../governance/programs/left-out.js'
+import type { Listing } from '../../governance/programs/listing.js'
+import type { ContractFile, ProgramCommand } from '../../governance/programs/manifest.js'
 import { CliError } from '../errors.js'
 import { type AdapterChoice, isAdapter, splitWords } from './adapters/choice.js'
 

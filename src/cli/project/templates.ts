@@ -1,7 +1,7 @@
 /** The project templates of `hp-p2p init`: one for each language, and a web application. Their files are in templates/. */
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { PACKAGE_DIR } from '../../base/package.js'
+import { PACKAGE_DIR } from '../../base/util/package.js'
 import { CliError } from '../errors.js'
 import { type LibraryName, type ProjectFiles, renderLibraries, VENDORED } from './libraries.js'
 

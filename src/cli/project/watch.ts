@@ -1,8 +1,8 @@
 /** The loop of `hp-p2p dev` that polls a project for edits, and deploys each to the local network. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminRequest } from '../../admin/index.js'
-import { messageOf } from '../../base/thrown.js'
-import { isNeed } from '../../config/index.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { isNeed } from '../../engine/config/index.js'
+import { adminRequest } from '../../operator/admin-api/index.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { printable, printableLines } from '../terminal/output.js'
 import { installProgram, UndoneError } from './install.js'

@@ -3,7 +3,7 @@
  * Markdown code block, or as UTF-16. This file extracts them, or explains what went wrong in saving. It verifies
  * nothing.
  */
-import { tryParseJson } from '../../base/json.js'
+import { tryParseJson } from '../../base/util/json.js'
 
 /** The largest request and the largest answer fit, in base64. */
 export const FILE_BYTES_MAX = 192 * 1024 * 1024

@@ -7,7 +7,10 @@
  */
 import { chmod, chown, lstat, realpath, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { exists, ifThere, listIfThere, makeDirs } from '../../base/files.js'
+import { asUser, type User } from '../../base/system/credentials.js'
+import { findNodeProcess, refuseNewerFormat } from '../../base/system/directory-lock.js'
+import { withWalk } from '../../base/system/path-walk.js'
+import { exists, ifThere, listIfThere, makeDirs } from '../../base/util/files.js'
 import {
   checkPorts,
   contractPaths,
@@ -16,10 +19,7 @@ import {
   parseConfigText,
   readConfigText,
   writeConfig
-} from '../../config/index.js'
-import { asUser, type User } from '../../system/credentials.js'
-import { findNodeProcess, refuseNewerFormat } from '../../system/directory-lock.js'
-import { withWalk } from '../../system/path-walk.js'
+} from '../../engine/config/index.js'
 import { runDoctor } from '../commands/doctor.js'
 import { CliError } from '../errors.js'
 import { findNodeOwner } from '../sudo/owners.js'

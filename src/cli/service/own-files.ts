@@ -4,8 +4,8 @@
  */
 import { createHash } from 'node:crypto'
 import { lstat, readFile } from 'node:fs/promises'
-import { replaceFile } from '../../base/durable-file.js'
-import { ifThere } from '../../base/files.js'
+import { replaceFile } from '../../base/util/durable-file.js'
+import { ifThere } from '../../base/util/files.js'
 import { CliError } from '../errors.js'
 
 /** Later releases must recognise this line, so its words cannot change. */

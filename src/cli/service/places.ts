@@ -2,8 +2,8 @@
 
 import { readdirSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { isAbsence } from '../../base/files.js'
-import { isWithin } from '../../base/is-within.js'
+import { isAbsence } from '../../base/util/files.js'
+import { isWithin } from '../../base/util/is-within.js'
 import { usageError } from '../errors.js'
 
 export const ACCOUNT = 'hp-p2p'

@@ -1,7 +1,7 @@
 /** A change of the machine as a list of steps. `--dry-run` prints the same list that a real run carries out. */
 import { open } from 'node:fs/promises'
-import { exists, withOpen } from '../../base/files.js'
-import { tryLock } from '../../system/file-lock.js'
+import { tryLock } from '../../base/system/file-lock.js'
+import { exists, withOpen } from '../../base/util/files.js'
 import { CliError } from '../errors.js'
 import { printable, printLine } from '../terminal/output.js'
 

@@ -1,8 +1,8 @@
 /** `hp-p2p service remove` takes back the units and the site. The node's directory, its backups and the account stay. */
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { exists } from '../../base/files.js'
-import { asUser } from '../../system/credentials.js'
+import { asUser } from '../../base/system/credentials.js'
+import { exists } from '../../base/util/files.js'
 import { warnOfStandstill } from '../commands/stop.js'
 import { CliError } from '../errors.js'
 import { printLine, printNote } from '../terminal/output.js'

@@ -1,7 +1,8 @@
 /** Compares a node's ports with those of the machine's other services, which need not be running now. */
-import { messageOf } from '../../base/thrown.js'
-import { listPorts, loadConfig, type NodeConfig } from '../../config/index.js'
-import { asUser } from '../../system/credentials.js'
+
+import { asUser } from '../../base/system/credentials.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { listPorts, loadConfig, type NodeConfig } from '../../engine/config/index.js'
 import { CliError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'
 import { listServiceDirs, NODES, type Service } from './places.js'

@@ -1,7 +1,8 @@
 /** The line of `doctor` that says whether a service's domain leads to its node. */
-import type { DoctorCheck } from '../../admin/index.js'
-import { messageOf } from '../../base/thrown.js'
-import { loadConfig } from '../../config/index.js'
+
+import { messageOf } from '../../base/util/thrown.js'
+import { loadConfig } from '../../engine/config/index.js'
+import type { DoctorCheck } from '../../operator/admin-api/index.js'
 import { check } from '../../operator/doctor/check.js'
 import { formatSite, type Listener, sitePathOf } from './caddy.js'
 import { examineFile } from './own-files.js'

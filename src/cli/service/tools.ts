@@ -3,8 +3,8 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { stat } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
-import { errorCodeOf } from '../../base/thrown.js'
-import { asUser, becomeUser, ROOT, type User } from '../../system/credentials.js'
+import { asUser, becomeUser, ROOT, type User } from '../../base/system/credentials.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import { CliError } from '../errors.js'
 
 /** The PATH that systemd gives a service. */

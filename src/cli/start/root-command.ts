@@ -1,6 +1,6 @@
 /** The settings that all commands inherit, and the wording of the usage errors that commander detects. */
 import type { Command } from 'commander'
-import { VERSION } from '../../base/package.js'
+import { VERSION } from '../../base/util/package.js'
 import { DEFAULT_DIR_HELP, DefaultDirCommand } from '../default-dir.js'
 import { printable } from '../terminal/output.js'
 import { hideSecrets } from '../terminal/pasted.js'

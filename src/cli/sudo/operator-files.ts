@@ -7,11 +7,11 @@ import { constants } from 'node:fs'
 import { access, type FileHandle, lstat, open, realpath, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
-import { syncDir } from '../../base/durable-file.js'
-import { ifThere, withOpen } from '../../base/files.js'
-import { errorCodeOf } from '../../base/thrown.js'
-import { asUser, hasLeftRoot, ROOT } from '../../system/credentials.js'
-import { withWalk } from '../../system/path-walk.js'
+import { asUser, hasLeftRoot, ROOT } from '../../base/system/credentials.js'
+import { withWalk } from '../../base/system/path-walk.js'
+import { syncDir } from '../../base/util/durable-file.js'
+import { ifThere, withOpen } from '../../base/util/files.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import { CliError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
 import { isHidden, isServiceDir } from '../service/places.js'
@@ -68,7 +68,7 @@ export function requireNewFile(path: string): Promise<void> {
 
 /** Copies a file for the user who has called sudo. The copy gets its name only when it is complete. */
 export async function saveOperatorFile(source: FileHandle, path: string, nodeDir: string): Promise<void> {
-  const { requireSpare } = await import('../../system/disk-reserve.js')
+  const { requireSpare } = await import('../../base/system/disk-reserve.js')
   const { uid, gid } = findCaller()
   const save = async (folder: string, signal: AbortSignal) => {
     const use = { what: 'the file', otherwise: 'name another disk', nodeDir }

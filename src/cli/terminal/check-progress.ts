@@ -2,8 +2,8 @@
  * Shows the progress of `check` on standard error. A terminal gets one line that is rewritten. A pipe, such as the log of
  * a CI job, gets a line for each activity, and another whenever one lasts.
  */
-import { formatCount } from '../../base/format.js'
-import { Progress } from '../../debug/check/progress.js'
+import { formatCount } from '../../base/util/format.js'
+import { Progress } from '../debug/check/progress.js'
 import { formatSeconds, printable } from './output.js'
 
 const TERMINAL_MS = 250

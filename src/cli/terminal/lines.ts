@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from 'node:buffer'
 import { createInterface } from 'node:readline'
-import { messageOf } from '../../base/thrown.js'
+import { messageOf } from '../../base/util/thrown.js'
 import type { HotPocketClient } from '../../client/node.js'
 import { CliError } from '../errors.js'
 import { type Answer, type Signing, UserSession } from '../user/session.js'

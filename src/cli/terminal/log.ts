@@ -5,10 +5,10 @@
 import { existsSync, fstatSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { type DestinationStream, type Level, type Logger, multistream, pino } from 'pino'
-import { printableJson } from '../../base/printable-json.js'
-import { contractPaths, LOG_LEVELS, type LogLevel, type NodeConfig } from '../../config/index.js'
+import { LOG_FILES, type LogEntry, parseLogLine } from '../../base/logs/index.js'
+import { printableJson } from '../../base/util/printable-json.js'
 import { LogFile } from '../../contract/log-files.js'
-import { LOG_FILES, type LogEntry, parseLogLine } from '../../logs/index.js'
+import { contractPaths, LOG_LEVELS, type LogLevel, type NodeConfig } from '../../engine/config/index.js'
 import { printable } from './output.js'
 
 export const LOG_FORMATS = ['auto', 'text', 'json'] as const

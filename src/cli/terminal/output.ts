@@ -2,7 +2,7 @@
  * Printing and formatting for all commands. Results go to stdout and notes to stderr. Text from peers, users or
  * contracts must pass through `printable`, so that it cannot send control sequences to the terminal.
  */
-import { printableJson } from '../../base/printable-json.js'
+import { printableJson } from '../../base/util/printable-json.js'
 import { toJsonLine } from '../../sdk/node/exact-json.js'
 import { terminalWidth, wrapText } from './terminal.js'
 

@@ -2,7 +2,7 @@
  * Cleans up keys, ids, addresses and invitations that were pasted from chats, mails and documents, which add quotes,
  * line breaks and punctuation. It also hides pasted secrets in error messages. Browsers load this file too.
  */
-import { parseNetworkId } from '../../model/network-id.js'
+import { parseNetworkId } from '../../base/model/network-id.js'
 
 export const INVITATION_PREFIX = 'hpinvite1_'
 

@@ -2,6 +2,8 @@
  * Connects the command line's client to either kind of user port. A `pubport` speaks the client library's own protocol.
  * An `hpport` speaks that of HotPocket 0.6, so a bridge translates (signing-bridge.ts).
  */
+
+import { createKeyPair, type KeyPair } from '../../base/crypto/index.js'
 import {
   type ClientOptions,
   HotPocketClient,
@@ -10,7 +12,6 @@ import {
   type WebSocketLike,
   wsOpener
 } from '../../client/node.js'
-import { createKeyPair, type KeyPair } from '../../crypto/index.js'
 import type { SigningBridge } from './signing-bridge.js'
 
 /** Connects to a `pubport` or to an `hpport`. On an `hpport`, the client's inputs are signed. */

@@ -1,8 +1,9 @@
 /** Reads the value of `check --user`. A check signs nothing, so it needs only the user's public key. */
-import { statOrNull } from '../../base/files.js'
+
+import type { Edition } from '../../base/compat/library-source.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { statOrNull } from '../../base/util/files.js'
 import { readKeyFile } from '../../client/key-file.js'
-import type { Edition } from '../../compat/library-source.js'
-import type { PublicKey } from '../../model/index.js'
 import { formerKeyOf, keyPairOf } from '../../sdk/testing/keys.js'
 import { usageError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'

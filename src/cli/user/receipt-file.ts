@@ -1,5 +1,5 @@
 import { type FileHandle, open } from 'node:fs/promises'
-import { messageOf } from '../../base/thrown.js'
+import { messageOf } from '../../base/util/thrown.js'
 import type { Receipt } from '../../client/node.js'
 import { CliError, EXIT } from '../errors.js'
 import { STDIO } from '../named-file.js'

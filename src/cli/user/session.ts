@@ -3,18 +3,19 @@
  * keeps to the node's rate limit, and tracks each input until it is settled, which means executed or known to have
  * failed.
  */
-import { Changes, Emitter } from '../../base/collections/index.js'
-import { formatCount } from '../../base/format.js'
-import { TokenBucket } from '../../base/rates/token-bucket.js'
-import { messageOf } from '../../base/thrown.js'
+
+import { decodeText, type Frame, isFrame, NO_ID, splitFrames, tryDecodeText } from '../../base/codec/frames.js'
+import { Changes, Emitter } from '../../base/util/collections/index.js'
+import { formatCount } from '../../base/util/format.js'
+import { TokenBucket } from '../../base/util/rates/token-bucket.js'
+import { messageOf } from '../../base/util/thrown.js'
 import { LINES } from '../../client/calls/line.js'
 import { encodeMessage } from '../../client/frames.js'
 import type { Message } from '../../client/index.js'
 import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Output } from '../../client/node.js'
 import { NOT_TAKEN, RawOutputs } from '../../client/signed/raw-inputs.js'
 import { Terms } from '../../client/signed/terms.js'
-import { decodeText, type Frame, isFrame, NO_ID, splitFrames, tryDecodeText } from '../../codec/frames.js'
-import { inputIdOf } from '../../mempool/input-id.js'
+import { inputIdOf } from '../../engine/mempool/input-id.js'
 import { isWellFormed, toJson } from '../../sdk/node/exact-json.js'
 import { CliError } from '../errors.js'
 

@@ -1,7 +1,8 @@
 /** `hp-p2p client --subscribe` prints the events that a contract emits, optionally after the answer to one read. */
+
+import { BAD_CURSOR, parseCursor } from '../../base/codec/events/cursor.js'
+import { checkPatterns } from '../../base/codec/events/topics.js'
 import type { ContractEvent, HotPocketClient, SubscribeOptions } from '../../client/node.js'
-import { BAD_CURSOR, parseCursor } from '../../codec/events/cursor.js'
-import { checkPatterns } from '../../codec/events/topics.js'
 import { usageError } from '../errors.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
 import { noteUnproven, type TrustFlags, unprovenMark } from './caveats.js'

@@ -3,8 +3,9 @@
  * time. Calls and replies begin with the connection's random tag, which distinguishes them from ordinary inputs and
  * outputs, and with an id that matches them up. See protocols/users.md, "Calls".
  */
-import { type JsonBounds, tryParseJson } from '../../base/json.js'
-import { decodeText } from '../../codec/frames.js'
+
+import { decodeText } from '../../base/codec/frames.js'
+import { type JsonBounds, tryParseJson } from '../../base/util/json.js'
 import type { HotPocketClientError } from '../errors.js'
 import type { Notice } from '../messages.js'
 import { SentBytes } from '../sent-bytes.js'

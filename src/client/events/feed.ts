@@ -3,7 +3,7 @@
  * last cursor, and drops duplicate events. If a node reports a gap, lags or falls silent, the feed tries the other
  * nodes before it passes the problem on.
  */
-import { type Cursor, isBefore, parseCursor } from '../../codec/events/cursor.js'
+import { type Cursor, isBefore, parseCursor } from '../../base/codec/events/cursor.js'
 import type { Refusal } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
 import { type ClientErrorCode, HotPocketClientError } from '../errors.js'

@@ -1,7 +1,8 @@
 /** Decodes and validates the JSON lines that a node sends to a subscriber. See protocols/events.md. */
-import { fitsJsonBounds, type JsonBounds } from '../../base/json.js'
-import { parseCursor } from '../../codec/events/cursor.js'
-import { decodeText } from '../../codec/frames.js'
+
+import { parseCursor } from '../../base/codec/events/cursor.js'
+import { decodeText } from '../../base/codec/frames.js'
+import { fitsJsonBounds, type JsonBounds } from '../../base/util/json.js'
 import { parseExact } from '../../sdk/node/exact-json.js'
 
 /** An event that the contract has emitted. */

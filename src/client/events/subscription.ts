@@ -2,8 +2,8 @@
  * The async iterator that `client.subscribe` gives to an application. It buffers the messages of its `Feed`, pauses the
  * feed while the application falls behind, and runs the callbacks in order with the events.
  */
-import { BAD_CURSOR, parseCursor } from '../../codec/events/cursor.js'
-import { checkPatterns } from '../../codec/events/topics.js'
+import { BAD_CURSOR, parseCursor } from '../../base/codec/events/cursor.js'
+import { checkPatterns } from '../../base/codec/events/topics.js'
 import { HotPocketClientError } from '../errors.js'
 import { encodeMessage, type Message } from '../frames.js'
 import type { CallOptions, Ending } from '../waiting.js'

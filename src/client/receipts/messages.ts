@@ -5,15 +5,15 @@
  */
 import { blake3 } from '@noble/hashes/blake3.js'
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
-import type { TaggedHash } from '../../codec/receipts/answer-hashes.js'
+import type { TaggedHash } from '../../base/codec/receipts/answer-hashes.js'
 import {
   decodeSummary,
   type HeaderSummary,
   SUMMARY_BYTES,
   SUMMARY_DOMAIN
-} from '../../codec/receipts/header-summary.js'
-import type { Hash, PublicKey } from '../../model/index.js'
-import { WIRE } from '../../model/wire.js'
+} from '../../base/codec/receipts/header-summary.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import { WIRE } from '../../base/model/wire.js'
 import { malformed } from './error.js'
 import { fromBase64 } from './parse.js'
 

@@ -4,10 +4,10 @@
  * validators' clocks have reached a time. protocols/outcomes.md explains why they are sound.
  */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
-import { scanRequestBatch } from '../../codec/request-batch.js'
+import { scanRequestBatch } from '../../base/codec/request-batch.js'
+import { bareIdOf, parseNetworkId } from '../../base/model/network-id.js'
+import { CLOCK_ID, type Claim, signedBytesOf, type TimeProof } from '../../base/model/no-effect-proof.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
-import { bareIdOf, parseNetworkId } from '../../model/network-id.js'
-import { CLOCK_ID, type Claim, signedBytesOf, type TimeProof } from '../../model/no-effect-proof.js'
 import { malformed, ReceiptError } from './error.js'
 import { isSignedBy, proveValidators } from './ledgers.js'
 import { taggedHash } from './messages.js'

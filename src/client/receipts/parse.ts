@@ -2,11 +2,12 @@
  * Parses a receipt or a no-effect proof, before anything in it is verified. The parser is strict: each value has one
  * valid encoding and unknown fields are refused, so that a valid receipt cannot carry unproven data.
  */
-import { tryParseJson } from '../../base/json.js'
-import { ANSWER_KINDS } from '../../codec/receipts/answer-hashes.js'
-import { RECEIPT_FORMAT, RECEIPT_LIMITS, toReceiptBytes } from '../../codec/receipts/receipt.js'
-import type { Hash, LedgerProof, PublicKey, ReceiptLink, RequestAnswer } from '../../model/index.js'
-import type { NoEffectProof } from '../../model/no-effect-proof.js'
+
+import { ANSWER_KINDS } from '../../base/codec/receipts/answer-hashes.js'
+import { RECEIPT_FORMAT, RECEIPT_LIMITS, toReceiptBytes } from '../../base/codec/receipts/receipt.js'
+import type { Hash, LedgerProof, PublicKey, ReceiptLink, RequestAnswer } from '../../base/model/index.js'
+import type { NoEffectProof } from '../../base/model/no-effect-proof.js'
+import { tryParseJson } from '../../base/util/json.js'
 import { malformed } from './error.js'
 
 const VALIDATORS_MAX = 128

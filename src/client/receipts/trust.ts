@@ -4,8 +4,8 @@
  * recent validators as a checkpoint, and the proof must lead through them. See protocols/receipts.md.
  */
 
-import type { PublicKey } from '../../model/index.js'
-import { type NamedValidators, prefixOf } from '../../model/network-id.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { type NamedValidators, prefixOf } from '../../base/model/network-id.js'
 import { ReceiptError } from './error.js'
 
 /** A ledger of a proof, and who has signed it. Nobody signs a recovery: the verifier has accepted its hash. */

@@ -4,11 +4,11 @@
  * checks the format, ledgers.ts the signatures, and trust.ts who made them. See protocols/receipts.md.
  */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
-import { AnswerHashes, formOf, NO_PAYLOAD } from '../../codec/receipts/answer-hashes.js'
-import { toReceiptBytes } from '../../codec/receipts/receipt.js'
+import { AnswerHashes, formOf, NO_PAYLOAD } from '../../base/codec/receipts/answer-hashes.js'
+import { toReceiptBytes } from '../../base/codec/receipts/receipt.js'
+import type { AnswerKind, Hash, PublicKey } from '../../base/model/index.js'
+import { NETWORK_ID_RULE, parseNetworkId } from '../../base/model/network-id.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
-import type { AnswerKind, Hash, PublicKey } from '../../model/index.js'
-import { NETWORK_ID_RULE, parseNetworkId } from '../../model/network-id.js'
 import { ReceiptError } from './error.js'
 import { type ProvenLedger, proveLedger } from './ledgers.js'
 import { taggedHash } from './messages.js'

@@ -1,5 +1,5 @@
 import { bytesToHex, randomBytes } from '@noble/hashes/utils.js'
-import { encodeFrame, tryDecodeText } from '../../codec/frames.js'
+import { encodeFrame, tryDecodeText } from '../../base/codec/frames.js'
 import type { ClientEmitter } from '../client-events.js'
 import { HotPocketClientError } from '../errors.js'
 import type { Settings } from '../options.js'

@@ -9,7 +9,7 @@
  * Invariants: requests are sent in the order of their calls, and a request whose batch may have been sent is never
  * signed again, because both batches could run. The exception is one whose receipt says that it was not run.
  */
-import { Changes } from '../../base/collections/changes.js'
+import { Changes } from '../../base/util/collections/changes.js'
 import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'

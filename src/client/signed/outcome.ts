@@ -2,9 +2,10 @@
  * Decodes a node's reply to a signed batch: the answers, or the reason why there are none. batch.ts verifies it. See
  * protocols/users.md, "Signed requests".
  */
-import { type JsonBounds, parseJson } from '../../base/json.js'
-import { decodeText } from '../../codec/frames.js'
-import type { AnswerKind, BatchProof, RequestAnswer } from '../../model/index.js'
+
+import { decodeText } from '../../base/codec/frames.js'
+import type { AnswerKind, BatchProof, RequestAnswer } from '../../base/model/index.js'
+import { type JsonBounds, parseJson } from '../../base/util/json.js'
 import type { Refusal } from '../calls/calls.js'
 
 const ANSWER_KINDS: (AnswerKind | null)[] = [null, 'text', 'json', 'bytes', 'error']

@@ -4,9 +4,10 @@
  * that stay valid for far too long. So this clock moves forward only to a time that a quorum of validators has signed.
  * See protocols/outcomes.md, "Proving the time".
  */
-import { parseJson } from '../../base/json.js'
-import { decodeText } from '../../codec/frames.js'
-import { bareIdOf } from '../../model/network-id.js'
+
+import { decodeText } from '../../base/codec/frames.js'
+import { bareIdOf } from '../../base/model/network-id.js'
+import { parseJson } from '../../base/util/json.js'
 import { type Calls, REFUSAL_BOUNDS } from '../calls/calls.js'
 import type { Settings } from '../options.js'
 import { checkTimeProof } from '../receipts/no-effect-proof.js'

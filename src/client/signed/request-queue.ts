@@ -1,8 +1,9 @@
 /**
  * The queue in which `Outbox` keeps requests until it signs them, and the rules for which requests may share a batch.
  */
-import { TokenBucket } from '../../base/rates/token-bucket.js'
-import { REQUEST_BATCH } from '../../codec/request-batch.js'
+
+import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
+import { TokenBucket } from '../../base/util/rates/token-bucket.js'
 import type { Notice } from '../messages.js'
 import { batchBytesOf, type Executed } from './batch.js'
 import type { Terms } from './terms.js'

@@ -1,7 +1,7 @@
 /** The options and results of `request`, `requestRaw` and `outcome`, which both client classes share. */
 
-import { tryDecodeText } from '../../codec/frames.js'
-import type { Receipt } from '../../model/index.js'
+import { tryDecodeText } from '../../base/codec/frames.js'
+import type { Receipt } from '../../base/model/index.js'
 import type { Output } from '../client-events.js'
 import { HotPocketClientError } from '../errors.js'
 import { decodeAnswer } from '../frames.js'

@@ -7,7 +7,7 @@
  * The node says how many of this user's requests fit into one batch. It knows only what earlier requests have cost, so
  * the window also opens in steps, like TCP's slow start. A node of release 0.4 says nothing, and gets no window.
  */
-import { REQUEST_BATCH } from '../../codec/request-batch.js'
+import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
 import type { Terms } from './terms.js'
 
 /** Calls up to this number leave together. Even at 400 ms each, they fit the default limit of an execution. */

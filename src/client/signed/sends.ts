@@ -10,7 +10,7 @@
  * A waiting input may end up with another ordinal than `send` has returned. `rename` translates the node's notices back
  * to the ordinals and ids that the caller knows.
  */
-import { messageOf } from '../../base/thrown.js'
+import { messageOf } from '../../base/util/thrown.js'
 import type { CallLine } from '../calls/line.js'
 import type { ClientEmitter } from '../client-events.js'
 import { HotPocketClientError } from '../errors.js'

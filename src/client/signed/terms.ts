@@ -2,8 +2,8 @@
  * A node's terms for signed requests, as it announces them in the notice `calls` after the handshake: its network, its
  * time, and the largest batch that it accepts. The client needs them to build a batch.
  */
-import { REQUEST_BATCH } from '../../codec/request-batch.js'
-import { bareIdOf } from '../../model/network-id.js'
+import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
+import { bareIdOf } from '../../base/model/network-id.js'
 import type { Calls } from '../calls/calls.js'
 import { HotPocketClientError } from '../errors.js'
 import type { Notice } from '../messages.js'

@@ -3,8 +3,8 @@
  * Whoever has it can resubmit the batch to learn that request's outcome, also after a crash. See protocols/outcomes.md.
  */
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
-import { toBase64 } from '../../codec/receipts/receipt.js'
-import { decodeRequestBatch, type RequestBatch } from '../../codec/request-batch.js'
+import { toBase64 } from '../../base/codec/receipts/receipt.js'
+import { decodeRequestBatch, type RequestBatch } from '../../base/codec/request-batch.js'
 import { fromBase64 } from '../receipts/parse.js'
 
 const PREFIX = 'hpticket1_'

@@ -7,8 +7,8 @@
  */
 
 import { constants, fstatSync, openSync } from 'node:fs'
-import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
-import type { PublicKey, UserOutput } from '../../model/index.js'
+import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../base/codec/events/list.js'
+import type { PublicKey, UserOutput } from '../../base/model/index.js'
 import type { ContractLimits } from '../limits.js'
 import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.js'
 import type { RequestClock } from '../run/marks.js'

@@ -1,5 +1,5 @@
 import { fstatSync } from 'node:fs'
-import type { BoundLibc, FileFacts } from '../../system/libc.js'
+import type { BoundLibc, FileFacts } from '../../base/system/libc.js'
 import { closeQuietly, type TempFiles } from '../temp-files.js'
 
 /** The pool keeps this many files beyond the last execution's need, for new users. */

@@ -1,6 +1,6 @@
 import { Socket } from 'node:net'
 import type { Writable } from 'node:stream'
-import type { Libc } from '../../system/libc.js'
+import type { Libc } from '../../base/system/libc.js'
 import { closeQuietly } from '../temp-files.js'
 
 /**

@@ -4,8 +4,8 @@
  */
 
 import { dirname, join, relative, resolve } from 'node:path'
-import { isWithin } from '../../base/is-within.js'
-import { assertRequiredCalls } from '../../system/libc.js'
+import { assertRequiredCalls } from '../../base/system/libc.js'
+import { isWithin } from '../../base/util/is-within.js'
 import { checkShim, resolveBinary } from '../binary.js'
 import { startError } from '../errors.js'
 import { MessageChannel } from '../party-line/message-channel.js'

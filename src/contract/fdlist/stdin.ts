@@ -1,6 +1,6 @@
 /** Encodes the JSON object that an `fdlist` contract reads from standard input (protocols/contract.md). */
 
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { takesPrivateEvents } from '../run/events.js'
 import type { RequestClock } from '../run/marks.js'
 import type { Execution } from '../types.js'

@@ -4,7 +4,7 @@
  * this class as the process starts, runs and exits.
  */
 
-import { assertRequiredCalls, describeLacks, HOTPOCKET, hasCalls } from '../../system/libc.js'
+import { assertRequiredCalls, describeLacks, HOTPOCKET, hasCalls } from '../../base/system/libc.js'
 import { NPL_MESSAGE_BYTES_MAX } from '../limits.js'
 import { MessageChannel } from '../party-line/message-channel.js'
 import type { Channels } from '../run/supervisor.js'

@@ -1,6 +1,6 @@
 /** Parses the JSON messages that a `hotpocket` contract sends to its node on the control socket. They are untrusted. */
 
-import { tryParseJson } from '../../base/json.js'
+import { tryParseJson } from '../../base/util/json.js'
 import type { PeerChanges } from '../types.js'
 import { NPL_END, OWN_KILL } from './preload.js'
 

@@ -1,6 +1,6 @@
-import { toError } from '../../base/thrown.js'
-import type { PublicKey, UserOutput } from '../../model/index.js'
-import type { Libc } from '../../system/libc.js'
+import type { PublicKey, UserOutput } from '../../base/model/index.js'
+import type { Libc } from '../../base/system/libc.js'
+import { toError } from '../../base/util/thrown.js'
 import type { ContractLimits } from '../limits.js'
 import { closeQuietly } from '../temp-files.js'
 

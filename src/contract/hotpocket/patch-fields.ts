@@ -3,9 +3,9 @@
  * network's configuration. The contract writes the file, so every value is untrusted. patch.ts says which fields exist.
  */
 
-import { LIMITS } from '../../codec/limits.js'
-import { checkKey } from '../../crypto/index.js'
-import type { PublicKey } from '../../model/index.js'
+import { LIMITS } from '../../base/codec/limits.js'
+import { checkKey } from '../../base/crypto/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 
 export type Mode = 'public' | 'private'
 

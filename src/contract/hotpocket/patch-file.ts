@@ -5,10 +5,10 @@
 
 import { isAbsolute, join } from 'node:path'
 import type { Logger } from 'pino'
-import { isExecutable } from '../../base/executable.js'
-import { isWithin } from '../../base/is-within.js'
-import { parseJson } from '../../base/json.js'
-import type { ConsensusConfig } from '../../model/index.js'
+import type { ConsensusConfig } from '../../base/model/index.js'
+import { isExecutable } from '../../base/util/executable.js'
+import { isWithin } from '../../base/util/is-within.js'
+import { parseJson } from '../../base/util/json.js'
 import { applyPatch, PATCH_BOUNDS, PatchError, patchOf } from './patch.js'
 import { ensureSmallFile, readSmallFile, SMALL_FILE_BYTES } from './small-files.js'
 

@@ -7,10 +7,10 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { type JsonBounds, parseJson } from '../../base/json.js'
-import { CONFIG_RANGES, LIMITS } from '../../codec/limits.js'
-import type { ConsensusConfig } from '../../model/index.js'
-import { WIRE, wireOf } from '../../model/wire.js'
+import { CONFIG_RANGES, LIMITS } from '../../base/codec/limits.js'
+import type { ConsensusConfig } from '../../base/model/index.js'
+import { WIRE, wireOf } from '../../base/model/wire.js'
+import { type JsonBounds, parseJson } from '../../base/util/json.js'
 import { type ContractLimits, LIMIT_RANGES } from '../limits.js'
 import { type Mode, PatchError, PatchFields } from './patch-fields.js'
 import { SMALL_FILE_BYTES } from './small-files.js'

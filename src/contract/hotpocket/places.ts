@@ -5,7 +5,7 @@
 
 import { mkdirSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join } from 'node:path'
-import { isExecutable } from '../../base/executable.js'
+import { isExecutable } from '../../base/util/executable.js'
 import { linkOwnFiles, listOwnFiles } from '../run/own-files.js'
 import { pythonVariables } from '../run/python.js'
 import type { RunContext } from '../run/types.js'

@@ -1,7 +1,7 @@
 /** Runs post_exec.sh, a hook that a `hotpocket` contract may leave in its state to be run after it has exited. */
 
 import { join } from 'node:path'
-import { setActiveTimeout } from '../../base/active-clock.js'
+import { setActiveTimeout } from '../../base/util/active-clock.js'
 import { describeExit } from '../process/start.js'
 import type { RunContext } from '../run/types.js'
 import { kindOf } from '../sandbox/system-paths.js'

@@ -6,8 +6,8 @@
 
 import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
-import { activeNow } from '../../base/active-clock.js'
-import type { ConsensusConfig, PublicKey } from '../../model/index.js'
+import type { ConsensusConfig, PublicKey } from '../../base/model/index.js'
+import { activeNow } from '../../base/util/active-clock.js'
 import { startError } from '../errors.js'
 import type { PartyLineOptions } from '../party-line/party-line.js'
 import { CONTRACT_PATH } from '../process/command.js'

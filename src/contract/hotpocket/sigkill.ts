@@ -5,8 +5,8 @@
  */
 
 import { basename } from 'node:path'
-import type { ConsensusConfig } from '../../model/index.js'
-import { WIRE, wireOf } from '../../model/wire.js'
+import type { ConsensusConfig } from '../../base/model/index.js'
+import { WIRE, wireOf } from '../../base/model/wire.js'
 import { countOomKills } from '../process/oom-kills.js'
 import { type Exit, KILLED } from '../process/start.js'
 import { patchOf } from './patch.js'

@@ -1,7 +1,7 @@
 /** Reads and writes small files at paths where a contract may have left anything, such as a symlink or a named pipe. */
 import { randomUUID } from 'node:crypto'
 import { closeSync, constants, fstatSync, lstatSync, openSync, renameSync, unlinkSync, writeFileSync } from 'node:fs'
-import { errorCodeOf } from '../../base/thrown.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import { readWhole } from '../temp-files.js'
 
 export const SMALL_FILE_BYTES = 256 * 1024

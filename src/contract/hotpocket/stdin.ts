@@ -1,6 +1,6 @@
 /** Encodes what a `hotpocket` contract is given: the JSON object on standard input, and the file with all inputs. */
 
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import type { Execution, RunnerOptions } from '../types.js'
 
 const INPUTS_FD = 3

@@ -1,6 +1,6 @@
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Libc } from '../../system/libc.js'
+import type { Libc } from '../../base/system/libc.js'
 import { closeQuietly } from '../temp-files.js'
 import { decodeReport, encodeOrder, type Order, REPORT_BYTES, type Report } from './protocol.js'
 

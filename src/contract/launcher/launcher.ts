@@ -1,5 +1,5 @@
 /**
- * The node's handle on a launcher, the small C program in src/native/launcher.
+ * The node's handle on a launcher, the small C program in src/contract/native/launcher.
  *
  * Creating a sandbox for every ledger would cost more than most contracts do. A launcher is therefore started once,
  * inside its sandbox if there is one, and prepares the contract's next process in advance. For each execution the node
@@ -9,9 +9,9 @@
 
 import { constants } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
-import { setActiveTimeout } from '../../base/active-clock.js'
-import { errnoName } from '../../base/thrown.js'
-import { systemError } from '../../system/libc/binding.js'
+import { systemError } from '../../base/system/libc/binding.js'
+import { setActiveTimeout } from '../../base/util/active-clock.js'
+import { errnoName } from '../../base/util/thrown.js'
 import { agreedExecError, execError } from '../errors.js'
 import { enterGroups, openFilesLimit, resourceLimits } from '../process/command.js'
 import { GONE_WAIT_MS } from '../process/kill.js'

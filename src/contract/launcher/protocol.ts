@@ -1,6 +1,6 @@
 /**
  * Encodes the binary messages between the node and the launcher: the setup, which the launcher reads once, an order for
- * each execution, and the launcher's reports. src/native/launcher/protocol.h explains the fields.
+ * each execution, and the launcher's reports. src/contract/native/launcher/protocol.h explains the fields.
  */
 
 import type { ResourceLimit } from '../process/command.js'

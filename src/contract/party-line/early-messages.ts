@@ -1,4 +1,4 @@
-import type { Hash, PublicKey } from '../../model/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
 import type { ReceivedNplMessage } from '../types.js'
 
 /** A faster peer is at most two executions ahead, and every second ledger may need no execution. */

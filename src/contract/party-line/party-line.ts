@@ -8,8 +8,8 @@
  */
 
 import type { Writable } from 'node:stream'
-import { activeNow, setActiveTimeout } from '../../base/active-clock.js'
-import type { Hash, PublicKey } from '../../model/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import { activeNow, setActiveTimeout } from '../../base/util/active-clock.js'
 import type { ContractLimits } from '../limits.js'
 import type { NplMessage, ReceivedNplMessage } from '../types.js'
 import type { MessageEvents } from './message-channel.js'

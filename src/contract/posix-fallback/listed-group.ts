@@ -1,7 +1,7 @@
 /** Measures and kills a contract's processes on systems without /proc, such as macOS, by polling ps(1). */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { BoundLibc } from '../../system/libc.js'
+import type { BoundLibc } from '../../base/system/libc.js'
 import { GONE_WAIT_MS, sendKill } from '../process/kill.js'
 import type { Processes, ProcessTotals } from '../process/process-group.js'
 import { type ListedProcess, listProcesses } from './ps.js'

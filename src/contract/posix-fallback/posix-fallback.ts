@@ -1,5 +1,5 @@
-import type { BoundLibc } from '../../system/libc.js'
-import { explainPosixFallback } from '../../system/platform.js'
+import type { BoundLibc } from '../../base/system/libc.js'
+import { explainPosixFallback } from '../../base/system/platform.js'
 import type { Processes } from '../process/process-group.js'
 import { Lifeline } from './lifeline.js'
 import { LIST_EVERY_MS, ListedGroup } from './listed-group.js'

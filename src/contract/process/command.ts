@@ -1,7 +1,7 @@
 /** Builds the environment, the rlimits and the wrapping shell command with which a contract's process is started. */
 
 import { dirname } from 'node:path'
-import { loadLibc, type Resource } from '../../system/libc.js'
+import { loadLibc, type Resource } from '../../base/system/libc.js'
 import type { ContractLimits } from '../limits.js'
 
 const SHELL = '/bin/sh'

@@ -5,8 +5,8 @@
 
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { errorCodeOf } from '../../base/thrown.js'
-import type { BoundLibc } from '../../system/libc.js'
+import type { BoundLibc } from '../../base/system/libc.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import { withSpareDescriptor } from './spare-descriptor.js'
 
 export interface ControlGroupRoots {

@@ -20,9 +20,9 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as immediate } from 'node:timers/promises'
-import { errorCodeOf } from '../../base/thrown.js'
-import { measureDisk } from '../../system/disk-room.js'
-import { usesLinux } from '../../system/platform.js'
+import { measureDisk } from '../../base/system/disk-room.js'
+import { usesLinux } from '../../base/system/platform.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 
 /** These folders hold the program and the node's own files. */
 const NOT_COUNTED = new Set(['bin', 'cfg', 'hist', 'log'])

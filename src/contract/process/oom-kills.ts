@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { usesLinux } from '../../system/platform.js'
+import { usesLinux } from '../../base/system/platform.js'
 
 /**
  * Counts the processes that the kernel's OOM killer has killed, in any control group of the machine. An unchanged count

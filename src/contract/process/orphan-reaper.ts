@@ -1,5 +1,5 @@
 import { isMainThread } from 'node:worker_threads'
-import { type BoundLibc, hasCalls } from '../../system/libc.js'
+import { type BoundLibc, hasCalls } from '../../base/system/libc.js'
 import { listChildren, readUsage } from './process-tree.js'
 import { isAwaited } from './start.js'
 

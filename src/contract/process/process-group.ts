@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { BoundLibc } from '../../system/libc.js'
+import type { BoundLibc } from '../../base/system/libc.js'
 import { type ControlGroup, taskLimit } from './control-group.js'
 import { GONE_WAIT_MS, sendKill } from './kill.js'
 import { listDescendants, listGroup, type ProcessTotals, readUsage, sumUsage } from './process-tree.js'

@@ -5,7 +5,7 @@
 
 import { closeSync, openSync, readdirSync, readSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { usesLinux } from '../../system/platform.js'
+import { usesLinux } from '../../base/system/platform.js'
 import { withSpareDescriptor } from './spare-descriptor.js'
 
 /** Linux gives CPU times in /proc in units of USER_HZ, which is 100 on every architecture that Node runs on. */

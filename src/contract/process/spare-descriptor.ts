@@ -1,5 +1,5 @@
 import { closeSync, openSync } from 'node:fs'
-import { errorCodeOf } from '../../base/thrown.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 
 /** Null before the first use, and while it cannot be reopened. */
 let spare: number | null = null

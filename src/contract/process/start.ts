@@ -1,7 +1,7 @@
 /** Spawns a child process without Node.js's child_process, waits for its exit, and decodes exit statuses. */
 
 import { constants } from 'node:os'
-import { assertRequiredCalls, type BoundLibc, type Libc } from '../../system/libc.js'
+import { assertRequiredCalls, type BoundLibc, type Libc } from '../../base/system/libc.js'
 import type { Command } from './command.js'
 
 export interface Exit {

@@ -5,8 +5,8 @@
  * program is untrusted, so the parser enforces the output limits.
  */
 
-import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
-import type { PublicKey, UserOutput } from '../../model/index.js'
+import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../base/codec/events/list.js'
+import type { PublicKey, UserOutput } from '../../base/model/index.js'
 import type { ContractLimits } from '../limits.js'
 import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.js'
 import type { Execution } from '../types.js'

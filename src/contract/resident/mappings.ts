@@ -1,8 +1,8 @@
 /** Detects a resident program that could change the state unnoticed through mmap. Such a program is not kept alive. */
 
 import { closeSync, openSync, readFileSync } from 'node:fs'
-import { errorCodeOf } from '../../base/thrown.js'
-import { lacksSharedWritableMapping } from '../../system/shared-mappings.js'
+import { lacksSharedWritableMapping } from '../../base/system/shared-mappings.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 
 const WRITABLE_AND_SHARED = /^\S+ .w.s .*\/state\//m
 const BUT_NO_INDEX = /^\S+ .w.s .*\/state\/.*(?<!-shm)$/m

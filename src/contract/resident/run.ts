@@ -9,9 +9,9 @@
 
 import { Writable } from 'node:stream'
 import { isDeepStrictEqual } from 'node:util'
-import { setActiveTimeout } from '../../base/active-clock.js'
-import { toError } from '../../base/thrown.js'
-import type { WrittenFile } from '../../system/file-writes.js'
+import type { WrittenFile } from '../../base/system/file-writes.js'
+import { setActiveTimeout } from '../../base/util/active-clock.js'
+import { toError } from '../../base/util/thrown.js'
 import { checkExit, specOf } from '../fdlist/run.js'
 import type { Exit } from '../process/start.js'
 import { adapterOf, needsCoordinatedRestart } from '../run/agreed-world.js'

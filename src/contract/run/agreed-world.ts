@@ -5,7 +5,7 @@
  * program runs without, and the operator is told why.
  */
 
-import { WIRE, wireOf } from '../../model/wire.js'
+import { WIRE, wireOf } from '../../base/model/wire.js'
 import type { StartSpec } from '../start/types.js'
 import type { Execution, RunnerOptions } from '../types.js'
 import type { RunTools } from './tools.js'

@@ -1,8 +1,8 @@
 /** Decides whether an execution may emit events, and stores them among its outputs under a reserved key. */
 
-import type { UserOutput } from '../../model/index.js'
-import { EVENTS_KEY } from '../../model/reserved-keys.js'
-import { WIRE, wireOf } from '../../model/wire.js'
+import type { UserOutput } from '../../base/model/index.js'
+import { EVENTS_KEY } from '../../base/model/reserved-keys.js'
+import { WIRE, wireOf } from '../../base/model/wire.js'
 import type { Execution } from '../types.js'
 
 /** Older releases offer a contract no way to emit. Until all validators do, none may, or their results would differ. */

@@ -1,6 +1,6 @@
 import { readSync, writeSync } from 'node:fs'
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net'
-import { assertRequiredCalls, type BoundLibc } from '../../system/libc.js'
+import { assertRequiredCalls, type BoundLibc } from '../../base/system/libc.js'
 import type { LogTimes } from '../log-times.js'
 import { closeQuietly } from '../temp-files.js'
 

@@ -17,12 +17,12 @@
  */
 
 import { fstatSync, readSync } from 'node:fs'
-import { RETRY_LIMITS } from '../../codec/limits.js'
-import type { Edition } from '../../compat/edition.js'
-import type { ConsensusConfig, PublicKey } from '../../model/index.js'
-import { isInJobRange, JOB_INDEXES, type JobReport, standsForJobs } from '../../model/jobs.js'
-import type { RequestReport, StopCause } from '../../model/retry.js'
-import { WIRE, wireOf } from '../../model/wire.js'
+import { RETRY_LIMITS } from '../../base/codec/limits.js'
+import type { Edition } from '../../base/compat/edition.js'
+import type { ConsensusConfig, PublicKey } from '../../base/model/index.js'
+import { isInJobRange, JOB_INDEXES, type JobReport, standsForJobs } from '../../base/model/jobs.js'
+import type { RequestReport, StopCause } from '../../base/model/retry.js'
+import { WIRE, wireOf } from '../../base/model/wire.js'
 import type { Execution } from '../types.js'
 import { JobMeter } from './job-meter.js'
 import { suspectAmongJobs } from './job-suspect.js'

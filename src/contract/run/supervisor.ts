@@ -1,6 +1,6 @@
 import { chmodSync, statSync } from 'node:fs'
-import type { Hash } from '../../model/index.js'
-import type { ProgramFault } from '../../model/program-fault.js'
+import type { Hash } from '../../base/model/index.js'
+import type { ProgramFault } from '../../base/model/program-fault.js'
 import { startError } from '../errors.js'
 import type { ContractLimits } from '../limits.js'
 import type { DiskUsage } from '../process/disk-usage.js'

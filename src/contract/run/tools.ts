@@ -4,8 +4,8 @@
  */
 
 import { tmpdir } from 'node:os'
-import { loadLibc } from '../../system/libc.js'
-import { explainPosixFallback, usesLinux } from '../../system/platform.js'
+import { loadLibc } from '../../base/system/libc.js'
+import { explainPosixFallback, usesLinux } from '../../base/system/platform.js'
 import { OutputFiles } from '../fdlist/output-files.js'
 import { LogFile } from '../log-files.js'
 import { LogTimes } from '../log-times.js'

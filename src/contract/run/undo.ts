@@ -4,7 +4,7 @@
  * process, passing the list of undone requests so that the program can treat them differently.
  */
 
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import type { Execution, ExecutionOutcome, UndoneRequest } from '../types.js'
 
 /** An execution that the network has already agreed on is not timed, so only this bounds its runs. */

@@ -1,5 +1,5 @@
 import { closeSync, constants, fchmodSync, fstatSync, openSync } from 'node:fs'
-import type { BoundLibc } from '../../system/libc.js'
+import type { BoundLibc } from '../../base/system/libc.js'
 import { SANDBOX_DEVICES } from './layout.js'
 
 /**

@@ -4,7 +4,7 @@
  */
 
 import { dirname, join, normalize } from 'node:path'
-import { isWithin } from '../../base/is-within.js'
+import { isWithin } from '../../base/util/is-within.js'
 import { NODE_FOLDERS } from './layout.js'
 
 /** How the C library, shells and the common runtimes word these errors. */

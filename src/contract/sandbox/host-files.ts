@@ -5,7 +5,7 @@
  */
 
 import { readdirSync, realpathSync, statSync } from 'node:fs'
-import { countPathChanges, watchPath } from '../../system/path-watch.js'
+import { countPathChanges, watchPath } from '../../base/system/path-watch.js'
 import { kindOf } from './system-paths.js'
 
 type Question = (path: string) => string | null

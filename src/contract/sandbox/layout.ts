@@ -8,7 +8,7 @@
  */
 
 import { basename, dirname, join, relative, sep } from 'node:path'
-import { isWithin } from '../../base/is-within.js'
+import { isWithin } from '../../base/util/is-within.js'
 import { HostFiles, realPathOrNull } from './host-files.js'
 import { isInSystem } from './system-paths.js'
 

@@ -1,6 +1,6 @@
 import { setTimeout as delay, setImmediate as immediate } from 'node:timers/promises'
-import { measureDisk } from '../../system/disk-room.js'
-import type { BoundLibc } from '../../system/libc.js'
+import { measureDisk } from '../../base/system/disk-room.js'
+import type { BoundLibc } from '../../base/system/libc.js'
 import { type ControlGroup, taskLimit } from '../process/control-group.js'
 import { GONE_WAIT_MS, sendKill } from '../process/kill.js'
 import { type Processes, type ProcessTotals, sumWithin } from '../process/process-group.js'

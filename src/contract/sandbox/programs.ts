@@ -5,8 +5,8 @@
 
 import { closeSync, openSync, readSync, realpathSync } from 'node:fs'
 import { basename, delimiter, dirname, join, resolve } from 'node:path'
-import { isExecutable } from '../../base/executable.js'
-import { isWithin } from '../../base/is-within.js'
+import { isExecutable } from '../../base/util/executable.js'
+import { isWithin } from '../../base/util/is-within.js'
 import { kindOf } from './system-paths.js'
 
 const SHEBANG_BYTES = 256

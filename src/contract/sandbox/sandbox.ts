@@ -1,7 +1,7 @@
 import { release } from 'node:os'
 import { delimiter, isAbsolute } from 'node:path'
 import type { Logger } from 'pino'
-import type { BoundLibc } from '../../system/libc.js'
+import type { BoundLibc } from '../../base/system/libc.js'
 import { ContractError } from '../errors.js'
 import type { ContractLimits } from '../limits.js'
 import type { Command } from '../process/command.js'

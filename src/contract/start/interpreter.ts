@@ -5,7 +5,7 @@
  */
 
 import { basename, join } from 'node:path'
-import { isWithin } from '../../base/is-within.js'
+import { isWithin } from '../../base/util/is-within.js'
 import { interpreterOf, isInState } from '../sandbox/programs.js'
 import { isInSystem } from '../sandbox/system-paths.js'
 import type { StartSpec } from './types.js'

@@ -5,9 +5,9 @@
  */
 
 import type { Logger } from 'pino'
-import { errorCodeOf } from '../../base/thrown.js'
-import { type BoundLibc, hasCalls } from '../../system/libc.js'
-import { readNativeProgram } from '../../system/native-programs.js'
+import { type BoundLibc, hasCalls } from '../../base/system/libc.js'
+import { readNativeProgram } from '../../base/system/native-programs.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import { findRemedy } from '../errors.js'
 import { Launcher, StaleSandbox } from '../launcher/launcher.js'
 import { DEFAULT_LIMITS } from '../limits.js'

@@ -1,13 +1,13 @@
 /**
- * Builds the command that runs a contract under the tracer (src/native/tracer), which intercepts system calls with
+ * Builds the command that runs a contract under the tracer (src/contract/native/tracer), which intercepts system calls with
  * ptrace. The tracer gives adapted programs a deterministic clock and random bytes, and lets `hp-p2p check` simulate
  * different machines.
  */
 
-import { type BoundLibc, hasCalls } from '../../system/libc.js'
-import { readNativeProgram } from '../../system/native-programs.js'
+import { type BoundLibc, hasCalls } from '../../base/system/libc.js'
+import { readNativeProgram } from '../../base/system/native-programs.js'
 
-/** A machine that `check` simulates. src/debug/check/world.ts explains most fields. */
+/** A machine that `check` simulates. src/cli/debug/check/world.ts explains most fields. */
 export interface SimulatedMachine {
   clockMs: number
   frozenMs: number
@@ -42,7 +42,7 @@ export function openTracer(libc: BoundLibc): number | null {
 }
 
 /**
- * The order is that of `struct settings` in src/native/tracer/world.h.
+ * The order is that of `struct settings` in src/contract/native/tracer/world.h.
  *
  * @param fd the number under which the contract gets the result of `openTracer`
  */

@@ -1,6 +1,6 @@
 /** The types between the code that decides what to start and the code that starts it. */
 
-import type { BoundLibc } from '../../system/libc.js'
+import type { BoundLibc } from '../../base/system/libc.js'
 import type { ContractLimits } from '../limits.js'
 import type { PosixFallback } from '../posix-fallback/posix-fallback.js'
 import type { ControlGroup } from '../process/control-group.js'

@@ -1,16 +1,16 @@
 /**
  * Checks this node's programs for bundled libraries and adapters with known data-loss bugs, which
- * programs/known-faults.ts recognises. The findings on the running program go to the log, `status` and `doctor`. A
+ * governance/programs/known-faults.ts recognises. The findings on the running program go to the log, `status` and `doctor`. A
  * finding on a program that the operator has approved holds that approval back, if the program could not read the
  * current state.
  */
 
 import type { Logger } from 'pino'
-import { BoundedMap } from '../../base/collections/index.js'
-import { messageOf } from '../../base/thrown.js'
-import { findOriginalRoot, isDeployed } from '../../config/index.js'
+import type { Hash } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
+import { messageOf } from '../../base/util/thrown.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import type { Hash } from '../../model/index.js'
+import { findOriginalRoot, isDeployed } from '../../engine/config/index.js'
 import {
   checkKnownFaults,
   type FaultReport,
@@ -18,7 +18,7 @@ import {
   findFaultsBelow,
   formatFault,
   reportFaults
-} from '../../programs/known-faults.js'
+} from '../programs/known-faults.js'
 import { ProgramStore } from './store.js'
 
 /** The size of the cache of findings. A node approves one program at a time, and an evicted one is examined again. */

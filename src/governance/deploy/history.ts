@@ -6,10 +6,10 @@
  * next ledger undoes the deploy. The return to the old program appears as a further entry in the history.
  */
 
+import type { Hash } from '../../base/model/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { isOnTrial } from '../../consensus/trial.js'
-import type { LedgerStore } from '../../ledger/index.js'
-import type { Hash } from '../../model/index.js'
+import type { LedgerStore } from '../../engine/ledger/index.js'
 import type { Deployment } from '../types.js'
 
 /** This many of the latest programs outlive their ledgers, so that operators can go back to them. */

@@ -9,12 +9,12 @@
  */
 
 import type { Logger } from 'pino'
-import { NodeError } from '../../base/node-error.js'
-import { messageOf } from '../../base/thrown.js'
+import type { Hash } from '../../base/model/index.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { messageOf } from '../../base/util/thrown.js'
 import type { DeployedProgram } from '../../contract/index.js'
-import type { Hash } from '../../model/index.js'
-import { findDeployedBinary } from '../../programs/command.js'
-import type { ContractManifest } from '../../programs/manifest.js'
+import { findDeployedBinary } from '../programs/command.js'
+import type { ContractManifest } from '../programs/manifest.js'
 import type { FaultWatch } from './fault-watch.js'
 import type { ProgramStore } from './store.js'
 import type { ProgramFetcher } from './transfer.js'

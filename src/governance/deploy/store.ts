@@ -11,28 +11,36 @@ import { mkdir, readFile, rename, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from 'pino'
-import { commandLog } from '../../base/command-log.js'
-import { replaceFile, syncDir, syncFolder } from '../../base/durable-file.js'
-import { exists, isReachable, listIfThere, makeDirs, removeAll, statOrNull, withTempDir } from '../../base/files.js'
-import { NodeError } from '../../base/node-error.js'
-import { SetAside } from '../../base/set-aside.js'
-import { errorCodeOf } from '../../base/thrown.js'
-import { CodecError } from '../../codec/index.js'
-import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
+import { CodecError } from '../../base/codec/index.js'
+import type { Hash } from '../../base/model/index.js'
+import { commandLog } from '../../base/util/command-log.js'
+import { replaceFile, syncDir, syncFolder } from '../../base/util/durable-file.js'
+import {
+  exists,
+  isReachable,
+  listIfThere,
+  makeDirs,
+  removeAll,
+  statOrNull,
+  withTempDir
+} from '../../base/util/files.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { SetAside } from '../../base/util/set-aside.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import type { Hash } from '../../model/index.js'
-import { findDeployedBinary } from '../../programs/command.js'
-import { copyFiles, describeFiles, forEachFile, holds } from '../../programs/files.js'
-import { holdsFirstData } from '../../programs/first-data.js'
-import { copyFolder, emptyFolder } from '../../programs/folders.js'
+import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../engine/config/index.js'
+import { findDeployedBinary } from '../programs/command.js'
+import { copyFiles, describeFiles, forEachFile, holds } from '../programs/files.js'
+import { holdsFirstData } from '../programs/first-data.js'
+import { copyFolder, emptyFolder } from '../programs/folders.js'
 import {
   type ContractFile,
   type ContractManifest,
   decodeManifest,
   encodeManifest,
   manifestHash
-} from '../../programs/manifest.js'
-import { commandOf } from '../../programs/published.js'
+} from '../programs/manifest.js'
+import { commandOf } from '../programs/published.js'
 
 const DRAFT = 'draft-'
 const HASH_NAME = /^[0-9a-f]{64}$/

@@ -5,16 +5,16 @@
  */
 
 import type { Logger } from 'pino'
-import { BoundedMap } from '../../base/collections/index.js'
-import { NodeError } from '../../base/node-error.js'
-import { hashOf } from '../../codec/index.js'
-import type { Hash, PublicKey } from '../../model/index.js'
+import { hashOf } from '../../base/codec/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { JOIN_SERVICES } from '../../engine/replication/fetch/services.js'
 import type { Network } from '../../network/index.js'
-import { type ContractManifest, encodeManifest } from '../../programs/manifest.js'
-import { readPieceBelow } from '../../programs/published.js'
-import { JOIN_SERVICES } from '../../replication/fetch/services.js'
 import { FileFetch, type FileFetchOptions } from '../join/fetch-files.js'
 import { serveFiles } from '../join/join-services.js'
+import { type ContractManifest, encodeManifest } from '../programs/manifest.js'
+import { readPieceBelow } from '../programs/published.js'
 import type { ProgramStore } from './store.js'
 
 const MANIFESTS_CACHED = 4

@@ -5,14 +5,14 @@
  */
 
 import * as v from 'valibot'
-import { decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } from '../../codec/index.js'
-import * as pb from '../../codec/pb/join.js'
-import { createKeyPair, Signer, verifySignature } from '../../crypto/index.js'
-import type { Hash, PublicKey } from '../../model/index.js'
+import { decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } from '../../base/codec/index.js'
+import * as pb from '../../base/codec/pb/join.js'
+import { createKeyPair, Signer, verifySignature } from '../../base/crypto/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import { JOIN_SERVICES } from '../../engine/replication/fetch/services.js'
+import { readRequest } from '../../engine/replication/read-request.js'
+import { type MetaStore, readStored, writeStored } from '../../engine/replication/stored-json.js'
 import { type Network, RequestError } from '../../network/index.js'
-import { JOIN_SERVICES } from '../../replication/fetch/services.js'
-import { readRequest } from '../../replication/read-request.js'
-import { type MetaStore, readStored, writeStored } from '../../replication/stored-json.js'
 
 export const CLAIM_BYTES = 128
 export const INTRODUCTION_BYTES = CLAIM_BYTES + 64

@@ -7,17 +7,20 @@
 import { type FileHandle, open, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import { removeAll, withOpen } from '../../base/files.js'
-import { abbreviate } from '../../base/format.js'
-import { NodeError } from '../../base/node-error.js'
-import { pause } from '../../base/pause.js'
-import { messageOf } from '../../base/thrown.js'
-import { CodecError, decodeCanonical, hashToBytes } from '../../codec/index.js'
-import * as pb from '../../codec/pb/join.js'
-import { blake3Hex, createHasher } from '../../crypto/index.js'
-import type { Hash, PublicKey } from '../../model/index.js'
+import { CodecError, decodeCanonical, hashToBytes } from '../../base/codec/index.js'
+import * as pb from '../../base/codec/pb/join.js'
+import { blake3Hex, createHasher } from '../../base/crypto/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import { removeAll, withOpen } from '../../base/util/files.js'
+import { abbreviate } from '../../base/util/format.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { pause } from '../../base/util/pause.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { Fetch, optionsOf } from '../../engine/replication/fetch/fetch.js'
+import type { Ask, Turn } from '../../engine/replication/fetch/race.js'
+import { JOIN_SERVICES } from '../../engine/replication/fetch/services.js'
 import { type Network, RequestError, type RequestOptions } from '../../network/index.js'
-import { forEachFile, writeOutline } from '../../programs/files.js'
+import { forEachFile, writeOutline } from '../programs/files.js'
 import {
   type ContractFile,
   type ContractManifest,
@@ -25,10 +28,7 @@ import {
   MANIFEST_BYTES_MAX,
   manifestHash,
   PIECE_BYTES
-} from '../../programs/manifest.js'
-import { Fetch, optionsOf } from '../../replication/fetch/fetch.js'
-import type { Ask, Turn } from '../../replication/fetch/race.js'
-import { JOIN_SERVICES } from '../../replication/fetch/services.js'
+} from '../programs/manifest.js'
 import { BATCH } from './join-services.js'
 
 /** The peer reads all of its bin/ before it answers. The manifest of a deployed program is stored, and needs no such time. */

@@ -5,8 +5,8 @@
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { PublicKey } from '../../model/index.js'
-import { WIRE } from '../../model/wire.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { WIRE } from '../../base/model/wire.js'
 import { needsRelay, withoutCircuit } from '../../network/addresses/addresses.js'
 import { askForInvitation, type Network, NetworkError, parseAddress, toPublicKey } from '../../network/index.js'
 import type { AskOptions } from '../../network/protocols/invitation.js'

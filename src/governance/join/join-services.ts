@@ -6,18 +6,18 @@
  */
 
 import type { Logger } from 'pino'
-import { NodeError } from '../../base/node-error.js'
-import { messageOf } from '../../base/thrown.js'
-import { CodecError, checkInteger, decodeCanonical, encodeGenesis, LIMITS } from '../../codec/index.js'
-import * as pb from '../../codec/pb/join.js'
-import type { NodeConfig } from '../../config/index.js'
-import { type LedgerStore, LINK_RECORD_BYTES } from '../../ledger/index.js'
-import type { Genesis, PublicKey } from '../../model/index.js'
+import { CodecError, checkInteger, decodeCanonical, encodeGenesis, LIMITS } from '../../base/codec/index.js'
+import * as pb from '../../base/codec/pb/join.js'
+import type { Genesis, PublicKey } from '../../base/model/index.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { messageOf } from '../../base/util/thrown.js'
+import type { NodeConfig } from '../../engine/config/index.js'
+import { type LedgerStore, LINK_RECORD_BYTES } from '../../engine/ledger/index.js'
+import { JOIN_SERVICES } from '../../engine/replication/fetch/services.js'
+import { readRequest } from '../../engine/replication/read-request.js'
 import { type Network, RequestError } from '../../network/index.js'
-import { encodeManifest, MANIFEST_BYTES_MAX } from '../../programs/manifest.js'
-import { readManifest, readPiece } from '../../programs/published.js'
-import { JOIN_SERVICES } from '../../replication/fetch/services.js'
-import { readRequest } from '../../replication/read-request.js'
+import { encodeManifest, MANIFEST_BYTES_MAX } from '../programs/manifest.js'
+import { readManifest, readPiece } from '../programs/published.js'
 
 const REQUEST_BYTES = 2048
 /** One request names at most this many files, whose paths take at most this many bytes. */

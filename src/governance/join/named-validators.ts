@@ -7,11 +7,11 @@
 
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import { NodeError } from '../../base/node-error.js'
-import type { LedgerStore } from '../../ledger/index.js'
-import { parseNetworkId, prefixOf } from '../../model/network-id.js'
-import type { LedgerListener } from '../../replication/driver/chain.js'
-import { type MetaStore, readStored, writeStored } from '../../replication/stored-json.js'
+import { parseNetworkId, prefixOf } from '../../base/model/network-id.js'
+import { NodeError } from '../../base/util/node-error.js'
+import type { LedgerStore } from '../../engine/ledger/index.js'
+import type { LedgerListener } from '../../engine/replication/driver/chain.js'
+import { type MetaStore, readStored, writeStored } from '../../engine/replication/stored-json.js'
 
 /** The full id that a node has joined with, until its ledgers have reached the validators in it. */
 const META = 'unchecked-id'

@@ -9,13 +9,6 @@ import { rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { Logger } from 'pino'
-import { syncFolder, syncUpwards } from '../../base/durable-file.js'
-import { toDuration } from '../../base/duration.js'
-import { exists, removeAll, withOpen, withTempDir } from '../../base/files.js'
-import { formatCount } from '../../base/format.js'
-import { NodeError } from '../../base/node-error.js'
-import { VERSION } from '../../base/package.js'
-import { pause } from '../../base/pause.js'
 import {
   CodecError,
   decodeCanonical,
@@ -23,8 +16,20 @@ import {
   findWeakValidator,
   genesisLedger,
   networkIdOf
-} from '../../codec/index.js'
-import * as pb from '../../codec/pb/join.js'
+} from '../../base/codec/index.js'
+import * as pb from '../../base/codec/pb/join.js'
+import { createKeyPair, type KeyPair } from '../../base/crypto/index.js'
+import type { Duration, History } from '../../base/model/history.js'
+import type { Genesis, Hash, PublicKey } from '../../base/model/index.js'
+import { bareIdOf } from '../../base/model/network-id.js'
+import { acquireNodeLock } from '../../base/system/directory-lock.js'
+import { syncFolder, syncUpwards } from '../../base/util/durable-file.js'
+import { toDuration } from '../../base/util/duration.js'
+import { exists, removeAll, withOpen, withTempDir } from '../../base/util/files.js'
+import { formatCount } from '../../base/util/format.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { VERSION } from '../../base/util/package.js'
+import { pause } from '../../base/util/pause.js'
 import {
   agreedKeysOf,
   ConfigError,
@@ -33,20 +38,15 @@ import {
   createContractDir,
   describeTaken,
   loadConfig
-} from '../../config/index.js'
-import { createKeyPair, type KeyPair } from '../../crypto/index.js'
-import { LedgerStore } from '../../ledger/index.js'
-import type { Duration, History } from '../../model/history.js'
-import type { Genesis, Hash, PublicKey } from '../../model/index.js'
-import { bareIdOf } from '../../model/network-id.js'
+} from '../../engine/config/index.js'
+import { LedgerStore } from '../../engine/ledger/index.js'
+import { beginJournal } from '../../engine/replication/driver/journal-note.js'
+import { describeNetwork } from '../../engine/replication/genesis.js'
+import { wantedFor } from '../../engine/replication/history/start-records.js'
+import { describeJoinGap } from '../../engine/replication/recovery/gap.js'
 import { createNetwork, MAX_INVITATION_BYTES, type Network, NetworkError, RequestError } from '../../network/index.js'
-import { chooseJoinedCommand } from '../../programs/command.js'
-import { type ContractManifest, manifestHash } from '../../programs/manifest.js'
-import { beginJournal } from '../../replication/driver/journal-note.js'
-import { describeNetwork } from '../../replication/genesis.js'
-import { wantedFor } from '../../replication/history/start-records.js'
-import { describeJoinGap } from '../../replication/recovery/gap.js'
-import { acquireNodeLock } from '../../system/directory-lock.js'
+import { chooseJoinedCommand } from '../programs/command.js'
+import { type ContractManifest, manifestHash } from '../programs/manifest.js'
 import { type Claim, type ClaimStage, createClaim, type InvitationSecret, saveClaim, sendClaim } from './claims.js'
 import { FileFetch } from './fetch-files.js'
 import { askFirstHop, type FirstHop, isPeerClosed } from './first-hop.js'

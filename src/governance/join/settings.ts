@@ -3,15 +3,15 @@
  * that it asks for, so that a joining node's operator can grant or deny them before any file is fetched.
  */
 
-import { NodeError } from '../../base/node-error.js'
-import { messageOf } from '../../base/thrown.js'
-import { decodeCanonical } from '../../codec/index.js'
-import * as pb from '../../codec/pb/join.js'
-import { SETTINGS_MAX } from '../../config/index.js'
-import type { PublicKey } from '../../model/index.js'
+import { decodeCanonical } from '../../base/codec/index.js'
+import * as pb from '../../base/codec/pb/join.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { SETTINGS_MAX } from '../../engine/config/index.js'
+import { JOIN_SERVICES } from '../../engine/replication/fetch/services.js'
 import type { Network } from '../../network/index.js'
-import { checkSettings } from '../../programs/manifest.js'
-import { JOIN_SERVICES } from '../../replication/fetch/services.js'
+import { checkSettings } from '../programs/manifest.js'
 
 /** This is enough for the largest number of settings, each with a path of the greatest length. */
 const ANSWER_BYTES = 2 * 1024 * 1024

@@ -4,13 +4,13 @@
  */
 
 import type { Logger } from 'pino'
-import { NodeError } from '../../base/node-error.js'
-import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../engine/ledger/index.js'
+import { Fetch } from '../../engine/replication/fetch/fetch.js'
+import type { Turn } from '../../engine/replication/fetch/race.js'
+import { type FetchedStart, fetchStart, type Wanted } from '../../engine/replication/history/start-records.js'
 import type { Network } from '../../network/index.js'
-import { Fetch } from '../../replication/fetch/fetch.js'
-import type { Turn } from '../../replication/fetch/race.js'
-import { type FetchedStart, fetchStart, type Wanted } from '../../replication/history/start-records.js'
 
 export interface TakeStartOptions extends Wanted {
   network: Network

@@ -7,7 +7,7 @@
 import type { Datastore } from 'interface-datastore'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import type { NetworkLimits } from '../limits.js'
 import { PeerRecords } from './records.js'
 

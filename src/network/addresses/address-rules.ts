@@ -10,7 +10,7 @@
 
 import type { MultiaddrResolver } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { type DialAddress, ipOf, isLoopback, parseAddress } from './addresses.js'
 import { isPublicIp } from './ip.js'
 import { toPeerId } from './peer-id.js'

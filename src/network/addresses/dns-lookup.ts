@@ -10,7 +10,7 @@
 import dns from 'node:dns'
 import { readFile } from 'node:fs/promises'
 import { isIP, type LookupFunction } from 'node:net'
-import { errorCodeOf } from '../../base/thrown.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 
 type Address = dns.LookupAddress
 

@@ -1,7 +1,7 @@
 /** Chooses the connection to evict when all slots are taken, so that a single address cannot lock others out. */
 
-import { FairQueue } from '../../base/collections/index.js'
-import { addressGroupOf } from '../../base/rates/address.js'
+import { FairQueue } from '../../base/util/collections/index.js'
+import { addressGroupOf } from '../../base/util/rates/address.js'
 import { ipOf, isRelayed } from './addresses.js'
 
 /**

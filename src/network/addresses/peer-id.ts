@@ -6,9 +6,9 @@
 import { privateKeyFromRaw, publicKeyFromRaw } from '@libp2p/crypto/keys'
 import type { PeerId, PrivateKey } from '@libp2p/interface'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
-import { BoundedMap } from '../../base/collections/index.js'
-import { isKeyPair, isPublicKey, type KeyPair } from '../../crypto/index.js'
-import type { PublicKey } from '../../model/index.js'
+import { isKeyPair, isPublicKey, type KeyPair } from '../../base/crypto/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
 import { NetworkError } from '../errors.js'
 import { DEFAULT_LIMITS } from '../limits.js'
 

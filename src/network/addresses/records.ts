@@ -1,7 +1,7 @@
 import { type Datastore, Key } from 'interface-datastore'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 
 /**
  * Stores one JSON record for each peer under a key prefix of the on-disk peer store. The address book and the bans use

@@ -4,7 +4,7 @@
  */
 
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { isRelayed } from '../addresses/addresses.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'

@@ -4,7 +4,7 @@
  * turns between the unconfirmed ones.
  */
 
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { relayOf } from '../addresses/addresses.js'
 import { toPeerId } from '../addresses/peer-id.js'

@@ -3,7 +3,7 @@
  * address.
  */
 
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import type { FailedDial } from '../dial-outcome.js'
 
 /** A node to reach, by key, or by a configured address whose key we do not know yet. */

@@ -14,7 +14,7 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { type DialAddress, relayOf, withPeerId } from '../addresses/addresses.js'
 import { toPeerId, toPublicKey } from '../addresses/peer-id.js'
 import type { FailedDial } from '../dial-outcome.js'

@@ -7,9 +7,9 @@
  * overloaded node does not blame its peers.
  */
 
-import { activeNow } from '../../base/active-clock.js'
-import { BoundedMap } from '../../base/collections/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { activeNow } from '../../base/util/active-clock.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
 import type { Context } from '../context.js'
 import { pingByStream, pingConnection } from '../patches/ping.js'
 import { socketOf } from '../patches/socket.js'

@@ -7,7 +7,7 @@
  * immediately, and stops waiting as soon as one turns out to be ahead of it.
  */
 
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import type { Context } from '../context.js'
 import type { Target } from './dial-target.js'

@@ -4,7 +4,7 @@
  * gossip/monitor.ts closes the relayed one.
  */
 
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { withPeerId } from '../addresses/addresses.js'
 import type { Context } from '../context.js'

@@ -5,8 +5,8 @@
  */
 
 import type { Socket } from 'node:net'
-import { FairQueue } from '../../base/collections/index.js'
-import { addressGroupOf } from '../../base/rates/address.js'
+import { FairQueue } from '../../base/util/collections/index.js'
+import { addressGroupOf } from '../../base/util/rates/address.js'
 import { ipOf } from '../addresses/addresses.js'
 
 export class HalfOpenSockets {

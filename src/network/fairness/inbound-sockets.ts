@@ -8,8 +8,8 @@
  */
 
 import type { Socket } from 'node:net'
-import { AcceptQueue } from '../../base/rates/accept-queue.js'
-import { addressGroupOf } from '../../base/rates/address.js'
+import { AcceptQueue } from '../../base/util/rates/accept-queue.js'
+import { addressGroupOf } from '../../base/util/rates/address.js'
 import { plainIp } from '../addresses/ip.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'

@@ -6,7 +6,7 @@
  */
 
 import type { Socket } from 'node:net'
-import { TimeShare } from '../../base/rates/time-share.js'
+import { TimeShare } from '../../base/util/rates/time-share.js'
 import type { Context } from '../context.js'
 
 /** The time that outsiders may take in one turn of the event loop. */

@@ -5,9 +5,9 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import { PeerTimes } from '../../base/rates/peer-rates.js'
-import type { TimeShare } from '../../base/rates/time-share.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { PeerTimes } from '../../base/util/rates/peer-rates.js'
+import type { TimeShare } from '../../base/util/rates/time-share.js'
 import { relayOf } from '../addresses/addresses.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'

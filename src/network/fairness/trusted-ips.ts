@@ -1,5 +1,5 @@
-import { addressGroupOf } from '../../base/rates/address.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { addressGroupOf } from '../../base/util/rates/address.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { ipOf, isRelayed, needsRelay } from '../addresses/addresses.js'
 import type { Context } from '../context.js'

@@ -5,7 +5,7 @@
 
 import { randomInt } from 'node:crypto'
 import type { RPC } from '@libp2p/gossipsub/message'
-import { blake3Hex } from '../../crypto/index.js'
+import { blake3Hex } from '../../base/crypto/index.js'
 import type { ScoreRule } from '../scores.js'
 import type { Topic } from '../types.js'
 

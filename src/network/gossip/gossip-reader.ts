@@ -6,7 +6,7 @@
 
 import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
-import { messageOf, toError } from '../../base/thrown.js'
+import { messageOf, toError } from '../../base/util/thrown.js'
 import type { Context } from '../context.js'
 import { RequestError } from '../errors.js'
 import type { Peer } from '../peers/link.js'

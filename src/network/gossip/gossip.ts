@@ -10,7 +10,7 @@
 import { type GossipSubComponents, TopicValidatorResult } from '@libp2p/gossipsub'
 import { RPC } from '@libp2p/gossipsub/message'
 import type { Connection, Startable, Stream } from '@libp2p/interface'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import type { Context } from '../context.js'
 import { NetworkError } from '../errors.js'
 import type { Peer } from '../peers/link.js'

@@ -12,7 +12,7 @@ import {
   type TopicValidatorFn
 } from '@libp2p/gossipsub'
 import { type Connection, type PeerId, type StreamHandler, start, stop, type Topology } from '@libp2p/interface'
-import { toHex } from '../../crypto/index.js'
+import { toHex } from '../../base/crypto/index.js'
 import type { Chunk } from '../wire/chunks.js'
 import { withOverrides } from '../wire/registrar.js'
 import { MAX_FRAME_BYTES, withLength } from './gossip-frame.js'

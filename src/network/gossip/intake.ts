@@ -9,9 +9,9 @@
 
 import { type Message, TopicValidatorResult } from '@libp2p/gossipsub'
 import type { PeerId } from '@libp2p/interface'
-import { PeerTimes } from '../../base/rates/peer-rates.js'
-import { TimeShare } from '../../base/rates/time-share.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { PeerTimes } from '../../base/util/rates/peer-rates.js'
+import { TimeShare } from '../../base/util/rates/time-share.js'
 import type { Context } from '../context.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'

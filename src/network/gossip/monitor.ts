@@ -5,9 +5,9 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { activeNow } from '../../base/active-clock.js'
-import { BoundedMap } from '../../base/collections/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { activeNow } from '../../base/util/active-clock.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
 import type { Context } from '../context.js'
 import { slackOf } from '../peers/delay.js'
 import type { Link, Peer } from '../peers/link.js'

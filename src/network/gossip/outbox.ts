@@ -5,7 +5,7 @@
  */
 
 import type { Connection, Stream } from '@libp2p/interface'
-import { toError } from '../../base/thrown.js'
+import { toError } from '../../base/util/thrown.js'
 import { STREAM_OPEN_MS } from '../limits.js'
 import type { Topic } from '../types.js'
 import type { Chunk } from '../wire/chunks.js'

@@ -11,7 +11,7 @@
 import type { Connection, Libp2p, MessageStream, Stream, StreamMuxer } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 import type { AbstractMessageStream } from '@libp2p/utils'
-import { internalsOf } from '../../base/internals.js'
+import { internalsOf } from '../../base/util/internals.js'
 import { withOverrides } from '../wire/registrar.js'
 
 const KIB = 1024

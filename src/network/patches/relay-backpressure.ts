@@ -9,7 +9,7 @@
 
 import type { Connection, Stream, StreamMessageEvent } from '@libp2p/interface'
 import { messageStreamToDuplex } from '@libp2p/utils'
-import { internalsOf } from '../../base/internals.js'
+import { internalsOf } from '../../base/util/internals.js'
 import { finishStream, resumeReading, STREAM_BUFFER_BYTES } from '../wire/frames.js'
 
 /** A side is paused when this many of its bytes wait for the other side. */

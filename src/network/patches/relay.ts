@@ -9,7 +9,7 @@ import {
   circuitRelayTransport
 } from '@libp2p/circuit-relay-v2'
 import type { Libp2pEvents, PeerId, Transport, TypedEventTarget } from '@libp2p/interface'
-import { internalsOf } from '../../base/internals.js'
+import { internalsOf } from '../../base/util/internals.js'
 import type { NetworkLimits } from '../limits.js'
 import { interceptStreams, withOverrides } from '../wire/registrar.js'
 import { addBackpressure } from './relay-backpressure.js'

@@ -12,7 +12,7 @@
  */
 
 import type { StreamMuxer } from '@libp2p/interface'
-import { internalsOf } from '../../base/internals.js'
+import { internalsOf } from '../../base/util/internals.js'
 import { type Chunk, flatten } from '../wire/chunks.js'
 import { type Framing, Splitter } from '../wire/splitter.js'
 

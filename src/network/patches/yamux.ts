@@ -5,8 +5,8 @@
 
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { type YamuxMuxerInit, yamux } from '@libp2p/yamux'
-import { internalsOf } from '../../base/internals.js'
-import { toError } from '../../base/thrown.js'
+import { internalsOf } from '../../base/util/internals.js'
+import { toError } from '../../base/util/thrown.js'
 import { boundFrames } from './yamux-frames.js'
 
 /** The members of a @libp2p/yamux 8 stream that this repair uses. */

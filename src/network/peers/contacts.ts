@@ -4,8 +4,8 @@
  * ../addresses/address-rules.ts. A "transport" is a multiaddr without its final /p2p part.
  */
 
-import { BoundedMap } from '../../base/collections/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { checkToldAddresses } from '../addresses/address-rules.js'
 import { ipOf, isLoopback, isRelayed, needsRelay, parseAddress, relayOf, throughRelay } from '../addresses/addresses.js'

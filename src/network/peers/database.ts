@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import type { LevelDatastore } from 'datastore-level'
 import type { Logger } from 'pino'
-import { makeDirs } from '../../base/files.js'
-import { SetAside } from '../../base/set-aside.js'
+import { makeDirs } from '../../base/util/files.js'
+import { SetAside } from '../../base/util/set-aside.js'
 
 type Level = ClassicLevel<string, Uint8Array>
 

@@ -4,7 +4,7 @@
  * are. A peer can delay its pongs on purpose, so what it gains by that is capped.
  */
 
-import { activeNow } from '../../base/active-clock.js'
+import { activeNow } from '../../base/util/active-clock.js'
 import type { Peer } from './link.js'
 
 /** An exchange takes two round trips, and TCP needs as long again to repair a loss. */

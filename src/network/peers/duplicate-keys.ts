@@ -4,8 +4,8 @@
  * shows that both instances are alive.
  */
 
-import { BoundedMap } from '../../base/collections/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
 
 /** The code for a duplicate key in the reply to a hello. A reply that accepts the peer can carry it too. */
 export const DUPLICATE_KEY = 'twin'

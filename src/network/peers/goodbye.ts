@@ -4,7 +4,7 @@
  */
 
 import type { Connection, Stream } from '@libp2p/interface'
-import { Goodbye } from '../../codec/pb/network.js'
+import { Goodbye } from '../../base/codec/pb/network.js'
 import { Deadline, raceAbort } from '../wire/deadline.js'
 import { decodeLenient, printable } from '../wire/decode.js'
 import { FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'

@@ -8,11 +8,11 @@
  */
 
 import type { Stream } from '@libp2p/interface'
-import { messageOf } from '../../base/thrown.js'
-import { bytesToHex, CodecError, checkInteger } from '../../codec/canonical.js'
-import { LIMITS } from '../../codec/limits.js'
-import { Hello, Verdict } from '../../codec/pb/network.js'
-import type { Hash, PublicKey } from '../../model/index.js'
+import { bytesToHex, CodecError, checkInteger } from '../../base/codec/canonical.js'
+import { LIMITS } from '../../base/codec/limits.js'
+import { Hello, Verdict } from '../../base/codec/pb/network.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import { messageOf } from '../../base/util/thrown.js'
 import { decodeNonVotingReasons, encodeNonVotingReasons } from '../non-voting-reasons.js'
 import type { HelloInfo, SelfDescription } from '../types.js'
 import type { Deadline } from '../wire/deadline.js'

@@ -4,8 +4,8 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import { activeNow } from '../../base/active-clock.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { activeNow } from '../../base/util/active-clock.js'
 import { isRelayed } from '../addresses/addresses.js'
 import type { HelloInfo, PeerStatus } from '../types.js'
 

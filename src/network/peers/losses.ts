@@ -1,7 +1,7 @@
 /** Remembers when links to validators were lost, so that what was heard before that is not taken for news. */
 
-import { BoundedMap } from '../../base/collections/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
 import type { Context } from '../context.js'
 import type { Peers } from './peers.js'
 

@@ -1,5 +1,5 @@
-import { BoundedMap } from '../../base/collections/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
 import type { Refusal } from '../types.js'
 
 const MAX_TOLD_REASONS = 1000

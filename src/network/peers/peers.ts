@@ -8,9 +8,9 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import { activeNow, setActiveTimeout } from '../../base/active-clock.js'
-import type { Emitter } from '../../base/collections/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { activeNow, setActiveTimeout } from '../../base/util/active-clock.js'
+import type { Emitter } from '../../base/util/collections/index.js'
 import { toPeerId } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
 import { createEmitter } from '../context.js'

@@ -5,7 +5,7 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
 import type { HelloInfo } from '../types.js'

@@ -1,7 +1,7 @@
 /** Negotiates the wire version in the hello handshake. Each side offers a range of versions, and they must overlap. */
 
-import type { PublicKey } from '../../model/index.js'
-import { WIRE } from '../../model/wire.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { WIRE } from '../../base/model/wire.js'
 import type { HelloInfo, LocalNode } from '../types.js'
 
 type Versions = Pick<HelloInfo, 'protocolVersion' | 'newestVersion'>

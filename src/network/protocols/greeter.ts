@@ -6,8 +6,8 @@
  */
 
 import type { Connection, Stream } from '@libp2p/interface'
-import { toError } from '../../base/thrown.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { toError } from '../../base/util/thrown.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Admission } from '../admission.js'
 import type { Context } from '../context.js'

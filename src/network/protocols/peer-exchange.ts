@@ -4,9 +4,9 @@
  * regular round, and more often while validators are missing. The answers go to the address book and the dialer.
  */
 
-import { TokenBucket } from '../../base/rates/token-bucket.js'
-import { PeerList } from '../../codec/pb/network.js'
-import type { PublicKey } from '../../model/index.js'
+import { PeerList } from '../../base/codec/pb/network.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { TokenBucket } from '../../base/util/rates/token-bucket.js'
 import type { Context } from '../context.js'
 import type { Dialer } from '../dialing/dialer.js'
 import type { Liveness } from '../dialing/liveness.js'

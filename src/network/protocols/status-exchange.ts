@@ -10,10 +10,10 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { PeerRates } from '../../base/rates/peer-rates.js'
-import { bytesToHex, checkInteger } from '../../codec/canonical.js'
-import { Status } from '../../codec/pb/network.js'
-import type { PublicKey } from '../../model/index.js'
+import { bytesToHex, checkInteger } from '../../base/codec/canonical.js'
+import { Status } from '../../base/codec/pb/network.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { PeerRates } from '../../base/util/rates/peer-rates.js'
 import type { Context } from '../context.js'
 import type { Liveness } from '../dialing/liveness.js'
 import type { Upgrades } from '../dialing/upgrades.js'

@@ -8,9 +8,9 @@
  * need each other, and are left out, because their pairs would grow with the square of their number.
  */
 
-import { activeNow } from '../../base/active-clock.js'
-import { BoundedMap } from '../../base/collections/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { activeNow } from '../../base/util/active-clock.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import type { Context } from '../context.js'
 import type { Dialer } from '../dialing/dialer.js'

@@ -1,4 +1,4 @@
-import { activeNow } from '../../base/active-clock.js'
+import { activeNow } from '../../base/util/active-clock.js'
 import type { Context } from '../context.js'
 import type { ReachabilityInfo } from '../types.js'
 

@@ -4,7 +4,7 @@
  */
 
 import { networkInterfaces } from 'node:os'
-import { messageOf } from '../../base/thrown.js'
+import { messageOf } from '../../base/util/thrown.js'
 import { isPublicIp } from '../addresses/ip.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'

@@ -7,9 +7,9 @@
  * peer dials only the requester's own IP address, so the protocol cannot be aimed at a third party.
  */
 
-import { activeNow } from '../../base/active-clock.js'
-import { DialBack, DialBackResult } from '../../codec/pb/network.js'
-import type { PublicKey } from '../../model/index.js'
+import { DialBack, DialBackResult } from '../../base/codec/pb/network.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { activeNow } from '../../base/util/active-clock.js'
 import { ipOf, needsRelay, parseAddress, withPeerId } from '../addresses/addresses.js'
 import { isPublicIp } from '../addresses/ip.js'
 import { ownAddresses } from '../addresses/local-address.js'

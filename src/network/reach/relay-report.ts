@@ -7,9 +7,9 @@
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import { bytesToHex, CodecError } from '../../codec/canonical.js'
-import type * as pb from '../../codec/pb/network.js'
-import type { PublicKey } from '../../model/index.js'
+import { bytesToHex, CodecError } from '../../base/codec/canonical.js'
+import type * as pb from '../../base/codec/pb/network.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { relayOf } from '../addresses/addresses.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'

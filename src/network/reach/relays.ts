@@ -7,8 +7,8 @@
 
 import type { CircuitRelayTransportComponents } from '@libp2p/circuit-relay-v2'
 import type { Transport } from '@libp2p/interface'
-import { BoundedMap } from '../../base/collections/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
 import { type DialAddress, parseConfigured, throughRelay, withoutCircuit } from '../addresses/addresses.js'
 import { toPeerId } from '../addresses/peer-id.js'
 import { isPublicRealm, onePerRealm, realmOf } from '../addresses/realms.js'

@@ -5,8 +5,8 @@
  */
 
 import type { Stream } from '@libp2p/interface'
-import { Failure } from '../../codec/pb/network.js'
-import type { PublicKey } from '../../model/index.js'
+import { Failure } from '../../base/codec/pb/network.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { isRequestErrorCode, RequestError } from '../errors.js'
 import { slackOf } from '../peers/delay.js'
 import { Deadline } from '../wire/deadline.js'

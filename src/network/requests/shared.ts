@@ -4,7 +4,7 @@
  */
 
 import type { Stream } from '@libp2p/interface'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import type { TimeSharing } from '../fairness/time-sharing.js'

@@ -4,9 +4,9 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { activeNow } from '../../base/active-clock.js'
-import { combineFailures } from '../../base/proxy-tunnel.js'
-import { TimeCredit } from '../../base/rates/pace.js'
+import { activeNow } from '../../base/util/active-clock.js'
+import { combineFailures } from '../../base/util/proxy-tunnel.js'
+import { TimeCredit } from '../../base/util/rates/pace.js'
 
 /** A transfer's earlier bytes pay for a pause of three timeouts, and at most for this. */
 const CREDIT_MAX_MS = 60_000

@@ -1,6 +1,6 @@
 import { createHash, createHmac, randomBytes } from 'node:crypto'
 import type { ICryptoInterface, KeyPair } from '@libp2p/noise'
-import type { Sodium } from '../../crypto/sodium.js'
+import type { Sodium } from '../../base/crypto/sodium.js'
 import { flatten } from './chunks.js'
 
 const KEY_BYTES = 32

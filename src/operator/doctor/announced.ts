@@ -3,12 +3,12 @@
  * in by it. That some peer has come in proves nothing, because it may have been given another address.
  */
 
-import type { DoctorCheck } from '../../admin/index.js'
-import { formatCount } from '../../base/format.js'
+import { formatCount } from '../../base/util/format.js'
 import { ipOf, needsRelay } from '../../network/addresses/addresses.js'
 import { findAddresses } from '../../network/addresses/dns-lookup.js'
 import { realmOf } from '../../network/addresses/realms.js'
 import type { ReachabilityInfo } from '../../network/index.js'
+import type { DoctorCheck } from '../admin-api/index.js'
 import { check } from './check.js'
 
 type Resolve = (name: string) => Promise<{ address: string }[]>

@@ -2,9 +2,9 @@
  * Helpers for the checks of `hp-p2p doctor`. Each check yields a name, a severity, a finding and an optional remedy.
  */
 
-import type { CheckState, DoctorCheck } from '../../admin/index.js'
-import { errorCodeOf, isDiskFull } from '../../base/thrown.js'
-import { explainNoRoom } from '../../state/index.js'
+import { errorCodeOf, isDiskFull } from '../../base/util/thrown.js'
+import { explainNoRoom } from '../../engine/state/index.js'
+import type { CheckState, DoctorCheck } from '../admin-api/index.js'
 
 export function check(name: string, state: CheckState, found: string, advice: string | null = null): DoctorCheck {
   return { name, state, found, advice }

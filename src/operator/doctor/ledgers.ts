@@ -1,8 +1,8 @@
 /** The check of `hp-p2p doctor` that verifies the newest stored ledgers, to detect damage on disk. */
 
-import type { DoctorCheck } from '../../admin/index.js'
-import { isDamage } from '../../ledger/errors.js'
-import { describeRanges, type LedgerStore, LedgerStoreError, verifyChain } from '../../ledger/index.js'
+import { isDamage } from '../../engine/ledger/errors.js'
+import { describeRanges, type LedgerStore, LedgerStoreError, verifyChain } from '../../engine/ledger/index.js'
+import type { DoctorCheck } from '../admin-api/index.js'
 import { adviseOnFiles, check } from './check.js'
 
 /** Only the newest ledgers are checked. `ledger verify` checks the whole chain. */

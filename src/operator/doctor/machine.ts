@@ -6,12 +6,12 @@
 import { randomBytes } from 'node:crypto'
 import { open, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { DoctorCheck } from '../../admin/index.js'
-import { withOpen } from '../../base/files.js'
-import { formatBytes } from '../../base/format.js'
-import { openFilesMax } from '../../base/rates/open-files.js'
-import { messageOf } from '../../base/thrown.js'
-import { measureDisk } from '../../system/disk-room.js'
+import { measureDisk } from '../../base/system/disk-room.js'
+import { withOpen } from '../../base/util/files.js'
+import { formatBytes } from '../../base/util/format.js'
+import { openFilesMax } from '../../base/util/rates/open-files.js'
+import { messageOf } from '../../base/util/thrown.js'
+import type { DoctorCheck } from '../admin-api/index.js'
 import { adviseOnFiles, check } from './check.js'
 
 const MIB = 1024 * 1024

@@ -3,12 +3,12 @@
  * relays, connections to validators, bans, and its clock compared with those of its peers.
  */
 
-import type { DoctorCheck } from '../../admin/index.js'
-import { abbreviate, formatCount } from '../../base/format.js'
-import { readProxy } from '../../base/proxy-settings.js'
+import { abbreviate, formatCount } from '../../base/util/format.js'
+import { readProxy } from '../../base/util/proxy-settings.js'
 import { needsRelay } from '../../network/addresses/addresses.js'
 import { realmOf } from '../../network/addresses/realms.js'
 import type { PeerInfo, ReachabilityInfo } from '../../network/index.js'
+import type { DoctorCheck } from '../admin-api/index.js'
 import { diagnose } from '../missing-peers.js'
 import type { NodeView } from '../node-view.js'
 import { examineClaimed } from './announced.js'

@@ -3,13 +3,13 @@
  * of bin/ that joining nodes would not receive.
  */
 
-import type { DoctorCheck } from '../../admin/index.js'
-import { messageOf } from '../../base/thrown.js'
-import { NETWORK_ENDS_READS } from '../../config/index.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { NETWORK_ENDS_READS } from '../../engine/config/index.js'
 import { findProgram } from '../../governance/deploy/store.js'
-import type { FaultReport } from '../../programs/known-faults.js'
-import { findOtherNodejs } from '../../programs/other-nodejs.js'
-import { checkOriginal } from '../../programs/published.js'
+import type { FaultReport } from '../../governance/programs/known-faults.js'
+import { findOtherNodejs } from '../../governance/programs/other-nodejs.js'
+import { checkOriginal } from '../../governance/programs/published.js'
+import type { DoctorCheck } from '../admin-api/index.js'
 import { describeUnmetNeeds } from '../deploys.js'
 import type { NodeView } from '../node-view.js'
 import { check } from './check.js'

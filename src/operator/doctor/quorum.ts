@@ -1,7 +1,7 @@
 /** The checks of `hp-p2p doctor` on the quorum. They also warn when one more failure would halt the network. */
 
-import type { DoctorCheck, Finding, NodeStatus, Resilience } from '../../admin/index.js'
-import { describeResilience, listNeededRelays } from '../../admin/resilience-words.js'
+import type { DoctorCheck, Finding, NodeStatus, Resilience } from '../admin-api/index.js'
+import { describeResilience, listNeededRelays } from '../admin-api/resilience-words.js'
 import { check } from './check.js'
 
 /** Checks whether ledgers can close and what that survives, and names each validator that does not vote, or is slow. */

@@ -4,13 +4,13 @@
  * these findings too.
  */
 
-import type { DoctorCheck } from '../../admin/index.js'
-import { DAY_MS, describeSpan, durationMs, toDuration } from '../../base/duration.js'
-import { abbreviate } from '../../base/format.js'
-import type { History } from '../../model/history.js'
+import type { History } from '../../base/model/history.js'
+import { DAY_MS, describeSpan, durationMs, toDuration } from '../../base/util/duration.js'
+import { abbreviate } from '../../base/util/format.js'
+import { keepsFullHistory } from '../../engine/replication/history/full-history.js'
+import { CLOSING_ADVICE, describeExposure } from '../../governance/programs/exposure.js'
 import type { PeerInfo } from '../../network/index.js'
-import { CLOSING_ADVICE, describeExposure } from '../../programs/exposure.js'
-import { keepsFullHistory } from '../../replication/history/full-history.js'
+import type { DoctorCheck } from '../admin-api/index.js'
 import { findDateFault } from '../certificate-dates.js'
 import type { NodeView } from '../node-view.js'
 import { check } from './check.js'

@@ -3,15 +3,15 @@
  * stopped.ts is the counterpart for a node that does not answer.
  */
 
-import { describeExecution } from '../../admin/execution-words.js'
-import type { DoctorCheck, DoctorReport, NodeStatus } from '../../admin/index.js'
-import { describeSpan } from '../../base/duration.js'
-import { abbreviate, formatCount } from '../../base/format.js'
-import { shellWord } from '../../base/shell-word.js'
-import { contractPaths } from '../../config/index.js'
+import { describeSpan } from '../../base/util/duration.js'
+import { abbreviate, formatCount } from '../../base/util/format.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { contractPaths } from '../../engine/config/index.js'
+import { describeFailures } from '../../engine/replication/execution/failures.js'
+import { FILE_SYSTEM_ADVICE, StateError } from '../../engine/state/index.js'
 import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
-import { describeFailures } from '../../replication/execution/failures.js'
-import { FILE_SYSTEM_ADVICE, StateError } from '../../state/index.js'
+import { describeExecution } from '../admin-api/execution-words.js'
+import type { DoctorCheck, DoctorReport, NodeStatus } from '../admin-api/index.js'
 import { examineChain } from '../after-restore.js'
 import { describeTimeAhead } from '../agreed-time.js'
 import { examineBackups } from '../backups.js'

@@ -1,8 +1,8 @@
 /** The checks of `hp-p2p doctor` on the contract's isolation: the bubblewrap sandbox and the limit on processes. */
 
-import type { DoctorCheck } from '../../admin/index.js'
 import type { ContractRunner, ProcessBound, SandboxFact } from '../../contract/index.js'
 import { LATE_SAVE_REMEDY } from '../../contract/run/late-saves.js'
+import type { DoctorCheck } from '../admin-api/index.js'
 import { check } from './check.js'
 
 /** Reports how the contract is isolated, which features the machine lacks, and what an adapter cannot keep safe. */

@@ -1,6 +1,6 @@
-import type { DoctorCheck } from '../../admin/index.js'
-import { formatCount } from '../../base/format.js'
-import type { StrayErrors } from '../../base/stray-errors.js'
+import { formatCount } from '../../base/util/format.js'
+import type { StrayErrors } from '../../base/util/stray-errors.js'
+import type { DoctorCheck } from '../admin-api/index.js'
 import { check } from './check.js'
 
 /** An older error is only noted, so that a single one does not leave a warning until the next restart. */

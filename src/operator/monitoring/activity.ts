@@ -4,13 +4,13 @@
  */
 
 import { EventEmitter } from 'node:events'
-import { BoundedMap } from '../../base/collections/index.js'
-import type { LedgerRow, Participation } from '../../console/index.js'
-import { orNull } from '../../ledger/index.js'
-import type { Certificate, Ledger, PublicKey } from '../../model/index.js'
-import type { LedgerListener } from '../../replication/driver/chain.js'
-import type { ExecutionObserver, LastExecution } from '../../replication/execution/executor.js'
+import type { Certificate, Ledger, PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
+import { orNull } from '../../engine/ledger/index.js'
+import type { LedgerListener } from '../../engine/replication/driver/chain.js'
+import type { ExecutionObserver, LastExecution } from '../../engine/replication/execution/executor.js'
 import { missingValidators, type NodeView } from '../node-view.js'
+import type { LedgerRow, Participation } from '../web-console/index.js'
 
 const LEDGERS_KEPT = 30
 /** Proposals arrive for the last ledger, the current one and the next. */

@@ -1,7 +1,8 @@
 /** Makes the backups that an operator asks for in the console. One may outlast any request, so it runs in the background. */
-import type { BackupResult } from '../../admin/index.js'
-import { messageOf } from '../../base/thrown.js'
-import type { BackupProgress, ConsoleBackups } from '../../console/index.js'
+
+import { messageOf } from '../../base/util/thrown.js'
+import type { BackupResult } from '../admin-api/index.js'
+import type { BackupProgress, ConsoleBackups } from '../web-console/index.js'
 
 export function createConsoleBackups(backUp: () => Promise<BackupResult>): ConsoleBackups {
   let progress: BackupProgress = { state: 'none' }

@@ -8,15 +8,15 @@
  */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
-import { AdminError, type AdminSource, type ApprovalResult, type PendingChangeView } from '../../admin/index.js'
-import { BoundedMap } from '../../base/collections/index.js'
-import { tryParseJson } from '../../base/json.js'
-import { PACKAGE_DIR } from '../../base/package.js'
-import { describeGrantCost, findUnmetNeeds, formatNeeds } from '../../config/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
+import { tryParseJson } from '../../base/util/json.js'
+import { PACKAGE_DIR } from '../../base/util/package.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import type { DeployReview, DeployReviews, DryRun } from '../../console/index.js'
-import type { Hash, PublicKey } from '../../model/index.js'
+import { describeGrantCost, findUnmetNeeds, formatNeeds } from '../../engine/config/index.js'
+import { AdminError, type AdminSource, type ApprovalResult, type PendingChangeView } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
+import type { DeployReview, DeployReviews, DryRun } from '../web-console/index.js'
 
 const PROGRAM = join(PACKAGE_DIR, 'dist', 'cli', 'bin.cjs')
 const COMMAND_LIMITS = { timeout: 30 * 60_000, maxBuffer: 64 * 1024 * 1024 }

@@ -4,10 +4,10 @@
  * when no sign-in link or session is valid.
  */
 
-import { answerProbe, type Health } from '../../admin/health.js'
-import { AdminError, type AdminSource, type ConsoleLink } from '../../admin/index.js'
-import { type ConsoleServer, type ConsoleSource, openConsoleServer } from '../../console/index.js'
+import { answerProbe, type Health } from '../admin-api/health.js'
+import { AdminError, type AdminSource, type ConsoleLink } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
+import { type ConsoleServer, type ConsoleSource, openConsoleServer } from '../web-console/index.js'
 import { Activity } from './activity.js'
 import { cached } from './cached.js'
 import { createConsoleSource } from './overview.js'

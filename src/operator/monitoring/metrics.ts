@@ -4,7 +4,7 @@
  */
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
-import type { AdminSource } from '../../admin/index.js'
+import type { AdminSource } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import type { Activity } from './activity.js'
 import { cached } from './cached.js'

@@ -5,10 +5,10 @@
 
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { AdminSource, Finding, NodeStatus, SyncState } from '../../admin/index.js'
-import { statOrNull } from '../../base/files.js'
-import { contractPaths } from '../../config/index.js'
-import { measureSizedDisk } from '../../system/disk-room.js'
+import { measureSizedDisk } from '../../base/system/disk-room.js'
+import { statOrNull } from '../../base/util/files.js'
+import { contractPaths } from '../../engine/config/index.js'
+import type { AdminSource, Finding, NodeStatus, SyncState } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import { cached } from './cached.js'
 

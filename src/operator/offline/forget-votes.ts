@@ -4,20 +4,20 @@
  * none can close, and this command is the operator's way out, at the risk of a fork.
  */
 
-import { withStoppedLedgers } from '../../backup/stores.js'
-import { commandLog } from '../../base/command-log.js'
-import { exists } from '../../base/files.js'
-import { SetAside } from '../../base/set-aside.js'
-import { shellWord } from '../../base/shell-word.js'
-import { contractPaths } from '../../config/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { hasLedgers } from '../../base/system/directory-owner.js'
+import { commandLog } from '../../base/util/command-log.js'
+import { exists } from '../../base/util/files.js'
+import { SetAside } from '../../base/util/set-aside.js'
+import { shellWord } from '../../base/util/shell-word.js'
 import { forcesAbstention } from '../../consensus/abstention.js'
 import { quorumOf } from '../../consensus/quorum.js'
-import { LedgerStoreError } from '../../ledger/index.js'
-import type { PublicKey } from '../../model/index.js'
-import { forgetJournal, hasLostJournal } from '../../replication/driver/journal-note.js'
-import { restoreResultFromFile } from '../../replication/driver/journaled-result.js'
-import { readAwaitedObservers } from '../../replication/recovery/restore-gate.js'
-import { hasLedgers } from '../../system/directory-owner.js'
+import { contractPaths } from '../../engine/config/index.js'
+import { LedgerStoreError } from '../../engine/ledger/index.js'
+import { forgetJournal, hasLostJournal } from '../../engine/replication/driver/journal-note.js'
+import { restoreResultFromFile } from '../../engine/replication/driver/journaled-result.js'
+import { readAwaitedObservers } from '../../engine/replication/recovery/restore-gate.js'
+import { withStoppedLedgers } from '../backup/stores.js'
 
 /**
  * Lets a validator vote again at its next start, whatever it has signed before. This is safe only when no node

@@ -8,18 +8,18 @@
  * repeated after a crash.
  */
 
-import { withLedgerStore, withStoppedLedgers } from '../../backup/stores.js'
-import { commandLog } from '../../base/command-log.js'
-import { NodeError } from '../../base/node-error.js'
-import { SetAside } from '../../base/set-aside.js'
-import { shellWord } from '../../base/shell-word.js'
-import { contractPaths, readRecoveries, writeRecoveries } from '../../config/index.js'
-import type { LedgerLink, LedgerStore } from '../../ledger/index.js'
-import type { AgreedResult, Hash, PublicKey } from '../../model/index.js'
-import { restoreResultFromFile } from '../../replication/driver/journaled-result.js'
-import { listRecoveries } from '../../replication/recovery/recoveries.js'
-import { withCommandLock } from '../../system/directory-lock.js'
-import { hasLedgers } from '../../system/directory-owner.js'
+import type { AgreedResult, Hash, PublicKey } from '../../base/model/index.js'
+import { withCommandLock } from '../../base/system/directory-lock.js'
+import { hasLedgers } from '../../base/system/directory-owner.js'
+import { commandLog } from '../../base/util/command-log.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { SetAside } from '../../base/util/set-aside.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { contractPaths, readRecoveries, writeRecoveries } from '../../engine/config/index.js'
+import type { LedgerLink, LedgerStore } from '../../engine/ledger/index.js'
+import { restoreResultFromFile } from '../../engine/replication/driver/journaled-result.js'
+import { listRecoveries } from '../../engine/replication/recovery/recoveries.js'
+import { withLedgerStore, withStoppedLedgers } from '../backup/stores.js'
 import { planRecovery } from './recovery-plan.js'
 
 export interface RecoveryReport {

@@ -5,18 +5,18 @@
  * state that this node does not have.
  */
 
-import { NodeError } from '../../base/node-error.js'
-import { shellWord } from '../../base/shell-word.js'
+import type { Certificate, ConsensusConfig, ExecutionResult, Ledger, PublicKey } from '../../base/model/index.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { shellWord } from '../../base/util/shell-word.js'
 import {
   ATTEMPTS_MAX,
   buildRecovery,
   type LedgerLink,
   type LedgerStore,
   type RecoveredResult
-} from '../../ledger/index.js'
-import type { Certificate, ConsensusConfig, ExecutionResult, Ledger, PublicKey } from '../../model/index.js'
-import { readConfig, readToExecute } from '../../replication/driver/read-chain.js'
-import { failedRun, isSkipped, skippedRun } from '../../replication/execution/run.js'
+} from '../../engine/ledger/index.js'
+import { readConfig, readToExecute } from '../../engine/replication/driver/read-chain.js'
+import { failedRun, isSkipped, skippedRun } from '../../engine/replication/execution/run.js'
 import { readVotes } from './last-votes.js'
 
 /** The recovery that a survivor can make from its last ledger. */

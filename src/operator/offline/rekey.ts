@@ -3,13 +3,13 @@
  * journal for that key. Otherwise the node would assume that it had lost its journal, and would abstain from voting.
  */
 
-import { rethrowAsAdminError } from '../../admin/index.js'
-import { withLedgerStore } from '../../backup/stores.js'
-import { contractPaths, type RekeyResult, replaceKey } from '../../config/index.js'
-import type { PublicKey } from '../../model/index.js'
-import { beginJournal } from '../../replication/driver/journal-note.js'
-import { restoreResultFromFile } from '../../replication/driver/journaled-result.js'
-import { hasLedgers } from '../../system/directory-owner.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { hasLedgers } from '../../base/system/directory-owner.js'
+import { contractPaths, type RekeyResult, replaceKey } from '../../engine/config/index.js'
+import { beginJournal } from '../../engine/replication/driver/journal-note.js'
+import { restoreResultFromFile } from '../../engine/replication/driver/journaled-result.js'
+import { rethrowAsAdminError } from '../admin-api/index.js'
+import { withLedgerStore } from '../backup/stores.js'
 
 /**
  * Gives a contract directory a new key pair, and drops the old key's journal. The caller ensures that no

@@ -3,10 +3,11 @@
  * its user (sdk/node/error-log.ts). No other line says whose it is, so all requests of the ledger share it.
  * An error may quote a user's text. A head counts only with the ledger's own hash, which no input of it can hold.
  */
-import type { LoggedLine } from '../../admin/request-list.js'
-import type { Ledger } from '../../model/index.js'
-import { CLOCK_KEY } from '../../model/jobs.js'
-import { workOf } from '../../model/retry.js'
+
+import type { Ledger } from '../../base/model/index.js'
+import { CLOCK_KEY } from '../../base/model/jobs.js'
+import { workOf } from '../../base/model/retry.js'
+import type { LoggedLine } from '../admin-api/request-list.js'
 import type { Pair } from './pairs.js'
 
 /** The other heads are those of jobs, migrations and `onLedger`. */

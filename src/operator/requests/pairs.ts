@@ -4,14 +4,14 @@
  * A frame, which the node makes of a signed request and a client of an unsigned one, is answered by the frame with its
  * id (protocols/messages.md). Anything else has no id, and gets all that remains of its user's output.
  */
-import { isFrame, NO_ID, splitFrames } from '../../codec/frames.js'
-import { inputMessageOf, splitOutput } from '../../codec/index.js'
-import { decodeRequestBatch } from '../../codec/request-batch.js'
-import type { ConsensusConfig, Ledger, LedgerInput, PublicKey, UserOutput } from '../../model/index.js'
-import { isBatch, isSigned } from '../../model/inputs/index.js'
-import { CLOCK_KEY } from '../../model/jobs.js'
-import { workOf } from '../../model/retry.js'
-import { RequestFrames } from '../../replication/execution/request-frames.js'
+import { isFrame, NO_ID, splitFrames } from '../../base/codec/frames.js'
+import { inputMessageOf, splitOutput } from '../../base/codec/index.js'
+import { decodeRequestBatch } from '../../base/codec/request-batch.js'
+import type { ConsensusConfig, Ledger, LedgerInput, PublicKey, UserOutput } from '../../base/model/index.js'
+import { isBatch, isSigned } from '../../base/model/inputs/index.js'
+import { CLOCK_KEY } from '../../base/model/jobs.js'
+import { workOf } from '../../base/model/retry.js'
+import { RequestFrames } from '../../engine/replication/execution/request-frames.js'
 
 export type Interface = Pick<ConsensusConfig, 'interface'>
 

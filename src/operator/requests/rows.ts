@@ -1,9 +1,10 @@
 /** Turns one ledger into rows of the list of requests, and filters them. Stores and exported files both go through here. */
-import type { LoggedLine, RequestFilter, RequestOutcome, RequestRow, RequestText } from '../../admin/request-list.js'
-import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
-import { isoTime } from '../../ledger/views.js'
-import type { Ledger, LedgerHeader, UserOutput } from '../../model/index.js'
-import { hasEffect } from '../../model/retry.js'
+
+import { EMPTY_OUTPUTS_ROOT } from '../../base/codec/index.js'
+import type { Ledger, LedgerHeader, UserOutput } from '../../base/model/index.js'
+import { hasEffect } from '../../base/model/retry.js'
+import { isoTime } from '../../engine/ledger/views.js'
+import type { LoggedLine, RequestFilter, RequestOutcome, RequestRow, RequestText } from '../admin-api/request-list.js'
 import { createInflateBudget, decodeMessage, type InflateBudget, isText, unescapeForm } from './decoding.js'
 import { assignLines } from './logged-lines.js'
 import { type Interface, type Pair, pairRequests } from './pairs.js'

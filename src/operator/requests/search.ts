@@ -1,13 +1,14 @@
 /** Finds users' requests in a node's kept ledgers, or in an exported file. There is no index, so both read all ledgers. */
-import { REQUESTS_LISTED, type RequestRow, type RequestSearch, type RequestsFound } from '../../admin/request-list.js'
-import { type ReadOptions, readExportedLedgers } from '../../backup/ledger-file.js'
-import { EMPTY_INPUTS_HASH } from '../../codec/index.js'
-import { contractPaths } from '../../config/index.js'
-import type { LedgerStore } from '../../ledger/index.js'
-import { LedgerLogs } from '../../logs/index.js'
-import type { Ledger } from '../../model/index.js'
-import { CLOCK_KEY } from '../../model/jobs.js'
-import { workOf } from '../../model/retry.js'
+
+import { EMPTY_INPUTS_HASH } from '../../base/codec/index.js'
+import { LedgerLogs } from '../../base/logs/index.js'
+import type { Ledger } from '../../base/model/index.js'
+import { CLOCK_KEY } from '../../base/model/jobs.js'
+import { workOf } from '../../base/model/retry.js'
+import { contractPaths } from '../../engine/config/index.js'
+import type { LedgerStore } from '../../engine/ledger/index.js'
+import { REQUESTS_LISTED, type RequestRow, type RequestSearch, type RequestsFound } from '../admin-api/request-list.js'
+import { type ReadOptions, readExportedLedgers } from '../backup/ledger-file.js'
 import type { ExecutedLedger } from './rows.js'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */

@@ -10,10 +10,10 @@
  * needs the second answer to be bad, and a promise needs the first to be good.
  */
 
-import type { Resilience } from '../../admin/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { quorumOf } from '../../consensus/quorum.js'
-import type { PublicKey } from '../../model/index.js'
 import type { RelayUse } from '../../network/index.js'
+import type { Resilience } from '../admin-api/index.js'
 
 /** What a node says about its links to the validators. Those that it does not mention are direct. */
 export interface LinkReport {

@@ -1,8 +1,8 @@
 /** Draws the map that judge.ts needs from what a running node sees, and from what its peers have reported. */
 
-import type { Resilience } from '../../admin/index.js'
-import type { PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import type { PeerInfo, RelayUse } from '../../network/index.js'
+import type { Resilience } from '../admin-api/index.js'
 import { type NodeView, quorumNeeded } from '../node-view.js'
 import { HEARD_MS, Voters, type VotersView } from '../voters.js'
 import { type Evidence, judgeNetwork, type LinkReport, listInTouch, type NetworkMap } from './judge.js'

@@ -3,8 +3,8 @@
  * messages as its parts; `EventHub` decides what to send. See protocols/events.md.
  */
 
-import { tryParseJson } from '../../base/json.js'
-import { toAbortSignal } from '../../base/light-signal.js'
+import { tryParseJson } from '../../base/util/json.js'
+import { toAbortSignal } from '../../base/util/light-signal.js'
 import type { Call, CallService } from '../websocket/calls.js'
 import { checkRequest, type SubscriptionRequest } from './request.js'
 import type { EventService, Refusal, StreamFormat } from './types.js'

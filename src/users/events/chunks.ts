@@ -2,9 +2,10 @@
  * Encodes a ledger's events into chunks of wire messages. Many subscribers usually want the same topics, so each chunk
  * is encoded once and cached. The text is handled as latin1, which passes the contract's UTF-8 through unchanged.
  */
-import { BoundedMap } from '../../base/collections/bounded-map.js'
-import { type Cursor, formatCursor } from '../../codec/events/cursor.js'
-import type { PublicKey } from '../../model/index.js'
+
+import { type Cursor, formatCursor } from '../../base/codec/events/cursor.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/bounded-map.js'
 import type { LedgerEvents } from './ledger-events.js'
 import type { Status, StreamFormat } from './types.js'
 

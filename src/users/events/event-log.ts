@@ -5,7 +5,7 @@
  * ledger, `find` returns undefined, and the subscriber awaits `load`, which reads the store or fetches the ledger's
  * outputs from peers. Loads are queued and throttled, so that subscribers who catch up cannot slow consensus down.
  */
-import { BoundedMap } from '../../base/collections/bounded-map.js'
+import { BoundedMap } from '../../base/util/collections/bounded-map.js'
 import { JobLine } from './job-line.js'
 import { LedgerEvents } from './ledger-events.js'
 import { HORIZON_LEDGERS, Summaries } from './summaries.js'

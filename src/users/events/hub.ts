@@ -7,8 +7,8 @@
  * and in total, and drives their heartbeats.
  */
 import type { Logger } from 'pino'
-import { FairQueue } from '../../base/collections/fair-queue.js'
-import type { UserLimits } from '../../config/user-limits.js'
+import { FairQueue } from '../../base/util/collections/fair-queue.js'
+import type { UserLimits } from '../../engine/config/user-limits.js'
 import { Chunks } from './chunks.js'
 import type { EventLog } from './event-log.js'
 import { ServedSubscription, type SubscriptionHost } from './subscription.js'

@@ -1,4 +1,4 @@
-import { FairQueue } from '../../base/collections/fair-queue.js'
+import { FairQueue } from '../../base/util/collections/fair-queue.js'
 
 /**
  * A throttled job queue, with which `EventLog` loads old events in the background. It runs one job at a time, pauses

@@ -1,6 +1,6 @@
-import { splitEvents, splitReaders } from '../../codec/events/list.js'
-import { prefixOf } from '../../codec/events/topics.js'
-import type { PublicKey } from '../../model/index.js'
+import { splitEvents, splitReaders } from '../../base/codec/events/list.js'
+import { prefixOf } from '../../base/codec/events/topics.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { PRIVATE_MASK, summaryOf } from './summaries.js'
 
 /** What an event, or a reader of a private event, takes in memory beyond its bytes. */

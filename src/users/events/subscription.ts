@@ -15,7 +15,7 @@
  * Invariant: the cursor that a subscriber holds never passes a matching event, unless the event was sent or a gap was
  * reported.
  */
-import { type Cursor, formatCursor } from '../../codec/events/cursor.js'
+import { type Cursor, formatCursor } from '../../base/codec/events/cursor.js'
 import { CHUNK_BYTES, type Choice, type Chunks, encodeStatus } from './chunks.js'
 import type { EventLog, Reader } from './event-log.js'
 import { masksOf, PRIVATE_MASK } from './summaries.js'

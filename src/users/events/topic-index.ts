@@ -1,4 +1,4 @@
-import { prefixOf } from '../../codec/events/topics.js'
+import { prefixOf } from '../../base/codec/events/topics.js'
 
 /**
  * Finds the items whose patterns match a topic, in a time that does not grow with the number of patterns. A pattern is

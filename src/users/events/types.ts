@@ -1,7 +1,7 @@
 /** The interfaces between the event hub, the node's store below it, and the WebSocket and HTTP transports above it. */
-import type { Cursor } from '../../codec/events/cursor.js'
-import type { PublicKey } from '../../model/index.js'
-import type { ReadErrorCode } from '../reads.js'
+import type { Cursor } from '../../base/codec/events/cursor.js'
+import type { PublicKey } from '../../base/model/index.js'
+import type { ReadErrorCode } from '../reads/types.js'
 
 /** A ledger whose result is final. Its time is null only while the node has not read it. */
 export type Head = Pick<Cursor, 'seq' | 'timeMs'>

@@ -1,5 +1,5 @@
-import type { PublicKey } from '../../model/index.js'
-import type { ProtocolLink } from '../user-protocol.js'
+import type { PublicKey } from '../../base/model/index.js'
+import type { ProtocolLink } from '../server/user-protocol.js'
 import type { Channel } from './types.js'
 import type { Codec, Message } from './values.js'
 

@@ -1,6 +1,6 @@
 /** Encodes and decodes the messages of HotPocket 0.6 for clients that chose BSON in their handshake. */
 import { Binary, calculateObjectSize, deserialize, Int32, Long, serialize, setInternalBufferSize } from 'bson'
-import { isSimpleBson } from '../../codec/structure.js'
+import { isSimpleBson } from '../../base/codec/structure.js'
 import { type Codec, Content, type Message, type Value } from './values.js'
 
 const INT32_MAX = 2 ** 31 - 1

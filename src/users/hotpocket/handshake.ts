@@ -3,9 +3,9 @@
  * return. The node signs that with its own key, so it must refuse any text whose signature would be valid for another
  * purpose, such as a vote.
  */
-import { HASH_BYTES } from '../../codec/index.js'
-import { SIGNATURE_BYTES } from '../../crypto/index.js'
-import type { PublicKey } from '../../model/index.js'
+import { HASH_BYTES } from '../../base/codec/index.js'
+import { SIGNATURE_BYTES } from '../../base/crypto/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { jsonCodec } from './json-codec.js'
 
 const KEY = /^ed[0-9a-f]{64}$/i

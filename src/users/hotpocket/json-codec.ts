@@ -1,7 +1,7 @@
 /** Encodes and decodes the messages of HotPocket 0.6 as JSON, which every handshake uses and a client may keep. */
 import { isUtf8 } from 'node:buffer'
-import { isJson, tryParseJson } from '../../base/json.js'
-import { STRUCTURE_BOUNDS } from '../../codec/structure.js'
+import { STRUCTURE_BOUNDS } from '../../base/codec/structure.js'
+import { isJson, tryParseJson } from '../../base/util/json.js'
 import { asBuffer, type Codec, Content, isRecord, type Value } from './values.js'
 
 const ENCLOSERS = new Set(['""', '{}', '[]'])

@@ -3,14 +3,15 @@
  * performs the handshake, then passes each request to the node's `HotPocketBackend` and encodes the reply. `UserServer`
  * owns the connection and its limits. See protocols/hotpocket-users.md.
  */
-import { TokenBucket } from '../../base/rates/token-bucket.js'
-import { TurnBudget } from '../../base/rates/turn-budget.js'
-import { STRUCTURE_BYTES } from '../../codec/structure.js'
-import { blake3 } from '../../crypto/index.js'
-import type { PublicKey } from '../../model/index.js'
-import { CloseCode } from '../close-codes.js'
-import type { ReadError } from '../reads.js'
-import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../user-protocol.js'
+
+import { STRUCTURE_BYTES } from '../../base/codec/structure.js'
+import { blake3 } from '../../base/crypto/index.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { TokenBucket } from '../../base/util/rates/token-bucket.js'
+import { TurnBudget } from '../../base/util/rates/turn-budget.js'
+import type { ReadError } from '../reads/types.js'
+import { CloseCode } from '../server/close-codes.js'
+import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../server/user-protocol.js'
 import type { Audience, Recipient } from './audience.js'
 import { bsonCodec } from './bson-codec.js'
 import { parseChallengeResponse, serverProofBytes } from './handshake.js'

@@ -1,6 +1,6 @@
 /** Parses and validates the messages that a HotPocket 0.6 client sends after its handshake, in either codec. */
-import { isSimpleContainer } from '../../codec/structure.js'
-import { blake3 } from '../../crypto/index.js'
+import { isSimpleContainer } from '../../base/codec/structure.js'
+import { blake3 } from '../../base/crypto/index.js'
 import { CHANNELS, type Channel, type LedgerQuery } from './types.js'
 import { asBuffer, type Codec, isRecord } from './values.js'
 

@@ -1,10 +1,10 @@
 /**
- * The interface between the HotPocket 0.6 wire protocol and the node. `src/services/hotpocket` implements the backend.
+ * The interface between the HotPocket 0.6 wire protocol and the node. `src/users/hotpocket/service` implements the backend.
  */
-import type { Signer } from '../../crypto/index.js'
-import type { InputSource } from '../../mempool/types.js'
-import type { Hash, PublicKey } from '../../model/index.js'
-import type { Reads } from '../reads.js'
+import type { Signer } from '../../base/crypto/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import type { InputSource } from '../../engine/mempool/types.js'
+import type { Reads } from '../reads/types.js'
 import type { Message } from './values.js'
 
 export const CHANNELS = ['ledger_event', 'unl_change', 'health_event'] as const

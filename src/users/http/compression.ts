@@ -1,7 +1,7 @@
 /** Compresses the static files of a program's web page with Brotli or gzip, and caches the results by content hash. */
 import { promisify } from 'node:util'
 import { brotliCompress, constants, gzip } from 'node:zlib'
-import { BoundedMap } from '../../base/collections/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
 import type { PageFile } from './types.js'
 
 const TEXT = /^text\/|[/+](json|xml|javascript|wasm)$|^font\/(ttf|otf)$/

@@ -4,10 +4,10 @@
  * count against the memory limit of all users. `HttpFront` creates an exchange, and ends it after its handler.
  */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
-import { LightSignal, type Signal, toAbortSignal } from '../../base/light-signal.js'
-import { setExtensibleTimeout, TimeCredit } from '../../base/rates/pace.js'
-import type { UserLimits } from '../../config/user-limits.js'
-import type { CutOff } from '../reads.js'
+import { LightSignal, type Signal, toAbortSignal } from '../../base/util/light-signal.js'
+import { setExtensibleTimeout, TimeCredit } from '../../base/util/rates/pace.js'
+import type { UserLimits } from '../../engine/config/user-limits.js'
+import type { CutOff } from '../reads/types.js'
 import { checkBodyHeaders, hasBody, isGzip, readBody, unpackBody } from './body.js'
 import { HttpError } from './errors.js'
 import type { HttpShares } from './shares.js'

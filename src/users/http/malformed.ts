@@ -3,7 +3,7 @@
  * prints nothing. No response object exists for such a request, so the answer is written to the socket.
  */
 import { STATUS_CODES } from 'node:http'
-import { errorCodeOf } from '../../base/thrown.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 import { badRequest, HttpError } from './errors.js'
 import { API_HEADERS } from './router.js'
 

@@ -2,12 +2,13 @@
  * Rate limits for HTTP callers. They draw on the same budgets as WebSocket users, so that changing the transport gains
  * nothing. See protocols/http.md, "Limits".
  */
-import { BoundedMap } from '../../base/collections/index.js'
-import { PeerRates } from '../../base/rates/peer-rates.js'
-import type { UserLimits } from '../../config/user-limits.js'
-import type { PublicKey } from '../../model/index.js'
-import type { Arrival } from '../connection-rates.js'
-import type { InputPacer } from '../input-pacer.js'
+
+import type { PublicKey } from '../../base/model/index.js'
+import { BoundedMap } from '../../base/util/collections/index.js'
+import { PeerRates } from '../../base/util/rates/peer-rates.js'
+import type { UserLimits } from '../../engine/config/user-limits.js'
+import type { Arrival } from '../server/connection-rates.js'
+import type { InputPacer } from '../server/input-pacer.js'
 import { HttpError } from './errors.js'
 
 /** Only the most recent addresses and users are remembered. */

@@ -1,5 +1,5 @@
 /** The interfaces through which the node plugs its API routes and the program's web page into the HTTP server. */
-import type { CutOff } from '../reads.js'
+import type { CutOff } from '../reads/types.js'
 import type { HttpError } from './errors.js'
 import type { Exchange } from './exchange.js'
 

@@ -1,10 +1,11 @@
 /**
  * The interface through which the WebSocket and HTTP transports submit batches of signed requests, and the four
- * outcomes that a batch can have. `src/services/signed-requests` implements it.
+ * outcomes that a batch can have. `src/users/requests/service` implements it.
  */
-import type { Signal } from '../../base/light-signal.js'
-import type { BatchProof, PublicKey, RequestAnswer } from '../../model/index.js'
-import type { NoEffectProof } from '../../model/no-effect-proof.js'
+
+import type { BatchProof, PublicKey, RequestAnswer } from '../../base/model/index.js'
+import type { NoEffectProof } from '../../base/model/no-effect-proof.js'
+import type { Signal } from '../../base/util/light-signal.js'
 
 /** A batch of signed requests, as a transport has received it. */
 export interface Submission {

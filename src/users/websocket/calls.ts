@@ -5,10 +5,11 @@
  * matches replies to calls. A call may stream any number of parts, and ends with an answer, a refusal or a
  * cancellation. See protocols/users.md, "Calls".
  */
-import { LightSignal, type Signal } from '../../base/light-signal.js'
-import type { PublicKey } from '../../model/index.js'
-import { CloseCode } from '../close-codes.js'
-import type { ProtocolLink, UserNotice } from '../user-protocol.js'
+
+import type { PublicKey } from '../../base/model/index.js'
+import { LightSignal, type Signal } from '../../base/util/light-signal.js'
+import { CloseCode } from '../server/close-codes.js'
+import type { ProtocolLink, UserNotice } from '../server/user-protocol.js'
 
 /** A call and each of its replies begin with the tag of 16 bytes and an id of 4 bytes. */
 const TAG_BYTES = 16

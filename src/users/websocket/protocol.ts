@@ -6,11 +6,11 @@
  * is an input, and each message of the node is an output or a JSON notice. A helo can also enable reads (reads.ts) and
  * calls (calls.ts), whose messages begin with a random tag. See protocols/users.md.
  */
-import { parseJson } from '../../base/json.js'
-import { TurnBudget } from '../../base/rates/turn-budget.js'
-import { CloseCode } from '../close-codes.js'
-import { type OrderedReads, READS_PER_USER } from '../reads.js'
-import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../user-protocol.js'
+import { parseJson } from '../../base/util/json.js'
+import { TurnBudget } from '../../base/util/rates/turn-budget.js'
+import { type OrderedReads, READS_PER_USER } from '../reads/types.js'
+import { CloseCode } from '../server/close-codes.js'
+import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../server/user-protocol.js'
 import { type CallService, OpenCalls } from './calls.js'
 import { PrototypeReads } from './reads.js'
 

@@ -3,9 +3,9 @@
  * rate, hands the batch to the node's `Requests` service, and encodes the outcome. See protocols/users.md, "Signed
  * requests".
  */
-import { CodecError } from '../../codec/error.js'
-import { REQUEST_BATCH, scanRequestBatch } from '../../codec/request-batch.js'
-import type { Hash, PublicKey } from '../../model/index.js'
+import { CodecError } from '../../base/codec/error.js'
+import { REQUEST_BATCH, scanRequestBatch } from '../../base/codec/request-batch.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
 import type { Answered, Outcome, Requests } from '../requests/types.js'
 import type { Call, CallService } from './calls.js'
 

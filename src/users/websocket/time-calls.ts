@@ -3,7 +3,7 @@
  * needs it to sign requests that have not already expired, without trusting one node. See protocols/outcomes.md,
  * "Proving the time".
  */
-import type { TimeProof } from '../../model/no-effect-proof.js'
+import type { TimeProof } from '../../base/model/no-effect-proof.js'
 import type { Call, CallService } from './calls.js'
 
 export class TimeCalls implements CallService {

@@ -1,8 +1,8 @@
 /** The public interfaces, each reduced to what its manual says about the fate of a call. */
 import { randomUUID } from 'node:crypto'
 import type { WebSocket } from 'ws'
+import { STOP_REASONS } from '../../../src/base/model/stop.js'
 import type { HotPocketClient, HotPocketClientError } from '../../../src/client/node.js'
-import { STOP_REASONS } from '../../../src/model/stop.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 import type { Random } from '../../sim/random.js'
 import type { Build } from '../build.js'

@@ -1,5 +1,5 @@
 /** What a seed decides for a run of the checker: the network, and what its operators do beside the faults. */
-import { QUIET_ROUNDTIME_MS } from '../../../src/model/pace.js'
+import { QUIET_ROUNDTIME_MS } from '../../../src/base/model/pace.js'
 import { Random } from '../../sim/random.js'
 import { drawManifest, FAULT_KINDS, type Manifest } from '../manifest.js'
 

@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { HOST } from '../../helpers/ports.js'
 import type { Shape } from '../engine/target.js'
 import { overSocket, type Pipe } from './pipe.js'

@@ -9,7 +9,7 @@ import {
   hkdfSync,
   type KeyObject
 } from 'node:crypto'
-import { type KeyPair, Signer } from '../../../src/crypto/index.js'
+import { type KeyPair, Signer } from '../../../src/base/crypto/index.js'
 import { field, Pipe, pump } from './pipe.js'
 
 const NONE = Buffer.alloc(0)

@@ -1,10 +1,10 @@
 /** The layers of the two peer ports, from TCP up to each protocol that the node says it speaks. */
 import { randomBytes } from 'node:crypto'
 import protobuf from 'protobufjs/minimal.js'
-import { networkIdOf } from '../../../src/codec/index.js'
-import { Verdict } from '../../../src/codec/pb/network.js'
+import { networkIdOf } from '../../../src/base/codec/index.js'
+import { Verdict } from '../../../src/base/codec/pb/network.js'
+import { describeNetwork } from '../../../src/engine/replication/genesis.js'
 import { encodeHello, HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
-import { describeNetwork } from '../../../src/replication/genesis.js'
 import { frame, gossipFrame } from '../../helpers/hostile-peer.js'
 import { REQUESTS } from '../../helpers/peer-attacks.js'
 import { type Caller, type Layer, type Message, message } from './layer.js'

@@ -36,9 +36,9 @@ import {
   parseLedgerRecord,
   signPayload,
   voteBytes
-} from '../../../src/codec/index.js'
-import * as pb from '../../../src/codec/pb/consensus.js'
-import * as pbLedger from '../../../src/codec/pb/ledger.js'
+} from '../../../src/base/codec/index.js'
+import * as pb from '../../../src/base/codec/pb/consensus.js'
+import * as pbLedger from '../../../src/base/codec/pb/ledger.js'
 import { decodeCertificate, encodeCertificate } from '../../helpers/certificates.js'
 import { claim, target } from '../engine/target.js'
 import { canonical, hashBytes, hashHex, mustWork, SIGNERS, UNL, USERS, utf8 } from './shared.js'

@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { createKeyPair, isKeyPair } from '../../../src/base/crypto/index.js'
 import { parseContractJson } from '../../../src/cli/project/contract-json.js'
 import { HotPocketClientError, loadOrCreateKeyFile } from '../../../src/client/node.js'
 import {
@@ -9,10 +10,9 @@ import {
   loadConfig,
   parseConfigText,
   peerToMultiaddr
-} from '../../../src/config/index.js'
-import { findJsonProblem } from '../../../src/config/json.js'
-import { checkConfigShape } from '../../../src/config/read.js'
-import { createKeyPair, isKeyPair } from '../../../src/crypto/index.js'
+} from '../../../src/engine/config/index.js'
+import { findJsonProblem } from '../../../src/engine/config/json.js'
+import { checkConfigShape } from '../../../src/engine/config/read.js'
 import { claim, target } from '../engine/target.js'
 import { makeTempDir, mustWork, textOf, UNL, utf8 } from './shared.js'
 

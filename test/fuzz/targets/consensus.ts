@@ -5,10 +5,10 @@
  * journal.
  */
 
+import type { ConsensusConfig, Ledger, Proposal, PublicKey, VoteKind, VoteSet } from '../../../src/base/model/index.js'
 import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger.js'
 import { Consensus } from '../../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, Timer } from '../../../src/consensus/events.js'
-import type { ConsensusConfig, Ledger, Proposal, PublicKey, VoteKind, VoteSet } from '../../../src/model/index.js'
 import { Random } from '../../sim/random.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../../unit/consensus/helpers.js'
 import { target } from '../engine/target.js'

@@ -1,5 +1,5 @@
 import { Writable } from 'node:stream'
-import { encodeConsensusConfig } from '../../../src/codec/index.js'
+import { encodeConsensusConfig } from '../../../src/base/codec/index.js'
 import { parseControlMessage } from '../../../src/contract/hotpocket/control.js'
 import { applyPatch, PatchError, patchOf } from '../../../src/contract/hotpocket/patch.js'
 import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'

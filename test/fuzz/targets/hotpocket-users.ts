@@ -1,18 +1,18 @@
 import { isDeepStrictEqual } from 'node:util'
 import { deserialize } from 'bson'
-import { CodecError, decodeInputContainer } from '../../../src/codec/index.js'
-import type { InputSource } from '../../../src/mempool/types.js'
-import {
-  decodeOutputSignature,
-  decodeSignaturesRequest,
-  encodeOutputSignature,
-  encodeSignaturesRequest
-} from '../../../src/services/hotpocket/wire.js'
+import { CodecError, decodeInputContainer } from '../../../src/base/codec/index.js'
+import type { InputSource } from '../../../src/engine/mempool/types.js'
 import { Audience } from '../../../src/users/hotpocket/audience.js'
 import { bsonCodec } from '../../../src/users/hotpocket/bson-codec.js'
 import { jsonCodec } from '../../../src/users/hotpocket/json-codec.js'
 import { createHotPocketProtocol } from '../../../src/users/hotpocket/protocol.js'
 import { parseRequest } from '../../../src/users/hotpocket/requests.js'
+import {
+  decodeOutputSignature,
+  decodeSignaturesRequest,
+  encodeOutputSignature,
+  encodeSignaturesRequest
+} from '../../../src/users/hotpocket/service/wire.js'
 import { Content, type Message } from '../../../src/users/hotpocket/values.js'
 import { echoBackend } from '../../helpers/hotpocket-backend.js'
 import type { Random } from '../../sim/random.js'

@@ -6,7 +6,7 @@ import {
   encodeDedupRecord,
   encodeInputList,
   encodeRequestBatch
-} from '../../../src/codec/index.js'
+} from '../../../src/base/codec/index.js'
 import { target } from '../engine/target.js'
 import { canonical, utf8 } from './shared.js'
 

@@ -1,12 +1,18 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import {
+  CodecError,
+  decodeApprovals,
+  decodeCanonical,
+  encodeApprovals,
+  hashToBytes
+} from '../../../src/base/codec/index.js'
+import { Proposal } from '../../../src/base/codec/pb/consensus.js'
+import * as pb from '../../../src/base/codec/pb/join.js'
+import { blake3 } from '../../../src/base/crypto/index.js'
 import { CliError } from '../../../src/cli/errors.js'
 import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
-import { CodecError, decodeApprovals, decodeCanonical, encodeApprovals, hashToBytes } from '../../../src/codec/index.js'
-import { Proposal } from '../../../src/codec/pb/consensus.js'
-import * as pb from '../../../src/codec/pb/join.js'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
-import { blake3 } from '../../../src/crypto/index.js'
 import { ProgramStore } from '../../../src/governance/deploy/store.js'
 import { servePrograms } from '../../../src/governance/deploy/transfer.js'
 import { decodeGuestList, encodeGuestList } from '../../../src/governance/guests.js'
@@ -17,8 +23,14 @@ import {
   encodeIntroduction,
   openClaim
 } from '../../../src/governance/join/claims.js'
+import {
+  decodeManifest,
+  encodeManifest,
+  linkEntry,
+  manifestHash,
+  targetOf
+} from '../../../src/governance/programs/manifest.js'
 import { type Network, RequestError } from '../../../src/network/index.js'
-import { decodeManifest, encodeManifest, linkEntry, manifestHash, targetOf } from '../../../src/programs/manifest.js'
 import { claim, type Target, target } from '../engine/target.js'
 import { NETWORK_ID } from './codec.js'
 import { canonical, hashBytes, hashHex, makeTempDir, textOf, UNL } from './shared.js'

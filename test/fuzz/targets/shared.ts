@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { type Logger, pino } from 'pino'
-import { blake3, createKeyPair, Signer } from '../../../src/crypto/index.js'
+import { blake3, createKeyPair, Signer } from '../../../src/base/crypto/index.js'
 import { claim, Finding } from '../engine/target.js'
 
 export const silent: Logger = pino({ level: 'silent' })

@@ -1,18 +1,17 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { StateRequest } from '../../../src/codec/pb/sync.js'
-import { blake3Hex, createHasher } from '../../../src/crypto/index.js'
-import { type Network, RequestError, type RequestHandler } from '../../../src/network/index.js'
-import { serveState } from '../../../src/replication/fetch/state-copy.js'
-import { TargetTree } from '../../../src/state/copy/target-tree.js'
-import { StateError, toStateError } from '../../../src/state/disk/errors.js'
-import { DEFAULT_LIMITS } from '../../../src/state/disk/limits.js'
-import { StateStore } from '../../../src/state/index.js'
-import { loadIndex } from '../../../src/state/scan/index-file.js'
-import { SnapshotJournal } from '../../../src/state/snapshot/journal.js'
-import { ChunkPack } from '../../../src/state/snapshot/pack.js'
-import { type ChunkWant, isChunk, rootWant } from '../../../src/state/tree/chunks.js'
-import { NameMap } from '../../../src/state/tree/name-map.js'
+import { StateRequest } from '../../../src/base/codec/pb/sync.js'
+import { blake3Hex, createHasher } from '../../../src/base/crypto/index.js'
+import { serveState } from '../../../src/engine/replication/fetch/state-copy.js'
+import { TargetTree } from '../../../src/engine/state/copy/target-tree.js'
+import { StateError, toStateError } from '../../../src/engine/state/disk/errors.js'
+import { DEFAULT_LIMITS } from '../../../src/engine/state/disk/limits.js'
+import { StateStore } from '../../../src/engine/state/index.js'
+import { loadIndex } from '../../../src/engine/state/scan/index-file.js'
+import { SnapshotJournal } from '../../../src/engine/state/snapshot/journal.js'
+import { ChunkPack } from '../../../src/engine/state/snapshot/pack.js'
+import { type ChunkWant, isChunk, rootWant } from '../../../src/engine/state/tree/chunks.js'
+import { NameMap } from '../../../src/engine/state/tree/name-map.js'
 import {
   decodeListing,
   encodeListing,
@@ -21,8 +20,9 @@ import {
   NO_BLOCKS,
   rootOf,
   type TreeNode
-} from '../../../src/state/tree/tree.js'
-import { hashContent } from '../../unit/state/naive-root.js'
+} from '../../../src/engine/state/tree/tree.js'
+import { type Network, RequestError, type RequestHandler } from '../../../src/network/index.js'
+import { hashContent } from '../../unit/engine/state/naive-root.js'
 import { mutateBytes } from '../engine/mutate/bytes.js'
 import { claim, target } from '../engine/target.js'
 import { hashBytes, hashHex, makeTempDir, silent, textOf, utf8 } from './shared.js'

@@ -6,12 +6,12 @@ import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { type AdminServer, createAdminServer } from '../../../src/admin/index.js'
-import { loadConfig } from '../../../src/config/index.js'
+import { loadConfig } from '../../../src/engine/config/index.js'
+import { type AdminServer, createAdminServer } from '../../../src/operator/admin-api/index.js'
 import { NEEDS_LINUX, needs } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
-import { ABSENT_PEER, createFakeSource, HASH, STATUS, TIP, viewOf } from '../../unit/admin/fake-source.js'
 import { BIN, callCli, finishCli, runCli, startCli } from '../../unit/cli/run-cli.js'
+import { ABSENT_PEER, createFakeSource, HASH, STATUS, TIP, viewOf } from '../../unit/operator/admin-api/fake-source.js'
 
 vi.setConfig({ testTimeout: 60_000 })
 

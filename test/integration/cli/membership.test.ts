@@ -11,11 +11,19 @@ import {
   type ApprovalResult,
   createAdminServer,
   type PendingChangeView
-} from '../../../src/admin/index.js'
+} from '../../../src/operator/admin-api/index.js'
 import { TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
-import { ABSENT_PEER, CONFIG, createFakeSource, HASH, KEY, STATUS, UNL } from '../../unit/admin/fake-source.js'
 import { callCli, finishCli, runCli, startCli } from '../../unit/cli/run-cli.js'
+import {
+  ABSENT_PEER,
+  CONFIG,
+  createFakeSource,
+  HASH,
+  KEY,
+  STATUS,
+  UNL
+} from '../../unit/operator/admin-api/fake-source.js'
 
 vi.setConfig({ testTimeout: 60_000 })
 

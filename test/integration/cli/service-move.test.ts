@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { asUser } from '../../../src/base/system/credentials.js'
+import { acquireNodeLock } from '../../../src/base/system/directory-lock.js'
 import { isHalfMoved, moveNode } from '../../../src/cli/service/move.js'
-import { asUser } from '../../../src/system/credentials.js'
-import { acquireNodeLock } from '../../../src/system/directory-lock.js'
 import { needs } from '../../helpers/needs.js'
 
 const OPERATOR = { uid: 61001, gid: 61001 }

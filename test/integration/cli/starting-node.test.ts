@@ -5,14 +5,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { adminRequest, createAdminServer } from '../../../src/admin/index.js'
-import { createContractDir } from '../../../src/config/index.js'
-import { acquireNodeLock } from '../../../src/system/directory-lock.js'
+import { acquireNodeLock } from '../../../src/base/system/directory-lock.js'
+import { createContractDir } from '../../../src/engine/config/index.js'
+import { adminRequest, createAdminServer } from '../../../src/operator/admin-api/index.js'
 import { TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { waitUntil } from '../../helpers/wait.js'
-import { createFakeSource, HASH } from '../../unit/admin/fake-source.js'
 import { finishCli, startCli } from '../../unit/cli/run-cli.js'
+import { createFakeSource, HASH } from '../../unit/operator/admin-api/fake-source.js'
 
 let parent: string
 let dir: string

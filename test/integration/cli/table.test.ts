@@ -5,13 +5,18 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { type AdminServer, type AdminSource, createAdminServer, type PeerRow } from '../../../src/admin/index.js'
 import { formatFields } from '../../../src/cli/terminal/output.js'
 import { type Column, formatTable } from '../../../src/cli/terminal/table.js'
-import { createContractDir } from '../../../src/config/index.js'
+import { createContractDir } from '../../../src/engine/config/index.js'
+import {
+  type AdminServer,
+  type AdminSource,
+  createAdminServer,
+  type PeerRow
+} from '../../../src/operator/admin-api/index.js'
 import { needs } from '../../helpers/needs.js'
-import { ABSENT_PEER, createFakeSource, HASH, KEY, STATUS } from '../../unit/admin/fake-source.js'
 import { BIN, runCli } from '../../unit/cli/run-cli.js'
+import { ABSENT_PEER, createFakeSource, HASH, KEY, STATUS } from '../../unit/operator/admin-api/fake-source.js'
 
 vi.setConfig({ testTimeout: 60_000 })
 

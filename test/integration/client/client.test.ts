@@ -4,6 +4,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { pino } from 'pino'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { WebSocketServer } from 'ws'
+import { createKeyPair, isKeyPair, verifySignature } from '../../../src/base/crypto/index.js'
 import { HotPocketClient as WebClient } from '../../../src/client/client.js'
 import { Subscription } from '../../../src/client/events/subscription.js'
 import {
@@ -17,7 +18,6 @@ import {
   wsOpener
 } from '../../../src/client/node.js'
 import { QuorumClient } from '../../../src/client/quorum-client.js'
-import { createKeyPair, isKeyPair, verifySignature } from '../../../src/crypto/index.js'
 import { DEFAULT_USER_LIMITS, UserServer, type UserServerOptions } from '../../../src/users/index.js'
 
 vi.setConfig({ testTimeout: 30_000 })

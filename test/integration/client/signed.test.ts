@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
+import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
 import {
   QuorumClient,
   type QuorumOptions,
@@ -10,7 +11,6 @@ import {
   webKeyTools,
   wsOpener
 } from '../../../src/client/node.js'
-import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
 import { encodeChallenge } from '../../../src/users/websocket/protocol.js'
 import { waitUntil } from '../../helpers/wait.js'

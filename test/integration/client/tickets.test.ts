@@ -1,15 +1,15 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { openBatch } from '../../../src/base/codec/index.js'
+import type { Signer } from '../../../src/base/crypto/index.js'
+import { formatNetworkId, prefixOf } from '../../../src/base/model/network-id.js'
+import { type Claim, signedBytesOf } from '../../../src/base/model/no-effect-proof.js'
 import { type HotPocketClientError, QuorumClient, webKeyTools, wsOpener } from '../../../src/client/node.js'
 import { Seen } from '../../../src/client/seen.js'
-import { openBatch } from '../../../src/codec/index.js'
-import type { Signer } from '../../../src/crypto/index.js'
-import { formatNetworkId, prefixOf } from '../../../src/model/network-id.js'
-import { type Claim, signedBytesOf } from '../../../src/model/no-effect-proof.js'
-import { LedgerProofs } from '../../../src/services/signed-requests/ledger-proofs.js'
+import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
 import type { Outcome } from '../../../src/users/requests/types.js'
 import { BUSY, type Carry, connect, PaperNodes, silence } from '../../unit/client/paper-nodes.js'
-import { SIGNERS } from '../../unit/ledger/chain.js'
-import { configOf, PaperNetwork } from '../../unit/receipts/rig.js'
+import { SIGNERS } from '../../unit/engine/ledger/chain.js'
+import { configOf, PaperNetwork } from '../../unit/users/requests/rig.js'
 
 const EXPIRED = { status: 'not_executed', code: 'expired', reason: 'too late' } as const
 const REFUSED: Outcome = { status: 'refused', code: 'too_large', reason: 'it is too large' }

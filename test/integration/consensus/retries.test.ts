@@ -6,16 +6,16 @@ import {
   encodeLedgerBody,
   encodeLedgerHeader,
   retryHashOf
-} from '../../../src/codec/index.js'
+} from '../../../src/base/codec/index.js'
+import type { ConsensusConfig, ExecutionResult, Ledger, LedgerInput } from '../../../src/base/model/index.js'
+import { carriedIn, type RequestReport, STOP_CAUSES, workOf } from '../../../src/base/model/retry.js'
+import { WIRE } from '../../../src/base/model/wire.js'
+import { wireNeededBy } from '../../../src/base/model/wire-needs.js'
 import { closeLedger, type LedgerTip, nextTip } from '../../../src/consensus/close-ledger.js'
-import { checkBody } from '../../../src/ledger/check.js'
-import { InputAudit } from '../../../src/ledger/input-audit.js'
-import type { ConsensusConfig, ExecutionResult, Ledger, LedgerInput } from '../../../src/model/index.js'
-import { carriedIn, type RequestReport, STOP_CAUSES, workOf } from '../../../src/model/retry.js'
-import { WIRE } from '../../../src/model/wire.js'
-import { wireNeededBy } from '../../../src/model/wire-needs.js'
-import { lostIn, spentIn } from '../../../src/replication/execution/costs.js'
-import { stoppedIn } from '../../../src/replication/execution/ledger-requests.js'
+import { checkBody } from '../../../src/engine/ledger/check.js'
+import { InputAudit } from '../../../src/engine/ledger/input-audit.js'
+import { lostIn, spentIn } from '../../../src/engine/replication/execution/costs.js'
+import { stoppedIn } from '../../../src/engine/replication/execution/ledger-requests.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../../unit/consensus/helpers.js'
 
 const BUDGET_MS = 1000

@@ -2,9 +2,9 @@ import fs, { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'n
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
+import { loadLibc } from '../../../src/base/system/libc.js'
 import { readUsage } from '../../../src/contract/process/process-tree.js'
 import { RunMarker } from '../../../src/contract/process/run-marker.js'
-import { loadLibc } from '../../../src/system/libc.js'
 import { NEEDS_PYTHON } from '../../helpers/needs.js'
 import {
   fixture,

@@ -4,10 +4,10 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { acquireNodeLock, findNodeProcess } from '../../../src/base/system/directory-lock.js'
+import { CONSTANTS, POSIX, type SystemName } from '../../../src/base/system/libc/constants.js'
+import { bindLibc, describeLacks } from '../../../src/base/system/libc.js'
 import { listProcesses, parseProcesses } from '../../../src/contract/posix-fallback/ps.js'
-import { acquireNodeLock, findNodeProcess } from '../../../src/system/directory-lock.js'
-import { CONSTANTS, POSIX, type SystemName } from '../../../src/system/libc/constants.js'
-import { bindLibc, describeLacks } from '../../../src/system/libc.js'
 import { modelMacLibrary } from '../../helpers/macos-libc.js'
 import { NEEDS_CC, NEEDS_LINUX, needs } from '../../helpers/needs.js'
 import { isAlive, makeDir, makeExecution, makeRunner, NODE, textOf } from '../../unit/contract/helpers.js'
@@ -25,11 +25,11 @@ it("the constants of the C library are those of this machine's headers", NEEDS_C
 })
 
 // The import rules do not see a package that is loaded through `createRequire`.
-it('only src/system calls the C library', () => {
+it('only src/base/system calls the C library', () => {
   const root = fileURLToPath(new URL('../../../src', import.meta.url))
   const sources = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((file) => /\.c?ts$/.test(file))
   const callers = sources.filter((file) => /'koffi'|\bopenLibrary\(/.test(readFileSync(join(root, file), 'utf8')))
-  expect(new Set(callers.map((file) => file.split('/')[0]))).toEqual(new Set(['system']))
+  expect(new Set(callers.map((file) => file.split('/', 2).join('/')))).toEqual(new Set(['base/system']))
 })
 
 it('reads what ps prints on macOS and on Linux', () => {

@@ -1,7 +1,7 @@
 import { cpSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/package.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.js'
 import type { Execution } from '../../../src/contract/index.js'
 import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
 import { AnswerReader } from '../../../src/contract/resident/frames.js'

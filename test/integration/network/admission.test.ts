@@ -1,6 +1,6 @@
 import { createConnection } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { KeyPair } from '../../../src/crypto/index.js'
+import type { KeyPair } from '../../../src/base/crypto/index.js'
 import { Admission } from '../../../src/network/admission.js'
 import { NetworkError } from '../../../src/network/index.js'
 import type { Peer } from '../../../src/network/peers/link.js'

@@ -1,7 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import type { Datastore } from 'interface-datastore'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import type { PublicKey } from '../../../src/model/index.js'
+import type { PublicKey } from '../../../src/base/model/index.js'
 import { AddressBook } from '../../../src/network/addresses/address-book.js'
 import { toPeerId } from '../../../src/network/addresses/peer-id.js'
 import { Dialer } from '../../../src/network/dialing/dialer.js'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { KeyPair } from '../../../src/crypto/index.js'
+import type { KeyPair } from '../../../src/base/crypto/index.js'
 import { DUPLICATE_KEY, DuplicateKeys } from '../../../src/network/peers/duplicate-keys.js'
 import { HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
 import { sayHello } from '../../helpers/say-hello.js'

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { expect, it, vi } from 'vitest'
-import type { KeyPair } from '../../../src/crypto/index.js'
+import type { KeyPair } from '../../../src/base/crypto/index.js'
 import { Gossip } from '../../../src/network/gossip/gossip.js'
 import { startAttacker } from '../../unit/network/attacker.js'
 import { createKeyPairs, startNode, until } from '../../unit/network/helpers.js'

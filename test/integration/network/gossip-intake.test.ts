@@ -1,6 +1,6 @@
 import { RPC } from '@libp2p/gossipsub/message'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { splitFrame, withLength } from '../../../src/network/gossip/gossip-frame.js'
 import { Pubsub } from '../../../src/network/gossip/gossipsub.js'
 import { Intake, type IntakeParts } from '../../../src/network/gossip/intake.js'

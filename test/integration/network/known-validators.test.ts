@@ -1,7 +1,7 @@
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { findFreeRow } from '../../helpers/ports.js'
 import { quickDir } from '../../helpers/quick-dir.js'
 import { startNode, until, waitReady } from '../../unit/network/helpers.js'

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
-import type { KeyPair } from '../../../src/crypto/index.js'
+import type { KeyPair } from '../../../src/base/crypto/index.js'
 import { chooseForwards } from '../../../src/network/gossip/forwarding.js'
 import type { Peer } from '../../../src/network/peers/link.js'
 import { StatusExchange, type StatusExchangeParts } from '../../../src/network/protocols/status-exchange.js'

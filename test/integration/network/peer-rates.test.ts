@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { PeerRates, PeerTimes } from '../../../src/base/rates/peer-rates.js'
+import { PeerRates, PeerTimes } from '../../../src/base/util/rates/peer-rates.js'
 import { DEFAULT_LIMITS } from '../../../src/network/index.js'
 import { collectionSizes } from '../../helpers/collection-sizes.js'
 

@@ -2,7 +2,7 @@ import { circuitRelayServer, RELAY_V2_HOP_CODEC } from '@libp2p/circuit-relay-v2
 import type { PeerId } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair, type KeyPair } from '../../../src/crypto/index.js'
+import { createKeyPair, type KeyPair } from '../../../src/base/crypto/index.js'
 import { toPeerId } from '../../../src/network/index.js'
 import { releaseReservations } from '../../../src/network/patches/relay.js'
 import { varint } from '../../helpers/varint.js'

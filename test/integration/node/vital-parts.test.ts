@@ -7,15 +7,15 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
-import { StrayErrors } from '../../../src/base/stray-errors.js'
-import { createContractDir, loadConfig } from '../../../src/config/index.js'
+import { StrayErrors } from '../../../src/base/util/stray-errors.js'
 import { Consensus } from '../../../src/consensus/consensus.js'
-import { LedgerStoreError } from '../../../src/ledger/index.js'
+import { createContractDir, loadConfig } from '../../../src/engine/config/index.js'
+import { LedgerStoreError } from '../../../src/engine/ledger/index.js'
+import { Journal, JournalError } from '../../../src/engine/replication/driver/journal.js'
+import { StateScrub } from '../../../src/engine/replication/execution/state-scrub.js'
+import { Scrub } from '../../../src/engine/replication/history/scrub.js'
+import { StateError } from '../../../src/engine/state/index.js'
 import { type HotPocketNode, openNode } from '../../../src/node/node.js'
-import { Journal, JournalError } from '../../../src/replication/driver/journal.js'
-import { StateScrub } from '../../../src/replication/execution/state-scrub.js'
-import { Scrub } from '../../../src/replication/history/scrub.js'
-import { StateError } from '../../../src/state/index.js'
 import { TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { quickDir } from '../../helpers/quick-dir.js'
@@ -88,14 +88,18 @@ const STARTS_WORK = /^\s*void |\b(setTimeout|setInterval|setImmediate|queueMicro
 
 /** The places that start work which no caller awaits, and why no error of that work goes astray. */
 const BACKGROUND_WORK: Record<string, string[]> = {
-  'ledger/reclaimer.ts': ['logs its error; a failed write also fails every later one'],
-  'ledger/store.ts': ['only wakes a waiter'],
-  'replication/driver/consensus-driver.ts': ['the loop reports to `fail`', 'the same loop'],
-  'replication/driver/effects.ts': ['`push` reports to `fail`', 'a failed fetch is repeated', 'reports to `fail`'],
-  'replication/driver/gossip-intake.ts': ['`take` does not reject, and `push` reports to `fail`'],
-  'replication/driver/user-proofs.ts': ['only yields', 'only yields'],
-  'state/copy/fetcher.ts': ['only aborts a request'],
-  'state/snapshot/write-back-timer.ts': ['logs its error; the next commit writes again, and fails']
+  'engine/ledger/reclaimer.ts': ['logs its error; a failed write also fails every later one'],
+  'engine/ledger/store.ts': ['only wakes a waiter'],
+  'engine/replication/driver/consensus-driver.ts': ['the loop reports to `fail`', 'the same loop'],
+  'engine/replication/driver/effects.ts': [
+    '`push` reports to `fail`',
+    'a failed fetch is repeated',
+    'reports to `fail`'
+  ],
+  'engine/replication/driver/gossip-intake.ts': ['`take` does not reject, and `push` reports to `fail`'],
+  'engine/replication/driver/user-proofs.ts': ['only yields', 'only yields'],
+  'engine/state/copy/fetcher.ts': ['only aborts a request'],
+  'engine/state/snapshot/write-back-timer.ts': ['logs its error; the next commit writes again, and fails']
 }
 
 it('these parts start no background work but that which was reviewed for stray errors', () => {

@@ -1,13 +1,13 @@
 import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { withLedgerStore } from '../../../src/backup/stores.js'
-import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/index.js'
-import { contractPaths, createContractDir } from '../../../src/config/index.js'
-import { writeRecoveries } from '../../../src/config/recoveries.js'
-import { buildRecovery } from '../../../src/ledger/index.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/index.js'
+import { contractPaths, createContractDir } from '../../../src/engine/config/index.js'
+import { writeRecoveries } from '../../../src/engine/config/recoveries.js'
+import { buildRecovery } from '../../../src/engine/ledger/index.js'
+import { withLedgerStore } from '../../../src/operator/backup/stores.js'
 import { examineDirectory } from '../../../src/operator/doctor/stopped.js'
-import { type Closed, GENESIS, makeChain, makeDir } from '../../unit/ledger/chain.js'
+import { type Closed, GENESIS, makeChain, makeDir } from '../../unit/engine/ledger/chain.js'
 
 // These checks time the disk.
 vi.mock('../../../src/operator/doctor/machine.js', () => ({ examineMachine: async () => [] }))

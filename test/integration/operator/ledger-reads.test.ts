@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { LedgerStore } from '../../../src/ledger/index.js'
+import { LedgerStore } from '../../../src/engine/ledger/index.js'
 import { listLedgers, searchLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
-import { certify, GENESIS, log, makeChain, makeDir, makeLedger } from '../../unit/ledger/chain.js'
+import { certify, GENESIS, log, makeChain, makeDir, makeLedger } from '../../unit/engine/ledger/chain.js'
 
 let dir: Awaited<ReturnType<typeof makeDir>>
 let store: LedgerStore

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { ListenError } from '../../../src/users/index.js'
 import { needs } from '../../helpers/needs.js'
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { encodeGenesis } from '../../../src/codec/index.js'
+import { encodeGenesis } from '../../../src/base/codec/index.js'
 import { checkOneChain } from '../../helpers/chain.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { askForGenesis, HostilePeer } from '../../helpers/hostile-peer.js'

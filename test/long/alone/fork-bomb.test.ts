@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
+import { loadLibc } from '../../../src/base/system/libc.js'
 import { ContractRunner, DEFAULT_LIMITS, type SandboxMode } from '../../../src/contract/index.js'
 import { ControlGroup, taskLimit } from '../../../src/contract/process/control-group.js'
-import { loadLibc } from '../../../src/system/libc.js'
 import { Cluster, onCleanup } from '../../helpers/cluster.js'
 
 const BOMB = new URL('../../fixtures/contracts/bomb.py', import.meta.url).pathname

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { checkOneChain } from '../../helpers/chain.js'
 import { Cluster } from '../../helpers/cluster.js'
 import {

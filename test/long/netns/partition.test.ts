@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { formatFigures, measureDirectness, measureLedgers } from '../../../scripts/nat-lab/figures.js'
 import { talkAtAll } from '../../../scripts/nat-lab/talk.js'
-import type { NodeStatus } from '../../../src/admin/index.js'
+import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
 import { checkOneChain } from '../../helpers/chain.js'
 import { createNetwork, describeLab } from '../../netns/setup.js'
 

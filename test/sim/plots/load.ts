@@ -23,7 +23,7 @@ export function loadPlotter(replacements: readonly Replacement[] = [], sources =
     setup({ onResolve, onLoad }) {
       onResolve({ filter: /^\.\/time\.js$/ }, ({ importer }) => (importer.includes('scenes') ? { path: TIME } : null))
       onResolve({ filter: /^\.\/keys\.js$/ }, ({ importer }) =>
-        importer.endsWith('crypto/index.ts') ? { path: 'keys', namespace: 'quick' } : null
+        importer.endsWith('base/crypto/index.ts') ? { path: 'keys', namespace: 'quick' } : null
       )
       onResolve({ filter: /^(\.\.\/)+src\// }, ({ path }) => ({
         path: join(sources, path.replace(/^(\.\.\/)+src\/(.*)\.js$/, '$2.ts'))

@@ -1,5 +1,5 @@
-import { proposalHashOf } from '../../../src/codec/index.js'
-import type { Hash } from '../../../src/model/index.js'
+import { proposalHashOf } from '../../../src/base/codec/index.js'
+import type { Hash } from '../../../src/base/model/index.js'
 import type { Described, Member, VirtualNet } from '../scenes/virtual-net.js'
 
 /** Tells a game in words. Honest validators are H0, H1 ..., the liar is Z, ledgers are L1, L2 ..., and proposals P1, P2 ... */

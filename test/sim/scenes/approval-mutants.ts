@@ -2,11 +2,11 @@ import type { Replacement } from '../replacements.js'
 import type { UnitMutant } from '../unit-mutants.js'
 
 const APPROVALS = 'consensus/approvals.ts'
-const BOOK = 'replication/driver/approval-book.ts'
-const EFFECTS = 'replication/driver/effects.ts'
-const INTAKE = 'replication/driver/gossip-intake.ts'
+const BOOK = 'engine/replication/driver/approval-book.ts'
+const EFFECTS = 'engine/replication/driver/effects.ts'
+const INTAKE = 'engine/replication/driver/gossip-intake.ts'
 const SCENES = 'test/sim/scenes/removal.test.ts'
-const RULES = 'test/unit/replication/approval-lists.test.ts'
+const RULES = 'test/unit/engine/replication/approval-lists.test.ts'
 
 /** In release 0.3, every hearing of four validators met the same coordinator. */
 export const HEARINGS_OF_RELEASE_3: Replacement = {
@@ -46,7 +46,7 @@ export const APPROVAL_MUTANTS: UnitMutant[] = [
   mutant(
     'carried ones are not checked',
     RULES,
-    'replication/driver/proposal-pool.ts',
+    'engine/replication/driver/proposal-pool.ts',
     'this.approvalBook.check(list)',
     ';'
   ),

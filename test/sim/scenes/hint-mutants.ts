@@ -3,11 +3,11 @@ import type { UnitMutant } from '../unit-mutants.js'
 
 const FINDER = 'consensus/content-finder.ts'
 const BOOK = 'consensus/proposal-book.ts'
-const POOL = 'replication/driver/proposal-pool.ts'
-const DRIVER = 'replication/driver/consensus-driver.ts'
+const POOL = 'engine/replication/driver/proposal-pool.ts'
+const DRIVER = 'engine/replication/driver/consensus-driver.ts'
 const SCENES = 'test/sim/scenes/hints.test.ts'
 const RULES = 'test/unit/consensus/hints.test.ts'
-const POOL_TEST = 'test/unit/replication/proposal-pool.test.ts'
+const POOL_TEST = 'test/unit/engine/replication/proposal-pool.test.ts'
 
 const ANY_ROUND: Replacement = { file: FINDER, from: 'if (hint.rounds.has(this.#round)) this', to: 'this' }
 const POOL_KEEPS_ALL: Replacement = { file: DRIVER, from: 'this.seq === seq && this.round > round', to: 'false' }
@@ -85,8 +85,8 @@ export const HINT_MUTANTS: UnitMutant[] = [
     from: 'missing.some(isInvalid) || ',
     to: ''
   }),
-  mutant('a request for parts holds one back', 'test/unit/replication/services.test.ts', {
-    file: 'replication/fetch/proposal-fetcher.ts',
+  mutant('a request for parts holds one back', 'test/unit/engine/replication/services.test.ts', {
+    file: 'engine/replication/fetch/proposal-fetcher.ts',
     from: "'parts' : 'hint'",
     to: "'' : ''"
   }),

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { ProposalMessage } from '../../../src/codec/index.js'
-import type { Hash } from '../../../src/model/index.js'
-import type { OwnProposal } from '../../../src/replication/driver/proposal-pool.js'
+import type { ProposalMessage } from '../../../src/base/codec/index.js'
+import type { Hash } from '../../../src/base/model/index.js'
+import type { OwnProposal } from '../../../src/engine/replication/driver/proposal-pool.js'
 import { Liar } from './liar.js'
 import { type Member, VirtualNet } from './virtual-net.js'
 

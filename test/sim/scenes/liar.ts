@@ -1,6 +1,6 @@
+import type { Hash, Ledger, Proposal } from '../../../src/base/model/index.js'
 import { closeLedger, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import type { Hash, Ledger, Proposal } from '../../../src/model/index.js'
-import type { OwnProposal, ProposalDraft } from '../../../src/replication/driver/proposal-pool.js'
+import type { OwnProposal, ProposalDraft } from '../../../src/engine/replication/driver/proposal-pool.js'
 import type { Member, VirtualNet } from './virtual-net.js'
 
 /** A node examines this many gossiped proposals of one validator for one seq. */

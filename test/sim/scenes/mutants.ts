@@ -23,21 +23,21 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   mutant(
     'proposals of a torn write stay in the pool',
     'test/sim/scenes/torn-writes.test.ts',
-    'replication/driver/consensus-driver.ts',
+    'engine/replication/driver/consensus-driver.ts',
     'of this.#options.pool.held())',
     'of this.#options.pool.held().filter(({ validator }) => validator === this.#options.signer.publicKey))'
   ),
   mutant(
     'nominations are dropped at the intake',
     'test/sim/scenes/hidden-lock.test.ts',
-    'replication/driver/gossip-intake.ts',
+    'engine/replication/driver/gossip-intake.ts',
     'signed.key !== coordinator && payload.validRound === null',
     'signed.key !== coordinator'
   ),
   mutant(
     'the coordinator takes nominations unchecked',
-    'test/unit/replication/gossip-intake.test.ts',
-    'replication/driver/gossip-intake.ts',
+    'test/unit/engine/replication/gossip-intake.test.ts',
+    'engine/replication/driver/gossip-intake.ts',
     "if (prevotes === 'wrong') return 'reject'",
     "if (prevotes === 'wrong') return 'ignore'"
   ),
@@ -79,22 +79,22 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   mutant('a laggard waits a second for the resend', RULES, CORE, 'this.#slowValidators.hasLaggard', 'false'),
   mutant(
     'a false claim delays a true one',
-    'test/unit/replication/catch-up.test.ts',
-    'replication/history/catch-up.ts',
+    'test/unit/engine/replication/catch-up.test.ts',
+    'engine/replication/history/catch-up.ts',
     'if (!this.#claims.has(peer)) this.#askedSeq = 0',
     ''
   ),
   mutant(
     'a message is relayed that older releases cannot read',
-    'test/unit/replication/gossip-intake.test.ts',
-    'replication/driver/gossip-intake.ts',
+    'test/unit/engine/replication/gossip-intake.test.ts',
+    'engine/replication/driver/gossip-intake.ts',
     'wireNeededBy(payload) > this.#options.core.wire',
     'false'
   ),
   mutant(
     'a result may name a recovery among older releases',
     RULES,
-    'model/wire-needs.ts',
+    'base/model/wire-needs.ts',
     'return WIRE.recovery',
     'return WIRE.oldest'
   ),
@@ -121,8 +121,8 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   ),
   mutant(
     'a dropped batch of a validator waits for idle ledgers',
-    'test/unit/replication/proposal-source.test.ts',
-    'replication/inputs/proposal-source.ts',
+    'test/unit/engine/replication/proposal-source.test.ts',
+    'engine/replication/inputs/proposal-source.ts',
     'driver.mayVote && isForwarding',
     'false'
   ),
@@ -228,8 +228,8 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   ),
   mutant(
     'a ledger is awaited whose votes are overdue',
-    'test/unit/replication/catch-up.test.ts',
-    'replication/history/catch-up.ts',
+    'test/unit/engine/replication/catch-up.test.ts',
+    'engine/replication/history/catch-up.ts',
     'votes.awaitsVotes(seq)',
     'false'
   )

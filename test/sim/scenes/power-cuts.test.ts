@@ -1,11 +1,11 @@
 /** Four real drivers, journals and pools lose messages and power. What they have said must bind them afterwards. */
 
 import { describe, expect, test } from 'vitest'
+import type { Hash } from '../../../src/base/model/index.js'
 import { tipOf } from '../../../src/consensus/close-ledger.js'
-import type { Hash } from '../../../src/model/index.js'
-import { Journal } from '../../../src/replication/driver/journal.js'
-import { restoreJournaled } from '../../../src/replication/driver/journaled.js'
-import { TestUser } from '../../unit/replication/forwarding/helpers.js'
+import { Journal } from '../../../src/engine/replication/driver/journal.js'
+import { restoreJournaled } from '../../../src/engine/replication/driver/journaled.js'
+import { TestUser } from '../../unit/engine/replication/forwarding/helpers.js'
 import { Random } from '../random.js'
 import { SimDisk } from '../sim-disk.js'
 import { type Described, type Member, VirtualNet } from './virtual-net.js'

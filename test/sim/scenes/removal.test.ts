@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { Hash, Ledger } from '../../../src/model/index.js'
-import { WIRE } from '../../../src/model/wire.js'
+import type { Hash, Ledger } from '../../../src/base/model/index.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { Liar } from './liar.js'
 import { type Member, VirtualNet } from './virtual-net.js'
 

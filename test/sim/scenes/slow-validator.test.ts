@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { TestUser } from '../../unit/replication/forwarding/helpers.js'
+import { TestUser } from '../../unit/engine/replication/forwarding/helpers.js'
 import { DELAY_MS, type Member, VirtualNet } from './virtual-net.js'
 
 /** An answer takes four message delays with everybody, and seven with a validator down. */

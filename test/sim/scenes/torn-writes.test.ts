@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseJournal } from '../../../src/replication/driver/journal-format.js'
+import { parseJournal } from '../../../src/engine/replication/driver/journal-format.js'
 import { Random } from '../random.js'
 import { type Member, VirtualNet } from './virtual-net.js'
 

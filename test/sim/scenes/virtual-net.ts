@@ -16,11 +16,9 @@ import {
   signPayload,
   type VotePayload,
   voteBytes
-} from '../../../src/codec/index.js'
-import * as pb from '../../../src/codec/pb/sync.js'
-import { type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import { DEFAULT_TIMEOUTS } from '../../../src/consensus/events.js'
-import { createKeyPair, Signer } from '../../../src/crypto/index.js'
+} from '../../../src/base/codec/index.js'
+import * as pb from '../../../src/base/codec/pb/sync.js'
+import { createKeyPair, Signer } from '../../../src/base/crypto/index.js'
 import type {
   ConfigApproval,
   ConsensusConfig,
@@ -28,18 +26,20 @@ import type {
   Ledger,
   ProposalUser,
   PublicKey
-} from '../../../src/model/index.js'
-import { WIRE, wireOf } from '../../../src/model/wire.js'
+} from '../../../src/base/model/index.js'
+import { WIRE, wireOf } from '../../../src/base/model/wire.js'
+import { type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
+import { DEFAULT_TIMEOUTS } from '../../../src/consensus/events.js'
+import { ConsensusDriver } from '../../../src/engine/replication/driver/consensus-driver.js'
+import { identifyInputs } from '../../../src/engine/replication/driver/forward-book.js'
+import { Journal, type JournalFile } from '../../../src/engine/replication/driver/journal.js'
+import type { ProposalContent } from '../../../src/engine/replication/driver/proposal-content.js'
+import { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.js'
+import { ProposalFetcher } from '../../../src/engine/replication/fetch/proposal-fetcher.js'
 import type { Network, RequestOptions } from '../../../src/network/index.js'
-import { ConsensusDriver } from '../../../src/replication/driver/consensus-driver.js'
-import { identifyInputs } from '../../../src/replication/driver/forward-book.js'
-import { Journal, type JournalFile } from '../../../src/replication/driver/journal.js'
-import type { ProposalContent } from '../../../src/replication/driver/proposal-content.js'
-import { ProposalPool } from '../../../src/replication/driver/proposal-pool.js'
-import { ProposalFetcher } from '../../../src/replication/fetch/proposal-fetcher.js'
 import { MemoryFile } from '../../helpers/memory-file.js'
-import { log, makeConfig } from '../../unit/ledger/chain.js'
-import { TestUser } from '../../unit/replication/forwarding/helpers.js'
+import { log, makeConfig } from '../../unit/engine/ledger/chain.js'
+import { TestUser } from '../../unit/engine/replication/forwarding/helpers.js'
 import type { ClosedLedger } from '../messages.js'
 import { beginVirtualTime, runNextTimer } from './time.js'
 

@@ -1,5 +1,5 @@
+import type { ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteSet } from '../../../src/base/model/index.js'
 import type { LedgerTip } from '../../../src/consensus/close-ledger.js'
-import type { ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteSet } from '../../../src/model/index.js'
 import { SIGNATURE } from '../messages.js'
 import type { Core } from '../world.js'
 import { type Act, VARIANTS } from './moves.js'

@@ -1,8 +1,8 @@
-import type { PublicKey } from '../../../src/model/index.js'
+import type { PublicKey } from '../../../src/base/model/index.js'
 import type { Clock } from '../clock.js'
 import type { Validator } from './validator.js'
 
-/** The waits of src/replication/history/catch-up.ts. */
+/** The waits of src/engine/replication/history/catch-up.ts. */
 const PATIENCE_MS = 300
 const RETRY_MS = 1000
 const ROUND_MIN_MS = 50

@@ -1,5 +1,5 @@
+import type { Hash, Vote } from '../../../src/base/model/index.js'
 import type { Lock } from '../../../src/consensus/events.js'
-import type { Hash, Vote } from '../../../src/model/index.js'
 import type { Rules } from '../model/rules.js'
 import type { Attacker } from './attacker.js'
 

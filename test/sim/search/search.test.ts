@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { WIRE } from '../../../src/model/wire.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { importBundled } from '../bundle.js'
 import { applyReplacements } from '../replacements.js'
 import type { Search } from './search.js'

@@ -1,6 +1,6 @@
+import type { ConsensusConfig, PublicKey, Vote } from '../../../src/base/model/index.js'
 import type { Lock } from '../../../src/consensus/events.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
-import type { ConsensusConfig, PublicKey, Vote } from '../../../src/model/index.js'
 import { makeConfig, TIP } from '../../unit/consensus/helpers.js'
 import { Clock } from '../clock.js'
 import { SIGNATURE } from '../messages.js'

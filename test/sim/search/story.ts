@@ -1,4 +1,4 @@
-import type { Hash, PublicKey } from '../../../src/model/index.js'
+import type { Hash, PublicKey } from '../../../src/base/model/index.js'
 import type { Clock } from '../clock.js'
 import type { Cast } from './attacker.js'
 import { VARIANTS } from './moves.js'

@@ -1,3 +1,4 @@
+import type { Candidate, Hash, Proposal, PublicKey, Vote } from '../../../src/base/model/index.js'
 import type { Consensus } from '../../../src/consensus/consensus.js'
 import type {
   ConsensusEffect,
@@ -7,7 +8,6 @@ import type {
   Lock,
   Timer
 } from '../../../src/consensus/events.js'
-import type { Candidate, Hash, Proposal, PublicKey, Vote } from '../../../src/model/index.js'
 import { RESULT } from '../../unit/consensus/helpers.js'
 import type { Clock } from '../clock.js'
 import { idOf } from '../ids.js'

@@ -1,4 +1,4 @@
-import { WIRE } from '../../../src/model/wire.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { AWAY, QUIET, type WholeMutant } from './mutant-profiles.js'
 import type { WholeProfile } from './profile.js'
 
@@ -15,7 +15,7 @@ const SKIPPING: Partial<WholeProfile> = { ...AWAY, isHotPocket: false, batchEver
 
 const RULES = 'consensus/request-batches.ts'
 const LOG = 'consensus/dedup-log.ts'
-const INTAKE = 'replication/inputs/batch-intake.ts'
+const INTAKE = 'engine/replication/inputs/batch-intake.ts'
 
 function mutant(
   name: string,
@@ -30,7 +30,7 @@ function mutant(
 export const BATCH_MUTANTS: WholeMutant[] = [
   mutant(
     'a failed ledger passes for a void one',
-    ['services/signed-requests/ledger-results.ts', "'failed', reason: settlement", "'void', reason: settlement"],
+    ['users/requests/service/ledger-results.ts', "'failed', reason: settlement", "'void', reason: settlement"],
     ['batch'],
     SENDING
   ),
@@ -64,13 +64,13 @@ export const BATCH_MUTANTS: WholeMutant[] = [
   ),
   mutant(
     'records are not stored with their ledgers',
-    ['ledger/writing.ts', 'if (taken !== null) ops.push', 'if (false) ops.push'],
+    ['engine/ledger/writing.ts', 'if (taken !== null) ops.push', 'if (false) ops.push'],
     ['batch'],
     { ...SENDING, n: 1, quorum: 1, roundtimeMs: 1000, crashEveryMs: 500, downMs: 10 }
   ),
   mutant(
     'a node that has skipped ledgers fetches no records',
-    ['replication/history/dedup-log-keeper.ts', 'if (knowsLiveBatches(driver.tip)) return\n', 'return\n'],
+    ['engine/replication/history/dedup-log-keeper.ts', 'if (knowsLiveBatches(driver.tip)) return\n', 'return\n'],
     ['batch'],
     SKIPPING
   ),

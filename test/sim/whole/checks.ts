@@ -5,11 +5,11 @@ import {
   decodeVotePayload,
   outputsRootOf,
   splitOutput
-} from '../../../src/codec/index.js'
-import { decodeSeq, KEYS } from '../../../src/ledger/keys.js'
-import type { ConsensusConfig, Hash, Ledger, PublicKey, UserOutput } from '../../../src/model/index.js'
-import { recordAnswers } from '../../../src/replication/execution/ledger-requests.js'
-import { executionOf } from '../../../src/replication/execution/run.js'
+} from '../../../src/base/codec/index.js'
+import type { ConsensusConfig, Hash, Ledger, PublicKey, UserOutput } from '../../../src/base/model/index.js'
+import { decodeSeq, KEYS } from '../../../src/engine/ledger/keys.js'
+import { recordAnswers } from '../../../src/engine/replication/execution/ledger-requests.js'
+import { executionOf } from '../../../src/engine/replication/execution/run.js'
 import type { UserNotice } from '../../../src/users/index.js'
 import { BatchHistory } from '../batch-history.js'
 import { mayDropOutputs } from '../own-outputs.js'

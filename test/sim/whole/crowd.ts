@@ -1,4 +1,4 @@
-import { WIRE } from '../../../src/model/wire.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import type { UserNotice } from '../../../src/users/index.js'
 import { signInput } from '../../helpers/signed-input.js'
 import { COMMANDS, seqOfAnswer } from './contract.js'

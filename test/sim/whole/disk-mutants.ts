@@ -7,13 +7,17 @@ const mayCrash = ({ crashEveryMs, crashOnIoRate }: WholeProfile): boolean => cra
 export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'an execution that ends its node begins again for ever',
-    replacements: [{ file: 'ledger/executions.ts', from: 'if (record.attempts >= ATTEMPTS_MAX) return false', to: '' }],
+    replacements: [
+      { file: 'engine/ledger/executions.ts', from: 'if (record.attempts >= ATTEMPTS_MAX) return false', to: '' }
+    ],
     expected: ['no-progress'],
     override: { ...QUIET, deadlyRate: 0.1, downMs: 10, faultMs: 2000 }
   },
   {
     name: 'what nobody can come to again lost with the power',
-    replacements: [{ file: 'replication/execution/ledger-runs.ts', from: 'await state.preserve()', to: 'void 0' }],
+    replacements: [
+      { file: 'engine/replication/execution/ledger-runs.ts', from: 'await state.preserve()', to: 'void 0' }
+    ],
     expected: ['no-progress'],
     override: {
       ...QUIET,
@@ -29,7 +33,11 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'what nobody can come to again noted before it is on disk',
     replacements: [
-      { file: 'replication/execution/ledger-runs.ts', from: 'await state.preserve()', to: 'void state.preserve()' }
+      {
+        file: 'engine/replication/execution/ledger-runs.ts',
+        from: 'await state.preserve()',
+        to: 'void state.preserve()'
+      }
     ],
     firstSeed: 7,
     expected: ['no-progress'],
@@ -48,7 +56,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'a commit that a power cut has undone is not made again',
     replacements: [
-      { file: 'replication/execution/executor.ts', from: 'await commitIfAgreed(ledgers, state)', to: 'void 0' }
+      { file: 'engine/replication/execution/executor.ts', from: 'await commitIfAgreed(ledgers, state)', to: 'void 0' }
     ],
     firstSeed: 8,
     expected: ['no-progress'],
@@ -68,7 +76,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'driver goes on before a closed ledger is on disk',
     replacements: [
       {
-        file: 'replication/driver/effects.ts',
+        file: 'engine/replication/driver/effects.ts',
         from: 'await this.#options.chain.append(',
         to: 'void this.#options.chain.append('
       }
@@ -79,19 +87,19 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'closed ledger written without a sync',
-    replacements: [{ file: 'replication/driver/chain.ts', from: '{ sync: true }', to: '{ sync: false }' }],
+    replacements: [{ file: 'engine/replication/driver/chain.ts', from: '{ sync: true }', to: '{ sync: false }' }],
     expected: ['not-durable']
   },
   {
     name: 'store does not ask LevelDB for a sync',
-    replacements: [{ file: 'ledger/leveldb/db.ts', from: '{ sync: options.sync }', to: '{ sync: false }' }],
+    replacements: [{ file: 'engine/ledger/leveldb/db.ts', from: '{ sync: options.sync }', to: '{ sync: false }' }],
     expected: ['not-durable']
   },
   {
     name: 'execution begins before its ledger is on disk',
     replacements: [
       {
-        file: 'replication/driver/chain.ts',
+        file: 'engine/replication/driver/chain.ts',
         from: 'await this.#ledgers.append(',
         to: 'for (const early of this.#listeners) early.ledgerClosed(ledger, beganMs)\n    await this.#ledgers.append('
       }
@@ -102,7 +110,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'driver sends while its journal is still being written',
     replacements: [
       {
-        file: 'replication/driver/effects.ts',
+        file: 'engine/replication/driver/effects.ts',
         from: 'await this.#options.journal.flush()',
         to: 'void this.#options.journal.flush()'
       }
@@ -113,7 +121,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'journal that was read back not synced',
     replacements: [
       {
-        file: 'replication/driver/journal.ts',
+        file: 'engine/replication/driver/journal.ts',
         from: 'await file.replace(Buffer.concat([',
         to: 'if (length < bytes.length) await file.replace(Buffer.concat(['
       }
@@ -132,7 +140,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'own votes not read back',
-    replacements: [{ file: 'replication/driver/journaled.ts', from: 'votes.push(own)', to: '' }],
+    replacements: [{ file: 'engine/replication/driver/journaled.ts', from: 'votes.push(own)', to: '' }],
     firstSeed: 15,
     expected: ['said-twice'],
     needs: mayCrash
@@ -141,7 +149,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'lock without its precommit binds',
     replacements: [
       {
-        file: 'replication/driver/journaled.ts',
+        file: 'engine/replication/driver/journaled.ts',
         from: 'isLockHidden ||= newLock === null',
         to: 'isLockHidden ||= newLock === null\n      lock = newLock'
       }
@@ -161,7 +169,11 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'own proposal not read back',
     replacements: [
-      { file: 'replication/driver/journaled.ts', from: 'if (record.proposal !== undefined) own = proposal', to: '' }
+      {
+        file: 'engine/replication/driver/journaled.ts',
+        from: 'if (record.proposal !== undefined) own = proposal',
+        to: ''
+      }
     ],
     expected: ['said-twice'],
     needs: mayCrash
@@ -170,7 +182,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'proposals that a lock needs not written into the journal',
     replacements: [
       {
-        file: 'replication/driver/journaled.ts',
+        file: 'engine/replication/driver/journaled.ts',
         from: 'if (inJournal.has(hash) || message === undefined) continue',
         to: 'if (message !== null) continue'
       }
@@ -182,7 +194,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'journal of another salt taken for the own one',
     replacements: [
       {
-        file: 'replication/driver/journal-note.ts',
+        file: 'engine/replication/driver/journal-note.ts',
         from: 'isKnown = salt === journal.salt',
         to: 'isKnown = salt !== undefined'
       }
@@ -195,19 +207,25 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'inputs in a ledger wait on',
     firstSeed: 2,
     replacements: [
-      { file: 'replication/inputs/user-inputs.ts', from: 'this.pending.ledgerClosed(inputs, beganMs)', to: '0' }
+      { file: 'engine/replication/inputs/user-inputs.ts', from: 'this.pending.ledgerClosed(inputs, beganMs)', to: '0' }
     ],
     expected: ['input-twice']
   },
   {
     name: 'agreed state not committed',
-    replacements: [{ file: 'replication/execution/executor.ts', from: 'await state.commit(result.stateRoot)', to: '' }],
+    replacements: [
+      { file: 'engine/replication/execution/executor.ts', from: 'await state.commit(result.stateRoot)', to: '' }
+    ],
     expected: ['state', 'no-progress', 'fatal']
   },
   {
     name: 'void execution not undone',
     replacements: [
-      { file: 'replication/execution/executor.ts', from: 'return await stateRepair.rollBack()', to: 'return true' }
+      {
+        file: 'engine/replication/execution/executor.ts',
+        from: 'return await stateRepair.rollBack()',
+        to: 'return true'
+      }
     ],
     expected: ['state', 'false-result', 'no-progress'],
     override: DIFFERING
@@ -215,7 +233,11 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'failed execution not undone',
     replacements: [
-      { file: 'replication/execution/ledger-runs.ts', from: 'await this.#options.stateRepair.rollBack()', to: '' }
+      {
+        file: 'engine/replication/execution/ledger-runs.ts',
+        from: 'await this.#options.stateRepair.rollBack()',
+        to: ''
+      }
     ],
     expected: ['state', 'false-result', 'no-progress', 'fatal'],
     override: { failShare: 0.2 }
@@ -224,7 +246,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'own result committed although another is agreed',
     replacements: [
       {
-        file: 'replication/execution/executor.ts',
+        file: 'engine/replication/execution/executor.ts',
         from: 'if (!mayCommit(result, agreed, this.#runs.firstConfig))',
         to: 'if (false)'
       }
@@ -237,7 +259,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'execution goes on behind the ledger that was cut',
     replacements: [
       {
-        file: 'replication/execution/resume.ts',
+        file: 'engine/replication/execution/resume.ts',
         from: 'return Math.max(ledgers.first(), await findUnrecorded(ledgers, seq, root))',
         to: 'return seq + 1'
       }
@@ -247,7 +269,9 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'state not looked at after a restart',
-    replacements: [{ file: 'replication/execution/resume.ts', from: ' || !(await recover(state, root))', to: '' }],
+    replacements: [
+      { file: 'engine/replication/execution/resume.ts', from: ' || !(await recover(state, root))', to: '' }
+    ],
     expected: ['state', 'false-result', 'no-progress', 'fatal'],
     needs: mayCrash
   },
@@ -255,7 +279,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'outputs handed out before they are agreed',
     replacements: [
       {
-        file: 'replication/execution/executor.ts',
+        file: 'engine/replication/execution/executor.ts',
         from: 'this.#unsettled = run',
         to: "this.#unsettled = run\n    void this.#options.answers.give({ status: 'ok', ...run })"
       }
@@ -274,12 +298,12 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'ledgers fetched are not waited for',
     replacements: [
       {
-        file: 'replication/history/ledger-stages.ts',
+        file: 'engine/replication/history/ledger-stages.ts',
         from: 'await chain.adopt(ledger, certificate)',
         to: 'void chain.adopt(ledger, certificate)'
       },
       {
-        file: 'replication/history/ledger-stages.ts',
+        file: 'engine/replication/history/ledger-stages.ts',
         from: 'if (chain.tip() < ledger.header.seq) throw',
         to: 'if (false) throw'
       }
@@ -291,7 +315,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'nobody is asked for missed ledgers',
     replacements: [
       {
-        file: 'replication/history/catch-up.ts',
+        file: 'engine/replication/history/catch-up.ts',
         from: 'while (!this.#stopping.signal.aborted && this.#isBehindAny())',
         to: 'while (false)'
       }
@@ -302,7 +326,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'outputs of a ledger handed out again',
     replacements: [
-      { file: 'replication/execution/delivered.ts', from: 'if (timeMs <= this.#timeMs) return false\n', to: '' }
+      { file: 'engine/replication/execution/delivered.ts', from: 'if (timeMs <= this.#timeMs) return false\n', to: '' }
     ],
     expected: ['output-twice'],
     override: { ...QUIET, crashEveryMs: 300, powerShare: 0, allShare: 0, downMs: 10, damageRate: 0.7 }
@@ -311,7 +335,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'genesis stored before the journal is noted',
     replacements: [
       {
-        file: 'replication/disk.ts',
+        file: 'engine/replication/disk.ts',
         from: 'const abstentionReasons =',
         to: 'if (isFirstStart) await ledgers.putGenesis(genesis)\n  const abstentionReasons ='
       }

@@ -1,4 +1,4 @@
-import type { PublicKey } from '../../../src/model/index.js'
+import type { PublicKey } from '../../../src/base/model/index.js'
 import type { RequestHandler, Topic } from '../../../src/network/index.js'
 import type { Clock } from '../clock.js'
 import type { Random } from '../random.js'

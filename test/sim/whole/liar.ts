@@ -10,11 +10,11 @@ import {
   ledgerHashOf,
   type ProposalMessage,
   parseLedgerRecord
-} from '../../../src/codec/index.js'
-import * as pb from '../../../src/codec/pb/sync.js'
-import type { Proposal, PublicKey } from '../../../src/model/index.js'
+} from '../../../src/base/codec/index.js'
+import * as pb from '../../../src/base/codec/pb/sync.js'
+import type { Proposal, PublicKey } from '../../../src/base/model/index.js'
+import { encodeForwardAnswer } from '../../../src/engine/replication/forwarding/wire.js'
 import type { RequestHandler, Topic } from '../../../src/network/index.js'
-import { encodeForwardAnswer } from '../../../src/replication/forwarding/wire.js'
 import { forgeLedgers } from '../byzantine-node.js'
 import type { ClosedLedger, Peer } from '../messages.js'
 import type { Manners } from './hub.js'

@@ -17,12 +17,12 @@ const TWO_BUDGETS: Replacement[] = [
   { file: MARKS, from: "return failure === 'limit' && isLate ? 'full'", to: "return this.isFull ? 'full'" }
 ]
 const NO_CAP: Replacement = {
-  file: 'mempool/ledger-time.ts',
+  file: 'engine/mempool/ledger-time.ts',
   from: 'if (this.#costs.isEmpty && this.#own.isNegligible && room.any === Number.POSITIVE_INFINITY) return',
   to: 'return'
 }
 const NO_SHEDDING: Replacement = {
-  file: 'mempool/load-shedder.ts',
+  file: 'engine/mempool/load-shedder.ts',
   from: 'const hasRoom = leftMs >= 1',
   to: 'const hasRoom = true'
 }
@@ -48,7 +48,7 @@ export const LOAD_MUTANTS: WholeMutant[] = [
     name: 'load: the quickest of three executions decides what is refused',
     replacements: [
       {
-        file: 'mempool/cost-book.ts',
+        file: 'engine/mempool/cost-book.ts',
         from: 'Math.max(lowestMs, meanMs)',
         to: 'lowestMs'
       }

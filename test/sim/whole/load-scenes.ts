@@ -10,7 +10,7 @@
  *
  * Discarded executions are judged last, so that a collapse shows as a backlog, and not as its first discarded execution.
  */
-import { workOf } from '../../../src/model/retry.js'
+import { workOf } from '../../../src/base/model/retry.js'
 import type { Random } from '../random.js'
 import type { Faults } from './faults.js'
 import type { Load } from './load-profile.js'

@@ -1,5 +1,5 @@
-import { encodeRequestBatch, openBatch } from '../../../src/codec/index.js'
-import type { PublicKey } from '../../../src/model/index.js'
+import { encodeRequestBatch, openBatch } from '../../../src/base/codec/index.js'
+import type { PublicKey } from '../../../src/base/model/index.js'
 import type { Outcome, Submission } from '../../../src/users/requests/types.js'
 import type { Random } from '../random.js'
 import type { Load } from './load-profile.js'

@@ -1,5 +1,5 @@
+import type { PublicKey, UserOutput } from '../../../src/base/model/index.js'
 import type { Execution } from '../../../src/contract/index.js'
-import type { PublicKey, UserOutput } from '../../../src/model/index.js'
 import { type ContractFiles, type ContractResult, runContract } from './contract.js'
 
 /** A request that is about to run or to be refused. */

@@ -1,6 +1,6 @@
+import type { RequestReport } from '../../../src/base/model/retry.js'
 import type { Execution, ExecutionOutcome } from '../../../src/contract/index.js'
 import type { RequestClock } from '../../../src/contract/run/marks.js'
-import type { RequestReport } from '../../../src/model/retry.js'
 import type { ContractFiles, ContractResult } from './contract.js'
 import { type Begun, runMarkedContract } from './marked-contract.js'
 import type { Program } from './program.js'

@@ -2,7 +2,7 @@ import { QUIET, type WholeMutant } from './mutant-profiles.js'
 import type { WholeProfile } from './profile.js'
 
 const OWN_OUTPUTS: Partial<WholeProfile> = { ...QUIET, isHotPocket: true, ownOutputsRate: 1, inputEveryMs: 100 }
-const EXECUTOR = 'replication/execution/executor.ts'
+const EXECUTOR = 'engine/replication/execution/executor.ts'
 
 /** Faults of a node whose state is agreed while its outputs are not. */
 export const OUTPUT_MUTANTS: WholeMutant[] = [
@@ -30,7 +30,7 @@ export const OUTPUT_MUTANTS: WholeMutant[] = [
     name: 'separate outputs: users are told that their inputs had no effect',
     replacements: [
       {
-        file: 'replication/execution/answers.ts',
+        file: 'engine/replication/execution/answers.ts',
         from: "? 'ok' : settlement.status",
         to: "? 'void' : settlement.status"
       }

@@ -16,7 +16,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'result proposed before its record is on disk',
     replacements: [
-      { file: 'replication/disk.ts', from: 'journal.carryResults(() => ledgers.executions.unsynced)', to: '' }
+      { file: 'engine/replication/disk.ts', from: 'journal.carryResults(() => ledgers.executions.unsynced)', to: '' }
     ],
     expected: ['outputs', 'no-progress'],
     override: ALONE_WITH_POWER_CUTS
@@ -24,7 +24,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'result left in the journal after a power cut',
     replacements: [
-      { file: 'replication/disk.ts', from: 'await restoreResultFromFile(ledgers, paths.journal)', to: '' }
+      { file: 'engine/replication/disk.ts', from: 'await restoreResultFromFile(ledgers, paths.journal)', to: '' }
     ],
     expected: ['outputs', 'no-progress'],
     override: ALONE_WITH_POWER_CUTS
@@ -33,7 +33,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'ledgers of peers taken unseen',
     replacements: [
       {
-        file: 'replication/history/ledger-stages.ts',
+        file: 'engine/replication/history/ledger-stages.ts',
         from: 'if (problem !== null) throw new BadLedger(problem)',
         to: ''
       }
@@ -44,7 +44,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'config that a ledger changes not taken over',
-    replacements: [{ file: 'replication/driver/chain.ts', from: 'this.#agreed = config', to: '' }],
+    replacements: [{ file: 'engine/replication/driver/chain.ts', from: 'this.#agreed = config', to: '' }],
     expected: ['no-progress', 'fatal', 'limit'],
     override: CHANGING
   },
@@ -52,7 +52,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'contract sees the UNL before the ledger',
     replacements: [
       {
-        file: 'replication/execution/ledger-runs.ts',
+        file: 'engine/replication/execution/ledger-runs.ts',
         from: 'executionOf(ledger, agreed)',
         to: 'executionOf(ledger, { ...agreed, unl: (this.unlBefore ??= agreed.unl) })'
       }
@@ -64,7 +64,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'loss of the journal forgotten at the next start',
     replacements: [
       {
-        file: 'replication/driver/journal-note.ts',
+        file: 'engine/replication/driver/journal-note.ts',
         from: 'return Number(sinceMs) || null',
         to: 'return sinceMs === undefined ? 0 : null'
       }
@@ -76,12 +76,12 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'votes while the ledgers are older than the journal',
     replacements: [
       {
-        file: 'replication/driver/journaled.ts',
+        file: 'engine/replication/driver/journaled.ts',
         from: 'abstentionReasons,\n    newest',
         to: 'abstentionReasons: [], newest'
       },
       {
-        file: 'replication/driver/journal-note.ts',
+        file: 'engine/replication/driver/journal-note.ts',
         from: 'const lostAtMs = isFresh && !isKnown ? 0 : nowMs',
         to: 'const lostAtMs = 0'
       }
@@ -104,14 +104,18 @@ export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'proposals of closed ledgers kept',
     replacements: [
-      { file: 'replication/driver/effects.ts', from: 'this.#options.pool.forgetBefore(ledger.header.seq)', to: '' }
+      {
+        file: 'engine/replication/driver/effects.ts',
+        from: 'this.#options.pool.forgetBefore(ledger.header.seq)',
+        to: ''
+      }
     ],
     expected: ['limit']
   },
   {
     name: 'names of messages kept for ever',
     replacements: [
-      { file: 'replication/driver/effects.ts', from: 'this.#intake.forgetUntil(ledger.header.seq)', to: '' }
+      { file: 'engine/replication/driver/effects.ts', from: 'this.#intake.forgetUntil(ledger.header.seq)', to: '' }
     ],
     expected: ['limit'],
     override: QUIET
@@ -120,7 +124,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'claims of peers kept for ever',
     replacements: [
       {
-        file: 'replication/history/catch-up.ts',
+        file: 'engine/replication/history/catch-up.ts',
         from: 'this.#claims.set(peer, Math.max',
         to: 'this.#claims.set(peer + seq, Math.max'
       }
@@ -131,7 +135,11 @@ export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'inputs of an own proposal are handed on before its ledger is on disk',
     replacements: [
-      { file: 'replication/forwarding/forwarder.ts', from: ' || this.#proposedSeq > this.#seq) return', to: ') return' }
+      {
+        file: 'engine/replication/forwarding/forwarder.ts',
+        from: ' || this.#proposedSeq > this.#seq) return',
+        to: ') return'
+      }
     ],
     expected: ['input-twice'],
     override: HUSHED

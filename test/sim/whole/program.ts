@@ -4,13 +4,13 @@ import { createRequire } from 'node:module'
 import { basename, join, relative } from 'node:path'
 import { compileFunction } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
+import { WIRE } from '../../../src/base/model/wire.js'
 import type { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
-import type { checkClosedLedger } from '../../../src/ledger/check.js'
-import { WIRE } from '../../../src/model/wire.js'
+import type { checkClosedLedger } from '../../../src/engine/ledger/check.js'
+import type { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.js'
+import type { Executor } from '../../../src/engine/replication/execution/executor.js'
 import type { openNode } from '../../../src/node/node.js'
 import type { approve } from '../../../src/operator/membership.js'
-import type { ProposalPool } from '../../../src/replication/driver/proposal-pool.js'
-import type { Executor } from '../../../src/replication/execution/executor.js'
 import { ROOT } from '../bundle.js'
 import { applyReplacements, type Replacement } from '../replacements.js'
 import { makeDebuggable } from './debuggable.js'
@@ -40,11 +40,11 @@ export interface Program extends Exports {
 const SOURCE = join(ROOT, 'src')
 const ENTRY = `
   export { openNode } from './node/node.js'
-  export { checkClosedLedger } from './ledger/check.js'
+  export { checkClosedLedger } from './engine/ledger/check.js'
   export { approve } from './operator/membership.js'
   export { budgetOf, RequestClock } from './contract/run/marks.js'
-  export { Executor } from './replication/execution/executor.js'
-  export { ProposalPool } from './replication/driver/proposal-pool.js'`
+  export { Executor } from './engine/replication/execution/executor.js'
+  export { ProposalPool } from './engine/replication/driver/proposal-pool.js'`
 
 /** Turns a constant into a variable that `useSmallLimits` sets. */
 function lowerable(file: string, name: string, usual: string, small: number): Replacement {
@@ -53,14 +53,14 @@ function lowerable(file: string, name: string, usual: string, small: number): Re
 }
 
 const SMALL_LIMITS = [
-  lowerable('replication/driver/journal.ts', 'RESET_BYTES', '4 * 1024 * 1024', 300),
-  lowerable('state/snapshot/journal-limit.ts', 'JOURNAL_BYTES_MAX', '64 * 1024 * 1024', 1500),
-  lowerable('state/tree/changes.ts', 'INLINE_BYTES_MAX', '8 * 1024 * 1024', 100)
+  lowerable('engine/replication/driver/journal.ts', 'RESET_BYTES', '4 * 1024 * 1024', 300),
+  lowerable('engine/state/snapshot/journal-limit.ts', 'JOURNAL_BYTES_MAX', '64 * 1024 * 1024', 1500),
+  lowerable('engine/state/tree/changes.ts', 'INLINE_BYTES_MAX', '8 * 1024 * 1024', 100)
 ]
 
 /** An older release is simulated by these sources with a lower newest version. */
 const OLDER_RELEASES: Replacement = {
-  file: 'model/wire.ts',
+  file: 'base/model/wire.ts',
   from: `newest: ${WIRE.newest},`,
   to: `get newest() { return runningWire() ?? ${WIRE.newest} },`
 }

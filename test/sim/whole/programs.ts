@@ -1,7 +1,7 @@
+import { blake3Hex } from '../../../src/base/crypto/index.js'
+import type { Hash } from '../../../src/base/model/index.js'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
-import { blake3Hex } from '../../../src/crypto/index.js'
-import type { Hash } from '../../../src/model/index.js'
-import { type ContractManifest, manifestHash, PIECE_BYTES } from '../../../src/programs/manifest.js'
+import { type ContractManifest, manifestHash, PIECE_BYTES } from '../../../src/governance/programs/manifest.js'
 import type { SimFiles } from './sim-files.js'
 
 /** The files of a contract. What a simulated contract does is the same for all that work, so bin/ itself is checked. */

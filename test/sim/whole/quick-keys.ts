@@ -1,4 +1,4 @@
-import * as keys from '../../../src/crypto/keys.js'
+import * as keys from '../../../src/base/crypto/keys.js'
 import { quickHash } from './quick-hash.js'
 
 /**

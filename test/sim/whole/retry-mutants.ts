@@ -1,4 +1,4 @@
-import { WIRE } from '../../../src/model/wire.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { QUIET, type WholeMutant } from './mutant-profiles.js'
 import type { WholeProfile } from './profile.js'
 
@@ -36,20 +36,20 @@ function mutant(
 export const RETRY_MUTANTS: WholeMutant[] = [
   mutant(
     'users hear of an execution that is repeated',
-    ['replication/execution/executor.ts', 'if (next.header.retry?.repeats) {', 'if (false) {'],
+    ['engine/replication/execution/executor.ts', 'if (next.header.retry?.repeats) {', 'if (false) {'],
     ['false-notice'],
     BAD
   ),
   mutant(
     'a stored ledger that was repeated passes for the outcome',
-    ['replication/execution/fast-forward.ts', 'if (retry?.repeats) return', 'if (false) return'],
+    ['engine/replication/execution/fast-forward.ts', 'if (retry?.repeats) return', 'if (false) return'],
     ['false-notice'],
     { ...BAD_BATCHES, crashEveryMs: 500, downMs: 10 }
   ),
   mutant(
     'a restart forgets the report',
     [
-      'ledger/execution-record.ts',
+      'engine/ledger/execution-record.ts',
       'result !== null && statusIndex === WITH_REPORT) result.report =',
       'statusIndex === WITH_REPORT) void'
     ],

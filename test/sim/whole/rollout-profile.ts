@@ -1,4 +1,4 @@
-import { WIRE } from '../../../src/model/wire.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { Random } from '../random.js'
 
 /** How new releases and new programs come to the network of one seed. */

@@ -1,4 +1,4 @@
-import type { Hash, PublicKey } from '../../../src/model/index.js'
+import type { Hash, PublicKey } from '../../../src/base/model/index.js'
 import type { RequestError } from '../../../src/network/errors.js'
 import type {
   GossipHandler,

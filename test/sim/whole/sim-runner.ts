@@ -1,6 +1,6 @@
+import type { ConsensusConfig, UserOutput } from '../../../src/base/model/index.js'
 import { ContractError } from '../../../src/contract/errors.js'
 import type { Execution, ExecutionOutcome, RunnerOptions } from '../../../src/contract/index.js'
-import type { ConsensusConfig, UserOutput } from '../../../src/model/index.js'
 import { type ContractFiles, type ContractResult, runContract } from './contract.js'
 import { type MarkedConduct, MarkedRun } from './marked-run.js'
 import { BROKEN } from './programs.js'

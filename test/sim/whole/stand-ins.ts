@@ -1,16 +1,16 @@
-import { AdminError, rethrowAsAdminError } from '../../../src/admin/errors.js'
-import { type PeerShare, PeerTimes } from '../../../src/base/rates/peer-rates.js'
-import { contractPaths } from '../../../src/config/paths.js'
-import * as settings from '../../../src/config/program-settings.js'
+import { type PeerShare, PeerTimes } from '../../../src/base/util/rates/peer-rates.js'
 import { ContractError } from '../../../src/contract/errors.js'
 import { DEFAULT_LIMITS as CONTRACT_LIMITS } from '../../../src/contract/limits.js'
+import { contractPaths } from '../../../src/engine/config/paths.js'
+import * as settings from '../../../src/engine/config/program-settings.js'
+import type { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.js'
+import type { Executor } from '../../../src/engine/replication/execution/executor.js'
 import * as addresses from '../../../src/network/addresses/addresses.js'
 import { groupOf } from '../../../src/network/addresses/eviction.js'
 import { NetworkError, RequestError } from '../../../src/network/errors.js'
 import type { NetworkOptions } from '../../../src/network/index.js'
 import { DEFAULT_LIMITS as NETWORK_LIMITS } from '../../../src/network/limits.js'
-import type { ProposalPool } from '../../../src/replication/driver/proposal-pool.js'
-import type { Executor } from '../../../src/replication/execution/executor.js'
+import { AdminError, rethrowAsAdminError } from '../../../src/operator/admin-api/errors.js'
 import type { UserServerOptions } from '../../../src/users/index.js'
 import { QUICK_HASH } from './quick-hash.js'
 import { SIM_KEYS } from './quick-keys.js'
@@ -52,14 +52,14 @@ const createAdminServer = async (): Promise<object> => ({ stop: async () => {} }
 /** What a simulated node has in place of libp2p, sockets, child processes and the admin API, by path below src. */
 export const STAND_INS: ReadonlyMap<string, object> = new Map(
   Object.entries({
-    'admin/index': { createAdminServer, AdminError, rethrowAsAdminError },
-    'system/directory-lock': { acquireNodeLock },
-    'base/command-log': { commandLog: () => ({}) },
-    'config/index': { ...settings, contractPaths, isDeployed, findOriginalRoot },
+    'operator/admin-api/index': { createAdminServer, AdminError, rethrowAsAdminError },
+    'base/system/directory-lock': { acquireNodeLock },
+    'base/util/command-log': { commandLog: () => ({}) },
+    'engine/config/index': { ...settings, contractPaths, isDeployed, findOriginalRoot },
     'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },
-    'crypto/blake3-library': { BLAKE3: QUICK_HASH, BLAKE3_WARNINGS: [] },
-    'crypto/keys': SIM_KEYS,
-    'crypto/verifier-thread': {
+    'base/crypto/blake3-library': { BLAKE3: QUICK_HASH, BLAKE3_WARNINGS: [] },
+    'base/crypto/keys': SIM_KEYS,
+    'base/crypto/verifier-thread': {
       VerifierThread: class {
         isUsable = false
         stop(): void {}
@@ -74,13 +74,13 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
       DEFAULT_LIMITS: NETWORK_LIMITS,
       PeerTimes: SimPeerTimes
     },
-    'services/hotpocket/port': {},
+    'users/hotpocket/service/port': {},
     'operator/doctor/running': { examineNode: async () => ({}) },
     'operator/monitoring/index': {},
     'operator/operations': { createOperations: () => ({}) },
-    'base/package': { VERSION: 'simulated', PACKAGE_DIR: '/package' },
-    'users/listener': {},
-    'users/user-server': { UserServer }
+    'base/util/package': { VERSION: 'simulated', PACKAGE_DIR: '/package' },
+    'users/server/listener': {},
+    'users/server/user-server': { UserServer }
   })
 )
 

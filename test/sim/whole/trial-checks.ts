@@ -1,6 +1,6 @@
+import type { Hash, Ledger } from '../../../src/base/model/index.js'
+import { WIRE, wireOf } from '../../../src/base/model/wire.js'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
-import type { Hash, Ledger } from '../../../src/model/index.js'
-import { WIRE, wireOf } from '../../../src/model/wire.js'
 import { expectedQuorum } from '../profile.js'
 import type { Stage } from './stage.js'
 

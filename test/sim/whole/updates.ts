@@ -1,4 +1,4 @@
-import { WIRE, wireOf } from '../../../src/model/wire.js'
+import { WIRE, wireOf } from '../../../src/base/model/wire.js'
 import type { Random } from '../random.js'
 import type { SimNetwork } from './sim-network.js'
 import type { Stage } from './stage.js'

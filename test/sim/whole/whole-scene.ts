@@ -16,12 +16,9 @@ import {
   SIGNING_DOMAINS,
   signPayload,
   voteBytes
-} from '../../../src/codec/index.js'
-import { challengeOf } from '../../../src/codec/user-proof.js'
-import { closeLedger, type LedgerTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import { advanceDedupLog, type DedupLog, dedupLogAt } from '../../../src/consensus/dedup-log.js'
-import type { Signer } from '../../../src/crypto/index.js'
-import { inputIdOf } from '../../../src/mempool/input-id.js'
+} from '../../../src/base/codec/index.js'
+import { challengeOf } from '../../../src/base/codec/user-proof.js'
+import type { Signer } from '../../../src/base/crypto/index.js'
 import type {
   Candidate,
   ConsensusConfig,
@@ -32,7 +29,10 @@ import type {
   ProposalUser,
   PublicKey,
   Vote
-} from '../../../src/model/index.js'
+} from '../../../src/base/model/index.js'
+import { closeLedger, type LedgerTip, tipOf } from '../../../src/consensus/close-ledger.js'
+import { advanceDedupLog, type DedupLog, dedupLogAt } from '../../../src/consensus/dedup-log.js'
+import { inputIdOf } from '../../../src/engine/mempool/input-id.js'
 import type { Message } from '../messages.js'
 import type { Scene } from '../scene.js'
 import { keyPairOf, SimSigner } from './quick-keys.js'

@@ -1,10 +1,10 @@
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { judgeLateSaves } from '../../../src/cli/debug/check/late-saves.js'
+import { judgeSurvey } from '../../../src/cli/debug/check/survey.js'
 import { parseContractJson } from '../../../src/cli/project/contract-json.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
-import { judgeLateSaves } from '../../../src/debug/check/late-saves.js'
-import { judgeSurvey } from '../../../src/debug/check/survey.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { type Tree, writeTree } from '../../helpers/trees.js'
 

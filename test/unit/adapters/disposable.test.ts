@@ -11,9 +11,9 @@ import {
   parseArguments,
   toArguments
 } from '../../../src/adapters/options.js'
+import { describeWritten, proposeDisposable } from '../../../src/cli/debug/check/disposable.js'
 import { inheritList, withDisposableRule } from '../../../src/cli/project/adapters/disposable-rule.js'
-import { describeWritten, proposeDisposable } from '../../../src/debug/check/disposable.js'
-import type { ContractManifest } from '../../../src/programs/manifest.js'
+import type { ContractManifest } from '../../../src/governance/programs/manifest.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
 import { writeTree } from '../../helpers/trees.js'

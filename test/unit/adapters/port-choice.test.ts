@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { choosePort, findNamedPorts, type PortRule } from '../../../src/adapters/http/port-choice.js'
 import { ADAPTER_FILE, parseArguments, toArguments } from '../../../src/adapters/options.js'
 import { withPortRule } from '../../../src/cli/project/adapters/port-rule.js'
-import type { ContractManifest } from '../../../src/programs/manifest.js'
+import type { ContractManifest } from '../../../src/governance/programs/manifest.js'
 
 const REFUSED = expect.stringContaining('name it as "port"')
 

@@ -2,11 +2,11 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync }
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
 import type { AdapterOptions } from '../../../src/adapters/options.js'
-import { isPublic, listGuesses } from '../../../src/debug/check/guesses.js'
-import { type Need, needOf, proposeLocal, settingsFor } from '../../../src/debug/check/needs.js'
-import { patternOf } from '../../../src/debug/check/server-reads.js'
-import { judgeSurvey, type Surveyed } from '../../../src/debug/check/survey.js'
-import { HiddenFields } from '../../../src/debug/check/visitor/hidden-fields.js'
+import { isPublic, listGuesses } from '../../../src/cli/debug/check/guesses.js'
+import { type Need, needOf, proposeLocal, settingsFor } from '../../../src/cli/debug/check/needs.js'
+import { patternOf } from '../../../src/cli/debug/check/server-reads.js'
+import { judgeSurvey, type Surveyed } from '../../../src/cli/debug/check/survey.js'
+import { HiddenFields } from '../../../src/cli/debug/check/visitor/hidden-fields.js'
 
 const valuesOf = (needs: Need[]) => Object.fromEntries(needs.map(({ key, value }) => [key, value]))
 

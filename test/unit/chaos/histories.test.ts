@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { STOP_REASONS } from '../../../src/model/stop.js'
+import { STOP_REASONS } from '../../../src/base/model/stop.js'
 import type { Call, History, Outcome } from '../../chaos/histories/history.js'
 import { checkHistory, type Rule, survivingCalls } from '../../chaos/histories/model.js'
 import {

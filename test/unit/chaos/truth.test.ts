@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { Ledger } from '../../../src/model/index.js'
+import type { Ledger } from '../../../src/base/model/index.js'
 import type { Heard, Sent } from '../../chaos/traffic.js'
 import { checkAnswers, replay } from '../../chaos/truth.js'
 

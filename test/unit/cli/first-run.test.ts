@@ -5,7 +5,7 @@ const { runs, results } = vi.hoisted(() => ({ runs: new Map<string, { seq: numbe
 const RAN = { seq: 7, status: 'ok' }
 const deployments = [0, 7].map((seq) => ({ seq, hash: String(seq).repeat(64) }))
 
-vi.mock('../../../src/admin/index.js', async (original) => ({
+vi.mock('../../../src/operator/admin-api/index.js', async (original) => ({
   ...(await original<object>()),
   adminRequest: async (dir: string, path: string) => {
     const run = runs.get(dir)

@@ -1,13 +1,16 @@
 import { Command } from 'commander'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { AdminError, adminPost } from '../../../src/admin/index.js'
 import { addJoinCommand } from '../../../src/cli/commands/join.js'
 import { submitApproval } from '../../../src/cli/operator/approvals.js'
 import type { JoinOptions } from '../../../src/node/index.js'
+import { AdminError, adminPost } from '../../../src/operator/admin-api/index.js'
 
 const CLEAR_SCREEN = '\x1b[2J'
 
-vi.mock('../../../src/admin/index.js', async (original) => ({ ...(await original<object>()), adminPost: vi.fn() }))
+vi.mock('../../../src/operator/admin-api/index.js', async (original) => ({
+  ...(await original<object>()),
+  adminPost: vi.fn()
+}))
 vi.mock('../../../src/cli/options.js', async (original) => ({ ...(await original<object>()), requireContractDir() {} }))
 vi.mock('../../../src/cli/operator/node-api.js', () => ({
   loadNode: async () => ({

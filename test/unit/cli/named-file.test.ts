@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync 
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { STDIO, withOutputFile } from '../../../src/cli/named-file.js'
-import { removeAbandonedScratch } from '../../../src/config/index.js'
+import { removeAbandonedScratch } from '../../../src/engine/config/index.js'
 import { quickDir } from '../../helpers/quick-dir.js'
 
 test('a node erases what an interrupted backup to the standard output has left', async () => {

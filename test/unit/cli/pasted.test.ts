@@ -2,14 +2,19 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { AdminError, type AdminSource, type ApprovalRequest, createAdminServer } from '../../../src/admin/index.js'
 import { formatInvitation, joinInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
 import { nodeAddress } from '../../../src/cli/options.js'
 import { readHex32, readUrl } from '../../../src/cli/terminal/pasted.js'
-import { createContractDir } from '../../../src/config/index.js'
+import { createContractDir } from '../../../src/engine/config/index.js'
+import {
+  AdminError,
+  type AdminSource,
+  type ApprovalRequest,
+  createAdminServer
+} from '../../../src/operator/admin-api/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { quickDir } from '../../helpers/quick-dir.js'
-import { CONFIG, createFakeSource, HASH, KEY } from '../admin/fake-source.js'
+import { CONFIG, createFakeSource, HASH, KEY } from '../operator/admin-api/fake-source.js'
 
 const LINE = formatInvitation({
   networkId: HASH,

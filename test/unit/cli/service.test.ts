@@ -2,7 +2,7 @@ import { appendFile, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { withTempDir } from '../../../src/base/files.js'
+import { withTempDir } from '../../../src/base/util/files.js'
 import { adviseOnTunnel } from '../../../src/cli/commands/console.js'
 import { formatSite, readDomain } from '../../../src/cli/service/caddy.js'
 import { listNewPorts, planReload } from '../../../src/cli/service/caddy-server.js'
@@ -11,7 +11,7 @@ import { serviceOf } from '../../../src/cli/service/places.js'
 import { requireVisiblePaths } from '../../../src/cli/service/requirements.js'
 import { findSharedPorts } from '../../../src/cli/service/shared-ports.js'
 import { compareSite } from '../../../src/cli/service/site-check.js'
-import type { NodeConfig } from '../../../src/config/index.js'
+import type { NodeConfig } from '../../../src/engine/config/index.js'
 
 it('takes a domain as people type it, and nothing that means more to Caddy', () => {
   for (const given of ['a.example', 'A.Example.', ' https://a.example/\r']) expect(readDomain(given)).toBe('a.example')

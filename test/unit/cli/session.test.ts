@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { sendLines, sendOneByOne } from '../../../src/cli/terminal/lines.js'
 import { type Answer, UserSession } from '../../../src/cli/user/session.js'
 import { type HotPocketClient, HotPocketClientError } from '../../../src/client/node.js'
-import { inputIdOf } from '../../../src/mempool/input-id.js'
+import { inputIdOf } from '../../../src/engine/mempool/input-id.js'
 
 const KEY = 'ab'.repeat(32)
 const CHALLENGE = 'cd'.repeat(32)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { buildSync } from 'esbuild'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/package.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.js'
 import { HotPocketClientError } from '../../../src/client/errors.js'
 
 type Send = (options: { onTicket(ticket: string): void }) => Promise<unknown>

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
-import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
+import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
 import type { Outcome } from '../../../src/users/requests/types.js'
-import { SIGNERS } from '../ledger/chain.js'
-import { configOf, PaperNetwork } from '../receipts/rig.js'
+import { SIGNERS } from '../engine/ledger/chain.js'
+import { configOf, PaperNetwork } from '../users/requests/rig.js'
 import { connect, PaperNodes, silence } from './paper-nodes.js'
 
 const HOUR_MS = 3_600_000

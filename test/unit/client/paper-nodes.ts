@@ -1,17 +1,17 @@
 /** Real user ports in front of a network on paper, in which each new batch gets a ledger of its own. */
 import { onTestFinished } from 'vitest'
+import { openBatch } from '../../../src/base/codec/index.js'
+import { answerHashes } from '../../../src/base/codec/receipts/answers-record.js'
+import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
+import { verifySignature } from '../../../src/base/crypto/index.js'
+import type { TimeProof } from '../../../src/base/model/no-effect-proof.js'
 import { type ClientOptions, HotPocketClient } from '../../../src/client/node.js'
-import { openBatch } from '../../../src/codec/index.js'
-import { answerHashes } from '../../../src/codec/receipts/answers-record.js'
-import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
-import { verifySignature } from '../../../src/crypto/index.js'
-import type { TimeProof } from '../../../src/model/no-effect-proof.js'
-import { LedgerProofs } from '../../../src/services/signed-requests/ledger-proofs.js'
-import { pathsOf } from '../../../src/services/signed-requests/request-service.js'
 import { createPrototypeProtocol, RequestCalls, type RequestTerms, TimeCalls } from '../../../src/users/index.js'
+import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
+import { pathsOf } from '../../../src/users/requests/service/request-service.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
-import { PaperNetwork, type Ran, shout } from '../receipts/rig.js'
 import { startServer, type TestServer } from '../users/helpers.js'
+import { PaperNetwork, type Ran, shout } from '../users/requests/rig.js'
 
 export type Carry = (submission: Submission) => Outcome | Promise<Outcome>
 

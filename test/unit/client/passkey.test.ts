@@ -1,7 +1,7 @@
 /** What Chromium's virtual authenticator cannot show. test/process/web-application.test.ts runs the real browser. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createKeyPair } from '../../../src/base/crypto/keys.js'
 import { fromPasskey } from '../../../src/client/node.js'
-import { createKeyPair } from '../../../src/crypto/keys.js'
 
 const SEED = Uint8Array.from({ length: 32 }, (_, at) => at)
 const { publicKey } = createKeyPair(SEED)

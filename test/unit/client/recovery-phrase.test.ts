@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { wordlist } from '@scure/bip39/wordlists/english.js'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createKeyPair } from '../../../src/base/crypto/keys.js'
 import {
   formerStoredKeys,
   fromRecoveryPhrase,
@@ -9,7 +10,6 @@ import {
   storeKey,
   toRecoveryPhrase
 } from '../../../src/client/node.js'
-import { createKeyPair } from '../../../src/crypto/keys.js'
 
 const keyOf = (name: string) => createKeyPair(createHash('sha256').update(name).digest())
 const hexOf = ({ secretKey }: KeyPair) => Buffer.from(secretKey).toString('hex')

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { expect, it } from 'vitest'
+import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
 import { CallLine } from '../../../src/client/calls/line.js'
 import { type ClientErrorCode, HotPocketClientError, withTicket } from '../../../src/client/errors.js'
 import { Uploader } from '../../../src/client/files/uploader.js'
-import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { type Carry, connect, PaperNodes, silence } from './paper-nodes.js'
 
 const FILE = new Uint8Array(10)

@@ -1,12 +1,12 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
+import { CLOCK_ID, signedBytesOf, type TimeProof } from '../../../src/base/model/no-effect-proof.js'
 import { HotPocketClient, QuorumClient } from '../../../src/client/node.js'
 import { CLOCK_LIMITS } from '../../../src/client/signed/proven-clock.js'
-import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
-import { CLOCK_ID, signedBytesOf, type TimeProof } from '../../../src/model/no-effect-proof.js'
-import { LedgerProofs } from '../../../src/services/signed-requests/ledger-proofs.js'
+import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
 import type { Submission } from '../../../src/users/requests/types.js'
-import { SIGNERS } from '../ledger/chain.js'
-import { configOf, PaperNetwork } from '../receipts/rig.js'
+import { SIGNERS } from '../engine/ledger/chain.js'
+import { configOf, PaperNetwork } from '../users/requests/rig.js'
 import { connect, PaperNodes, silence } from './paper-nodes.js'
 
 const LAG_MS = 600_000

@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { configHashOf } from '../../../src/codec/ledger.js'
-import { decodeProposalPayload, encodeProposalPayload, type ProposalPayload } from '../../../src/codec/proposal.js'
+import { configHashOf } from '../../../src/base/codec/ledger.js'
+import { decodeProposalPayload, encodeProposalPayload, type ProposalPayload } from '../../../src/base/codec/proposal.js'
+import type { ConfigApproval } from '../../../src/base/model/index.js'
 import { applyApprovals, changeConfig, isFulfilled } from '../../../src/consensus/approvals.js'
 import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import type { ConfigApproval } from '../../../src/model/index.js'
-import * as arbitrary from '../codec/arbitraries.js'
+import * as arbitrary from '../base/codec/arbitraries.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP } from './helpers.js'
 
 const UNL = makeUnl(4)

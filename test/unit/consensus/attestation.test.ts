@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import type { Attestation, ExecutionResult } from '../../../src/base/model/index.js'
 import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
 import type { ConsensusEvent } from '../../../src/consensus/events.js'
-import type { Attestation, ExecutionResult } from '../../../src/model/index.js'
 import { hashOf, makeProposal, makeUnl, RESULT, TIP, typesOf, Validator } from './helpers.js'
 
 const tip = { ...TIP, inputCount: 1 }

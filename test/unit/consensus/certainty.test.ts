@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { configHashOf, decodeConsensusConfig, encodeConsensusConfig } from '../../../src/codec/index.js'
+import { configHashOf, decodeConsensusConfig, encodeConsensusConfig } from '../../../src/base/codec/index.js'
+import type { ConfigApproval, ConsensusConfig } from '../../../src/base/model/index.js'
+import { wireNeededBy } from '../../../src/base/model/wire-needs.js'
 import { certaintyNeeded } from '../../../src/consensus/certainty.js'
 import { closeLedger } from '../../../src/consensus/close-ledger.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
-import type { ConfigApproval, ConsensusConfig } from '../../../src/model/index.js'
-import { wireNeededBy } from '../../../src/model/wire-needs.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
 
 const configOf = (n: number, threshold = 67, more: Partial<ConsensusConfig> = {}): ConsensusConfig => ({

@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/ledger.js'
-import { LIMITS } from '../../../src/codec/limits.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.js'
+import { LIMITS } from '../../../src/base/codec/limits.js'
+import type { ConsensusConfig, Proposal } from '../../../src/base/model/index.js'
 import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
 import { quorumOf, safeFaults } from '../../../src/consensus/quorum.js'
 import { ResultTally } from '../../../src/consensus/result-tally.js'
-import type { ConsensusConfig, Proposal } from '../../../src/model/index.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP } from './helpers.js'
 
 const UNL = makeUnl(4)

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import type { Candidate, ConsensusConfig, Ledger, VoteSet } from '../../../src/base/model/index.js'
 import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
 import type { ConsensusEffect, Lock } from '../../../src/consensus/events.js'
-import type { Candidate, ConsensusConfig, Ledger, VoteSet } from '../../../src/model/index.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP, typesOf, Validator } from './helpers.js'
 
 function voteSetOf(validator: Validator, indices: number[], ledger: Ledger, round: number): VoteSet {

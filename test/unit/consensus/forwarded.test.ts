@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { LIMITS } from '../../../src/codec/limits.js'
+import { LIMITS } from '../../../src/base/codec/limits.js'
+import type { ConsensusConfig, Ledger, Proposal } from '../../../src/base/model/index.js'
 import { closeLedger, type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import type { ConsensusConfig, Ledger, Proposal } from '../../../src/model/index.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, TIP } from './helpers.js'
 
 const UNL = makeUnl(4)

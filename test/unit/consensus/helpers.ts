@@ -1,11 +1,18 @@
-import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/ledger.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.js'
+import { blake3Hex } from '../../../src/base/crypto/index.js'
+import type {
+  ConsensusConfig,
+  ExecutionResult,
+  Ledger,
+  Proposal,
+  PublicKey,
+  Vote
+} from '../../../src/base/model/index.js'
 import type { AbstentionReason } from '../../../src/consensus/abstention.js'
 import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger.js'
 import { Consensus } from '../../../src/consensus/consensus.js'
 import { dedupLogAt } from '../../../src/consensus/dedup-log.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, TimerKind } from '../../../src/consensus/events.js'
-import { blake3Hex } from '../../../src/crypto/index.js'
-import type { ConsensusConfig, ExecutionResult, Ledger, Proposal, PublicKey, Vote } from '../../../src/model/index.js'
 
 export function hashOf(text: string): string {
   return blake3Hex(Buffer.from(text))

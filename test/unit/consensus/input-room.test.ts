@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { LIMITS } from '../../../src/codec/limits.js'
+import { LIMITS } from '../../../src/base/codec/limits.js'
+import type { ConsensusConfig, LedgerInput } from '../../../src/base/model/index.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { type InputRoom, roomBeside } from '../../../src/consensus/input-room.js'
-import type { ConsensusConfig, LedgerInput } from '../../../src/model/index.js'
-import { WIRE } from '../../../src/model/wire.js'
 import { makeConfig } from './helpers.js'
 
 const MIB = 1024 * 1024

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
+import type { Ledger, VoteKind, VoteSet } from '../../../src/base/model/index.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { closeLedger } from '../../../src/consensus/close-ledger.js'
 import type { ConsensusEffect, Lock } from '../../../src/consensus/events.js'
 import { InvariantError, Invariants, type InvariantsOptions } from '../../../src/consensus/invariants.js'
-import type { Ledger, VoteKind, VoteSet } from '../../../src/model/index.js'
-import { WIRE } from '../../../src/model/wire.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
 
 const config = makeConfig(4)

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
+import { blake3Hex } from '../../../src/base/crypto/index.js'
+import type { PublicKey } from '../../../src/base/model/index.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import { blake3Hex } from '../../../src/crypto/index.js'
-import type { PublicKey } from '../../../src/model/index.js'
-import { WIRE } from '../../../src/model/wire.js'
 import { hashOf, makeConfig, makeProposal, TIP } from './helpers.js'
 
 const CONFIG = makeConfig(4)

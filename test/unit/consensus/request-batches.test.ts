@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { REQUEST_BATCH } from '../../../src/codec/index.js'
+import { REQUEST_BATCH } from '../../../src/base/codec/index.js'
+import type { ConsensusConfig, Ledger, LedgerInput } from '../../../src/base/model/index.js'
+import { wireNeededBy } from '../../../src/base/model/wire-needs.js'
 import { closeLedger, type LedgerTip, nextTip } from '../../../src/consensus/close-ledger.js'
 import {
   coversExpiry,
@@ -13,8 +15,6 @@ import {
   recordsOf
 } from '../../../src/consensus/dedup-log.js'
 import type { BatchInput } from '../../../src/consensus/request-batches.js'
-import type { ConsensusConfig, Ledger, LedgerInput } from '../../../src/model/index.js'
-import { wireNeededBy } from '../../../src/model/wire-needs.js'
 import { hashOf, makeConfig, makeProposal, TIP, typesOf, Validator } from './helpers.js'
 
 const CONFIG = makeConfig(4)

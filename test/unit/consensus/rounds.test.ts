@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import type { Ledger, Proposal } from '../../../src/base/model/index.js'
 import type { ConsensusEffect } from '../../../src/consensus/events.js'
-import type { Ledger, Proposal } from '../../../src/model/index.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, Validator } from './helpers.js'
 
 /** Validator 0 coordinates this round of ledger 7 among four. */

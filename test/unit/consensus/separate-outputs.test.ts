@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../src/codec/ledger.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.js'
+import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/base/model/index.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { certaintyNeeded } from '../../../src/consensus/certainty.js'
 import { closeLedger, nextTip } from '../../../src/consensus/close-ledger.js'
 import { quorumOf, safeFaults } from '../../../src/consensus/quorum.js'
-import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/model/index.js'
-import { WIRE } from '../../../src/model/wire.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
 
 function hotPocket(n: number, threshold = 67, wireVersion: number = WIRE.separateOutputs): ConsensusConfig {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { configHashOf, LIMITS } from '../../../src/codec/index.js'
+import { configHashOf, LIMITS } from '../../../src/base/codec/index.js'
+import type { ConsensusConfig, Ledger, Proposal } from '../../../src/base/model/index.js'
 import { closeLedger, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import type { ConsensusConfig, Ledger, Proposal } from '../../../src/model/index.js'
 import { signInput } from '../../helpers/signed-input.js'
-import { makeSigner } from '../replication/forwarding/helpers.js'
+import { makeSigner } from '../engine/replication/forwarding/helpers.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
 
 const WINDOW = LIMITS.forwardLedgers

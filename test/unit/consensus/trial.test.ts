@@ -5,13 +5,13 @@ import {
   decodeGenesis,
   encodeConsensusConfig,
   encodeGenesis
-} from '../../../src/codec/index.js'
+} from '../../../src/base/codec/index.js'
+import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/base/model/index.js'
+import { WIRE } from '../../../src/base/model/wire.js'
+import { wireNeededBy } from '../../../src/base/model/wire-needs.js'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
 import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import { buildRecovery } from '../../../src/ledger/recovery.js'
-import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/model/index.js'
-import { WIRE } from '../../../src/model/wire.js'
-import { wireNeededBy } from '../../../src/model/wire-needs.js'
+import { buildRecovery } from '../../../src/engine/ledger/recovery.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP, typesOf, Validator } from './helpers.js'
 
 const [OLD, NEW] = [hashOf('old program'), hashOf('new program')]

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import type { Ledger } from '../../../src/base/model/index.js'
 import type { ConsensusEffect } from '../../../src/consensus/events.js'
-import type { Ledger } from '../../../src/model/index.js'
 import { makeConfig, makeProposal, Validator, type ValidatorOptions } from './helpers.js'
 
 const closeOf = (effects: ConsensusEffect[]) => effects.find((effect) => effect.type === 'close')

@@ -1,10 +1,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { CONFIG_RANGES, splitOutput } from '../../../src/codec/index.js'
+import { CONFIG_RANGES, splitOutput } from '../../../src/base/codec/index.js'
+import type { ConfigNumber, ConsensusConfig } from '../../../src/base/model/index.js'
 import { applyPatch } from '../../../src/contract/hotpocket/patch.js'
 import type { ExecutionOutcome } from '../../../src/contract/index.js'
-import type { ConfigNumber, ConsensusConfig } from '../../../src/model/index.js'
 import { installScriptContract } from '../../helpers/hotpocket-script.js'
 import { makeDir, makeExecution, makeRunner, NODE, type TestOptions } from './helpers.js'
 

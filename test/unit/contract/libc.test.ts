@@ -1,6 +1,13 @@
 import { describe, expect, it } from 'vitest'
-import type { CLibrary } from '../../../src/system/libc/binding.js'
-import { type BoundLibc, bindLibc, describeLacks, hasCalls, openLibrary, REQUIRED } from '../../../src/system/libc.js'
+import type { CLibrary } from '../../../src/base/system/libc/binding.js'
+import {
+  type BoundLibc,
+  bindLibc,
+  describeLacks,
+  hasCalls,
+  openLibrary,
+  REQUIRED
+} from '../../../src/base/system/libc.js'
 import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { makeExecution, makeRunner, NODE, textOf } from './helpers.js'
 

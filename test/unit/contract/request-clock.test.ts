@@ -1,12 +1,12 @@
 import { closeSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
 import type { Processes } from '../../../src/contract/process/process-group.js'
 import { Watchdog } from '../../../src/contract/process/watchdog.js'
 import { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
 import { TempFiles } from '../../../src/contract/temp-files.js'
-import { WIRE } from '../../../src/model/wire.js'
 import { makeConfig } from '../consensus/helpers.js'
 
 const USER = 'a'.repeat(64)

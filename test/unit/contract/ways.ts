@@ -1,5 +1,5 @@
+import { bindLibc, loadLibc } from '../../../src/base/system/libc.js'
 import { listProcesses } from '../../../src/contract/posix-fallback/ps.js'
-import { bindLibc, loadLibc } from '../../../src/system/libc.js'
 import { modelMacLibrary } from '../../helpers/macos-libc.js'
 import { NEEDS_LINUX, skipFor } from '../../helpers/needs.js'
 import { findSandboxLack } from '../../helpers/sandbox-lack.js'

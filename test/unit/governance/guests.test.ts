@@ -1,17 +1,17 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
+import { WIRE } from '../../../src/base/model/wire.js'
+import { ConfigDates } from '../../../src/engine/ledger/config-dates.js'
 import { Guests } from '../../../src/governance/guests.js'
 import { Invitations } from '../../../src/governance/invitations.js'
 import { type ClaimStage, createClaim, encodeClaim, encodeIntroduction } from '../../../src/governance/join/claims.js'
 import { GuestLists, OBSERVERS_MAX, saveInviter } from '../../../src/governance/join/guest-lists.js'
-import { ConfigDates } from '../../../src/ledger/config-dates.js'
-import { WIRE } from '../../../src/model/wire.js'
 import type { Network } from '../../../src/network/index.js'
 import { examineExposure } from '../../../src/operator/doctor/risks.js'
 import { expelGuest, viewGuests } from '../../../src/operator/guests.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
-import { GENESIS } from '../ledger/chain.js'
+import { GENESIS } from '../engine/ledger/chain.js'
 
 type Handler = (request: Uint8Array, from: string) => Promise<Uint8Array>
 

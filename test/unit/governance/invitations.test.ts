@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
-import { createKeyPair } from '../../../src/crypto/index.js'
 import { Invitations, type InvitationsOptions } from '../../../src/governance/invitations.js'
 import { type ClaimStage, createClaim, encodeClaim } from '../../../src/governance/join/claims.js'
-import { GENESIS } from '../ledger/chain.js'
+import { GENESIS } from '../engine/ledger/chain.js'
 
 const newKey = () => createKeyPair().publicKey
 const [networkId, self, ann, bob] = ['aa'.repeat(32), newKey(), newKey(), newKey()]

@@ -1,11 +1,11 @@
 import { pino } from 'pino'
 import { expect, it, vi } from 'vitest'
+import type { ConsensusConfig } from '../../../src/base/model/index.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { WireUpgrade } from '../../../src/governance/wire-upgrade.js'
-import type { ConsensusConfig } from '../../../src/model/index.js'
-import { WIRE } from '../../../src/model/wire.js'
 import type { PeerInfo } from '../../../src/network/index.js'
 import { checkVersionOverlap, offerTo } from '../../../src/network/peers/versions.js'
-import { GENESIS } from '../ledger/chain.js'
+import { GENESIS } from '../engine/ledger/chain.js'
 
 function createUpgrade(versions: Record<string, number>, more: Partial<ConsensusConfig> = {}) {
   const agreed = { ...GENESIS.config, unl: ['self', 'ann'], ...more }

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import type { TimeShare } from '../../../src/base/rates/time-share.js'
+import type { TimeShare } from '../../../src/base/util/rates/time-share.js'
 import { GossipReader, type GossipReaderParts } from '../../../src/network/gossip/gossip-reader.js'
 import { UnreadBudget } from '../../../src/network/gossip/unread.js'
 import type { Peer } from '../../../src/network/peers/link.js'

@@ -5,7 +5,7 @@ import type { Connection, Startable, Topology } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { toPeerId } from '../../../src/network/addresses/peer-id.js'
 import { createHolePunching } from '../../../src/network/patches/hole-punching.js'
 

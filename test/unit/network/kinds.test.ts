@@ -1,6 +1,6 @@
 import { networkInterfaces } from 'node:os'
 import { describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { NetworkError } from '../../../src/network/index.js'
 import { createWebRtc } from '../../../src/network/optional-services.js'
 import { needs } from '../../helpers/needs.js'

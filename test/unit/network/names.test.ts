@@ -1,7 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { describe, expect, it } from 'vitest'
-import type { KeyPair } from '../../../src/crypto/index.js'
+import type { KeyPair } from '../../../src/base/crypto/index.js'
 import { remoteOf } from '../../../src/network/patches/socket.js'
 import { createKeyPairs, startNode, until, waitReady } from './helpers.js'
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { Status } from '../../../src/codec/pb/network.js'
+import { Status } from '../../../src/base/codec/pb/network.js'
 import { encodeNonVotingReasons } from '../../../src/network/non-voting-reasons.js'
 import { decodeStatus } from '../../../src/network/protocols/status-exchange.js'
 

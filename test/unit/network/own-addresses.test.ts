@@ -1,6 +1,6 @@
 import os from 'node:os'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { publicFirst } from '../../../src/network/addresses/addresses.js'
 import { SelfInfo, type SelfInfoParts } from '../../../src/network/self-info.js'
 import { startNode } from './helpers.js'

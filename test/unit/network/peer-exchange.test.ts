@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { PeerList } from '../../../src/codec/pb/network.js'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { PeerList } from '../../../src/base/codec/pb/network.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { checkToldAddresses } from '../../../src/network/addresses/address-rules.js'
 import { withPeerId } from '../../../src/network/addresses/addresses.js'
 import type { Peer } from '../../../src/network/peers/link.js'

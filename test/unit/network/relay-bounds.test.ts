@@ -6,7 +6,7 @@ import { Relays, type RelaysParts } from '../../../src/network/reach/relays.js'
 import { createKeyPairs, fakeParts } from './helpers.js'
 
 const { reserved, clock } = vi.hoisted(() => ({ reserved: new Set<string>(), clock: { nowMs: 0 } }))
-vi.mock('../../../src/base/active-clock.js', async (original) => ({
+vi.mock('../../../src/base/util/active-clock.js', async (original) => ({
   ...(await original<object>()),
   activeNow: () => clock.nowMs
 }))

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { Status } from '../../../src/codec/pb/network.js'
-import { createKeyPair } from '../../../src/crypto/index.js'
+import { Status } from '../../../src/base/codec/pb/network.js'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { RequestError } from '../../../src/network/errors.js'
 import { encodeTip, splitFrame } from '../../../src/network/gossip/gossip-frame.js'
 import type { Peer } from '../../../src/network/peers/link.js'

@@ -1,6 +1,6 @@
 import type { Connection } from '@libp2p/interface'
 import { expect, it } from 'vitest'
-import type { PublicKey } from '../../../src/model/index.js'
+import type { PublicKey } from '../../../src/base/model/index.js'
 import { Upgrades } from '../../../src/network/dialing/upgrades.js'
 import type { Peer } from '../../../src/network/peers/link.js'
 import { createKeyPairs, fakeParts, until } from './helpers.js'

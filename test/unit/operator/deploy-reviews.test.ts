@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { AdminSource } from '../../../src/admin/index.js'
+import type { AdminSource } from '../../../src/operator/admin-api/index.js'
 import { Reviews } from '../../../src/operator/monitoring/deploy-reviews.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
 

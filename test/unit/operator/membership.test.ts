@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigApproval } from '../../../src/model/index.js'
+import type { ConfigApproval } from '../../../src/base/model/index.js'
 import { approve, viewConfig, viewUnl } from '../../../src/operator/membership.js'
 import { add, createRig, key, remove, SELF, type Setting, synced, TIP, unlOf } from './operator-rig.js'
 

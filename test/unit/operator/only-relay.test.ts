@@ -1,7 +1,7 @@
 /** The verdict as a running node draws it from its peers, and as the guard of changes and `doctor` use it. */
 import { describe, expect, it } from 'vitest'
-import type { NodeStatus } from '../../../src/admin/index.js'
 import { findAbsentees } from '../../../src/operator/absentees.js'
+import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
 import { examineQuorum } from '../../../src/operator/doctor/quorum.js'
 import { approve } from '../../../src/operator/membership.js'
 import { quorumStatus } from '../../../src/operator/node-view.js'

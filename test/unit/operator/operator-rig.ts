@@ -1,7 +1,7 @@
 import { pino } from 'pino'
+import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../../src/base/model/index.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
 import { Approvals } from '../../../src/governance/approvals.js'
-import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../../src/model/index.js'
 import type { NonVotingReason, PeerInfo, RelayUse } from '../../../src/network/index.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
 import { checkProposalSafety } from '../../../src/operator/quorum-guard.js'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigApproval } from '../../../src/model/index.js'
+import type { ConfigApproval } from '../../../src/base/model/index.js'
 import { approve, pendingChanges } from '../../../src/operator/membership.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
 import { add, createRig, key, remove, SELF, synced, TIP, unlOf } from './operator-rig.js'

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { describeResilience } from '../../../src/admin/resilience-words.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
+import { describeResilience } from '../../../src/operator/admin-api/resilience-words.js'
 import { judgeNetwork, type LinkReport, type NetworkMap } from '../../../src/operator/resilience/judge.js'
 import { Random } from '../../sim/random.js'
 

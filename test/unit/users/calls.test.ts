@@ -1,6 +1,6 @@
 import { setImmediate as settle } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
-import { encodeRequestBatch } from '../../../src/codec/request-batch.js'
+import { encodeRequestBatch } from '../../../src/base/codec/request-batch.js'
 import { type ProtocolLink, RequestCalls } from '../../../src/users/index.js'
 import type { Outcome, Submission } from '../../../src/users/requests/types.js'
 import { CALLS_PER_CONNECTION, OpenCalls } from '../../../src/users/websocket/calls.js'

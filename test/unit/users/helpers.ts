@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { WebSocket } from 'ws'
-import { createKeyPair, type KeyPair, Signer } from '../../../src/crypto/index.js'
-import type { InputSource } from '../../../src/mempool/types.js'
+import { createKeyPair, type KeyPair, Signer } from '../../../src/base/crypto/index.js'
+import type { InputSource } from '../../../src/engine/mempool/types.js'
 import { DEFAULT_USER_LIMITS, type UserLimits, UserServer, type UserServerOptions } from '../../../src/users/index.js'
 
 export const NETWORK_ID = '0f'.repeat(32)

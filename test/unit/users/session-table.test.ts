@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import type { UserProof } from '../../../src/model/index.js'
-import type { Connection } from '../../../src/users/connection.js'
-import { SessionTable } from '../../../src/users/session-table.js'
+import type { UserProof } from '../../../src/base/model/index.js'
+import type { Connection } from '../../../src/users/server/connection.js'
+import { SessionTable } from '../../../src/users/server/session-table.js'
 
 interface TestSession {
   user: string

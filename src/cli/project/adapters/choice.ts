@@ -1,7 +1,7 @@
 /** How a user asks for an adapter: by `--adapter`, or in contract.json. */
 import { Option } from 'commander'
 import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, checkOption } from '../../../adapters/options.js'
-import { isJsonObject, showValue, WrongValue } from '../../../config/specs.js'
+import { isJsonObject, showValue, WrongValue } from '../../../engine/config/specs.js'
 import { usageError } from '../../errors.js'
 
 export type AdapterChoice = AdapterName | 'none'

@@ -1,19 +1,19 @@
-/** Keeps first data out of the programs that `new` and `deploy` make. src/programs/first-data.ts says why. */
+/** Keeps first data out of the programs that `new` and `deploy` make. src/governance/programs/first-data.ts says why. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FOLDER_MARK, innerPathOf, isProvided, provideData } from '../../../adapters/data.js'
-import { makeDirs } from '../../../base/files.js'
-import { contractPaths } from '../../../config/index.js'
-import type { Hash } from '../../../model/index.js'
-import { describeFile } from '../../../programs/files.js'
-import { isFirstContent, removeFirstContent } from '../../../programs/first-data.js'
+import type { Hash } from '../../../base/model/index.js'
+import { makeDirs } from '../../../base/util/files.js'
+import { contractPaths } from '../../../engine/config/index.js'
+import { describeFile } from '../../../governance/programs/files.js'
+import { isFirstContent, removeFirstContent } from '../../../governance/programs/first-data.js'
 import {
   byPath,
   type ContractFile,
   type ContractManifest,
   manifestHash,
   type ProgramCommand
-} from '../../../programs/manifest.js'
+} from '../../../governance/programs/manifest.js'
 import { unwrap } from './wrap.js'
 
 interface Files {

@@ -4,8 +4,8 @@
  */
 import { join } from 'node:path'
 import { ADAPTER_FILE, toArguments } from '../../../adapters/options.js'
-import { findEdition } from '../../../compat/edition.js'
-import type { ContractManifest, ProgramCommand } from '../../../programs/manifest.js'
+import { findEdition } from '../../../base/compat/edition.js'
+import type { ContractManifest, ProgramCommand } from '../../../governance/programs/manifest.js'
 import { adaptedOf } from './port-rule.js'
 
 const WITHOUT_HOME = [null, '0.3', '0.4', '0.5']

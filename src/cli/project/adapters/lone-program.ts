@@ -3,11 +3,11 @@
  * in `--contract app.py --adapter http`.
  */
 import { extname, resolve } from 'node:path'
-import { isExecutable } from '../../../base/executable.js'
-import { isFile } from '../../../base/files.js'
-import { findInPath } from '../../../config/index.js'
+import { isExecutable } from '../../../base/util/executable.js'
+import { isFile } from '../../../base/util/files.js'
 import { isInSystem } from '../../../contract/sandbox/system-paths.js'
-import type { ProgramCommand } from '../../../programs/manifest.js'
+import { findInPath } from '../../../engine/config/index.js'
+import type { ProgramCommand } from '../../../governance/programs/manifest.js'
 import { CliError } from '../../errors.js'
 import { checkProgram, findInstalledPath, OwnFiles, splitOption } from '../../operator/own-program.js'
 import { splitWords } from './choice.js'

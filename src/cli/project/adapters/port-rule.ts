@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { BYTECODE, FIRST_DATA } from '../../../adapters/data.js'
 import { findNamedPorts } from '../../../adapters/http/port-choice.js'
 import { ADAPTER_FILE, parseArguments, toArguments } from '../../../adapters/options.js'
-import { findEdition } from '../../../compat/edition.js'
-import type { ContractManifest, ProgramCommand } from '../../../programs/manifest.js'
+import { findEdition } from '../../../base/compat/edition.js'
+import type { ContractManifest, ProgramCommand } from '../../../governance/programs/manifest.js'
 
 /** The commands add these to a program. */
 const isAdded = (path: string): boolean =>

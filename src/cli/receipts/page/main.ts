@@ -1,5 +1,5 @@
 /** The script of the page that `hp-p2p verify --page` prints. All that comes from a receipt is put in as text. */
-import { decodeSavedText } from '../../../base/saved-text.js'
+import { decodeSavedText } from '../../../base/util/saved-text.js'
 import { FILE_BYTES_MAX } from '../saved-receipts.js'
 import { judge, notProven, type Verdict } from './verdict.js'
 

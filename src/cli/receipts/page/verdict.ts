@@ -1,7 +1,8 @@
 /** Says in words what a receipt proves, for an auditor who knows nothing of ledgers. */
-import { formatCount } from '../../../base/format.js'
+
+import { NETWORK_ID_RULE, parseNetworkId } from '../../../base/model/network-id.js'
+import { formatCount } from '../../../base/util/format.js'
 import { type Proven, ReceiptError, verifyReceipt } from '../../../client/receipts/verify.js'
-import { NETWORK_ID_RULE, parseNetworkId } from '../../../model/network-id.js'
 import { readPastedId } from '../../terminal/pasted.js'
 import { findReceipts } from '../saved-receipts.js'
 

@@ -1,9 +1,9 @@
 /** Turns the contract's answers, and their receipts, into the HTTP responses of `/v1/request` and `/v1/read`. */
 import { isUtf8 } from 'node:buffer'
-import { buildReceipts, toReceiptBytes } from '../../../codec/receipts/receipt.js'
-import type { AnswerKind, RequestAnswer } from '../../../model/index.js'
-import { BEHIND_JOBS } from '../../../model/jobs.js'
-import { saysBehindJobs } from '../../../model/stop.js'
+import { buildReceipts, toReceiptBytes } from '../../../base/codec/receipts/receipt.js'
+import type { AnswerKind, RequestAnswer } from '../../../base/model/index.js'
+import { BEHIND_JOBS } from '../../../base/model/jobs.js'
+import { saysBehindJobs } from '../../../base/model/stop.js'
 import { HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import type { AnsweredBatch } from './calls.js'

@@ -6,14 +6,15 @@
  * one-time key that it derives from the Idempotency-Key (see one-time.ts). A retry with the same key, at any node,
  * therefore runs at most once, and gets the recorded answer.
  */
-import { BoundedMap } from '../../../base/collections/index.js'
-import { LightSignal } from '../../../base/light-signal.js'
-import { CodecError } from '../../../codec/error.js'
-import { decodeRequestBatch, REQUEST_BATCH, type RequestBatch } from '../../../codec/request-batch.js'
-import { createKeyPair, type Signer, toHex } from '../../../crypto/index.js'
-import type { PublicKey } from '../../../model/index.js'
-import { JOBS_RUNNING } from '../../../model/jobs.js'
-import { ReadError } from '../../reads.js'
+
+import { CodecError } from '../../../base/codec/error.js'
+import { decodeRequestBatch, REQUEST_BATCH, type RequestBatch } from '../../../base/codec/request-batch.js'
+import { createKeyPair, type Signer, toHex } from '../../../base/crypto/index.js'
+import type { PublicKey } from '../../../base/model/index.js'
+import { JOBS_RUNNING } from '../../../base/model/jobs.js'
+import { BoundedMap } from '../../../base/util/collections/index.js'
+import { LightSignal } from '../../../base/util/light-signal.js'
+import { ReadError } from '../../reads/types.js'
 import type { Answered } from '../../requests/types.js'
 import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'

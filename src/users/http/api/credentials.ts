@@ -2,9 +2,9 @@
  * Parses and verifies the signature with which an HTTP caller authenticates as a user. It comes in the headers
  * `HP-User` and `HP-Signature`, or in the query of a signed link. See protocols/http.md.
  */
-import { REQUEST_BATCH } from '../../../codec/request-batch.js'
-import { verifySignature } from '../../../crypto/index.js'
-import type { Hash, PublicKey } from '../../../model/index.js'
+import { REQUEST_BATCH } from '../../../base/codec/request-batch.js'
+import { verifySignature } from '../../../base/crypto/index.js'
+import type { Hash, PublicKey } from '../../../base/model/index.js'
 import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import type { ApiNode } from './types.js'

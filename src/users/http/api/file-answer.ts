@@ -5,7 +5,7 @@
  */
 import { createHash, randomBytes } from 'node:crypto'
 import isFresh from 'fresh'
-import { tryParseJson } from '../../../base/json.js'
+import { tryParseJson } from '../../../base/util/json.js'
 import { HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { checkIfMatch, findRange } from '../ranges.js'

@@ -7,9 +7,9 @@
  * is reused for another request. See protocols/http.md, "Unsigned requests".
  */
 import { hash, randomUUID } from 'node:crypto'
-import { encodeRequestBatch, REQUEST_BATCH } from '../../../codec/request-batch.js'
-import { Signer } from '../../../crypto/index.js'
-import type { Hash } from '../../../model/index.js'
+import { encodeRequestBatch, REQUEST_BATCH } from '../../../base/codec/request-batch.js'
+import { Signer } from '../../../base/crypto/index.js'
+import type { Hash } from '../../../base/model/index.js'
 import type { Submission } from '../../requests/types.js'
 import { badRequest } from '../errors.js'
 

@@ -2,8 +2,8 @@
  * Maps the failures of requests and reads to HTTP errors. The status tells the caller whether a retry is safe: after a
  * 4xx or 503 this attempt had no effect, while after a 500 or 504 the request may have run.
  */
-import { JOBS_RUNNING } from '../../../model/jobs.js'
-import type { ReadError } from '../../reads.js'
+import { JOBS_RUNNING } from '../../../base/model/jobs.js'
+import type { ReadError } from '../../reads/types.js'
 import type { Answered, Outcome } from '../../requests/types.js'
 import { HttpError } from '../errors.js'
 

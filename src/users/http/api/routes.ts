@@ -4,8 +4,8 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { PACKAGE_DIR } from '../../../base/package.js'
-import { REQUEST_BATCH } from '../../../codec/request-batch.js'
+import { REQUEST_BATCH } from '../../../base/codec/request-batch.js'
+import { PACKAGE_DIR } from '../../../base/util/package.js'
 import { badRequest } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { isSwitchedOn } from '../target.js'

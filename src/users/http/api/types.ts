@@ -1,6 +1,6 @@
-/** The interface between the HTTP API and the node. `src/services/http` implements it. */
-import type { Hash, PublicKey } from '../../../model/index.js'
-import type { OrderedReads } from '../../reads.js'
+/** The interface between the HTTP API and the node. `src/users/http/service` implements it. */
+import type { Hash, PublicKey } from '../../../base/model/index.js'
+import type { OrderedReads } from '../../reads/types.js'
 import type { Requests } from '../../requests/types.js'
 
 /** What may change from ledger to ledger. */

@@ -1,6 +1,6 @@
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { expect, it } from 'vitest'
-import { createHttpService, type HttpParts } from '../../../../src/services/http/index.js'
+import { createHttpService, type HttpParts } from '../../../../src/users/http/service/index.js'
 import { startHttp } from '../../../unit/users/http/helpers.js'
 
 interface Operation {

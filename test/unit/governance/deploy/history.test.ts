@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import type { Deployment } from '../../../../src/admin/index.js'
 import { traceRollbacks } from '../../../../src/governance/deploy/history.js'
+import type { Deployment } from '../../../../src/operator/admin-api/index.js'
 
 const historyOf = (hashes: string[]): Deployment[] =>
   hashes.filter((hash, index) => hash !== hashes[index - 1]).map((hash, seq) => ({ hash, seq }))

@@ -13,9 +13,9 @@ import {
 import { open as openFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import * as pb from '../../../../src/base/codec/pb/join.js'
 import { prepareProgram, writeBin } from '../../../../src/cli/project/prepare.js'
 import type { CommandOptions } from '../../../../src/cli/project/start-command.js'
-import * as pb from '../../../../src/codec/pb/join.js'
 import { Approvals } from '../../../../src/governance/approvals.js'
 import { FaultWatch } from '../../../../src/governance/deploy/fault-watch.js'
 import { selectKept } from '../../../../src/governance/deploy/history.js'
@@ -23,11 +23,11 @@ import { type DeployParts, openPrograms } from '../../../../src/governance/deplo
 import { Programs } from '../../../../src/governance/deploy/programs.js'
 import { ProgramStore } from '../../../../src/governance/deploy/store.js'
 import { ProgramFetcher, servePrograms } from '../../../../src/governance/deploy/transfer.js'
+import { manifestHash } from '../../../../src/governance/programs/manifest.js'
 import type { Network, RequestHandler } from '../../../../src/network/index.js'
-import { manifestHash } from '../../../../src/programs/manifest.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
-import { GENESIS, log } from '../../ledger/chain.js'
-import { openStore } from '../../replication/execution-rig.js'
+import { GENESIS, log } from '../../engine/ledger/chain.js'
+import { openStore } from '../../engine/replication/execution-rig.js'
 
 const HOUR_MS = 3_600_000
 

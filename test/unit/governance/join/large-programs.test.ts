@@ -1,16 +1,21 @@
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
-import * as pb from '../../../../src/codec/pb/join.js'
-import { createContractDir, loadConfig } from '../../../../src/config/index.js'
+import * as pb from '../../../../src/base/codec/pb/join.js'
+import { createContractDir, loadConfig } from '../../../../src/engine/config/index.js'
+import type { LedgerStore } from '../../../../src/engine/ledger/index.js'
 import { FileFetch } from '../../../../src/governance/join/fetch-files.js'
 import { serveJoining } from '../../../../src/governance/join/join-services.js'
-import type { LedgerStore } from '../../../../src/ledger/index.js'
+import { holds } from '../../../../src/governance/programs/files.js'
+import {
+  type ContractManifest,
+  describeTooNew,
+  linkEntry,
+  PIECE_BYTES
+} from '../../../../src/governance/programs/manifest.js'
 import type { Network, RequestHandler } from '../../../../src/network/index.js'
 import { prepareApproval } from '../../../../src/operator/deploys.js'
 import type { NodeView } from '../../../../src/operator/node-view.js'
-import { holds } from '../../../../src/programs/files.js'
-import { type ContractManifest, describeTooNew, linkEntry, PIECE_BYTES } from '../../../../src/programs/manifest.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
 import { pnpmTree, type Tree, writeTree } from '../../../helpers/trees.js'
 

@@ -2,13 +2,13 @@ import { mkdtemp, open, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { encodeGenesis } from '../../../../src/codec/index.js'
-import * as pb from '../../../../src/codec/pb/join.js'
-import { blake3Hex } from '../../../../src/crypto/index.js'
+import { encodeGenesis } from '../../../../src/base/codec/index.js'
+import * as pb from '../../../../src/base/codec/pb/join.js'
+import { blake3Hex } from '../../../../src/base/crypto/index.js'
 import { FileFetch } from '../../../../src/governance/join/fetch-files.js'
 import { readInvitation } from '../../../../src/governance/join/prepare.js'
 import type { Network } from '../../../../src/network/index.js'
-import { GENESIS } from '../../ledger/chain.js'
+import { GENESIS } from '../../engine/ledger/chain.js'
 
 it('joins no network that began with a validator that nobody can be', () => {
   const invite = (unl: string[]) => {

@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import type { ApiDescription } from '../../../../scripts/reference/http.js'
-import type { RefusalCode } from '../../../../src/replication/inputs/batch-intake.js'
+import type { RefusalCode } from '../../../../src/engine/replication/inputs/batch-intake.js'
 import { errorOfRefusal } from '../../../../src/users/events/by-http.js'
 import type { Refusal } from '../../../../src/users/events/types.js'
 import { errorOfOutcome, errorOfRead } from '../../../../src/users/http/api/outcomes.js'
 import type { HttpError } from '../../../../src/users/http/errors.js'
-import { ReadError, type ReadErrorCode } from '../../../../src/users/reads.js'
+import { ReadError, type ReadErrorCode } from '../../../../src/users/reads/types.js'
 import type { NotExecuted, Unknown } from '../../../../src/users/requests/types.js'
 
 const ROOT = new URL('../../../../', import.meta.url)
@@ -68,11 +68,10 @@ function passedOn(): HttpError[] {
   ]
 }
 
-const sources = ['src/users/', 'src/replication/', 'src/services/', 'src/governance/', 'src/operator/'].flatMap(
-  (folder) =>
-    readdirSync(new URL(folder, ROOT), { recursive: true, encoding: 'utf8' })
-      .filter((name) => name.endsWith('.ts'))
-      .map((name) => ({ name, text: read(folder + name) }))
+const sources = ['src/users/', 'src/engine/replication/', 'src/governance/', 'src/operator/'].flatMap((folder) =>
+  readdirSync(new URL(folder, ROOT), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.ts'))
+    .map((name) => ({ name, text: read(folder + name) }))
 )
 
 /** Each `new HttpError(…)` of the source, with its arguments. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createKeyPair, Signer, toHex } from '../../../../src/crypto/index.js'
+import { createKeyPair, Signer, toHex } from '../../../../src/base/crypto/index.js'
 import { FileAnswer } from '../../../../src/sdk/node/file-answer.js'
 import { encodeFileOfRead, openPartQuestion } from '../../../../src/sdk/node/file-parts.js'
 import { encodeSignedRead } from '../../../../src/users/http/api/credentials.js'

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { expect, it } from 'vitest'
-import type { ProgramView } from '../../../../src/admin/index.js'
 import { describeChanges } from '../../../../src/cli/deploy/changes.js'
+import type { ProgramView } from '../../../../src/operator/admin-api/index.js'
 import { hasHashedName } from '../../../../src/users/http/hashed-names.js'
 
 const namesOf = (text: string): string[] => text.trim().split(/\s+/)

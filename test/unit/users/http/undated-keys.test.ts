@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { REQUEST_BATCH } from '../../../../src/codec/index.js'
-import { UNDATED_KEYS, UndatedKeys } from '../../../../src/services/http/undated-keys.js'
-import type { SearchedLedgers } from '../../../../src/services/signed-requests/old-batches.js'
+import { REQUEST_BATCH } from '../../../../src/base/codec/index.js'
+import { UNDATED_KEYS, UndatedKeys } from '../../../../src/users/http/service/undated-keys.js'
+import type { SearchedLedgers } from '../../../../src/users/requests/service/old-batches.js'
 import { NOW_MS } from './helpers.js'
 
 /** A chain that takes idempotent batches by the rule of protocols/requests.md. */

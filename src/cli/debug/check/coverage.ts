@@ -1,0 +1,74 @@
+/**
+ * Says what a check without differences rests on. A contract that refuses an input gives the same result everywhere, but
+ * the code behind the refusal has not run. The same holds for a job whose time has not come.
+ */
+
+import { isFrame, splitFrames } from '../../../base/codec/frames.js'
+import type { UserOutput } from '../../../base/model/index.js'
+import { isReservedKey } from '../../../base/model/reserved-keys.js'
+import { formatCount } from '../../../base/util/format.js'
+import { escapeText } from '../../../engine/compare/compare.js'
+import { responseOf } from './browser.js'
+import type { JobsReport } from './jobs.js'
+
+const LISTED_MAX = 8
+
+/** The requests of one ledger. */
+export interface Answers {
+  sent: number
+  refused: number
+  /** The contract's words for the first refusal. */
+  reason: string | null
+}
+
+/** The part of a check's report that says what it has reached. */
+interface Reached {
+  ledgers: { about: string; answers?: Answers }[]
+  jobs?: JobsReport
+}
+
+export function countRefusals(sent: number, outputs: readonly UserOutput[], isWeb: boolean): Answers {
+  const frames = outputs
+    .flatMap(({ user, content }) => (isReservedKey(user) ? [] : splitFrames(content)))
+    .filter(isFrame)
+  const reasons = frames.flatMap(({ kind, payload }) => {
+    if (kind === 'error') return escapeText(Buffer.from(payload).toString())
+    const status = isWeb ? responseOf(payload)?.status : undefined
+    return status !== undefined && status >= 400 ? `the status ${status}` : []
+  })
+  return { sent, refused: reasons.length, reason: reasons[0] ?? null }
+}
+
+/** True if no request in any ledger got past a refusal. */
+export function isAllRefused({ ledgers }: Reached): boolean {
+  const counted = ledgers.flatMap(({ answers }) => answers ?? [])
+  return counted.length > 0 && counted.every(({ sent, refused }) => refused >= sent)
+}
+
+export function listNames(names: readonly string[]): string {
+  const listed = names.slice(0, LISTED_MAX).join(', ')
+  return escapeText(names.length > LISTED_MAX ? `${listed} and ${names.length - LISTED_MAX} more` : listed)
+}
+
+function cut(lines: string[]): string[] {
+  const rest = lines.length - LISTED_MAX
+  return rest > 0 ? [...lines.slice(0, LISTED_MAX), `not checked: ${rest} more of this kind`] : lines
+}
+
+export function describeCoverage({ ledgers, jobs }: Reached): string[] {
+  const counted = ledgers.flatMap(({ about, answers }) => (answers === undefined ? [] : { about, ...answers }))
+  const sum = (name: 'sent' | 'refused') => counted.reduce((total, each) => total + each[name], 0)
+  const refusals = counted.flatMap(({ about, sent, refused, reason }) => {
+    if (refused === 0) return []
+    const which = sent === 1 ? 'the refusal' : formatCount(refused, 'refusal')
+    return `not checked: the code behind ${which} of ${about} (${reason})`
+  })
+  return [
+    counted.length === 0
+      ? 'not checked: whether the contract refused its inputs, which only answers in frames can tell'
+      : `${formatCount(sum('sent'), 'request')} sent, ${sum('refused')} refused`,
+    ...(jobs?.ran.length ? [`jobs that ran: ${listNames(jobs.ran)}`] : []),
+    ...cut(refusals),
+    ...cut((jobs?.unchecked ?? []).map(({ name, why }) => `not checked: the job ${escapeText(name)}, because ${why}`))
+  ]
+}

@@ -1,0 +1,160 @@
+/**
+ * The scratch directory in which `hp-p2p replay` and the dry run of a deploy execute a contract. It loads a chosen
+ * state and program into a copy of the node's directory, and opens a `ScratchNode` on them.
+ */
+
+import { constants } from 'node:fs'
+import { cp, lstat, readdir, realpath } from 'node:fs/promises'
+import { join } from 'node:path'
+import { MIRROR_FOLDER } from '../../../adapters/options.js'
+import type { Hash } from '../../../base/model/index.js'
+import { type DiskUse, requireSpare, temporaryUse } from '../../../base/system/disk-reserve.js'
+import { isReachable, makeDirs } from '../../../base/util/files.js'
+import { errorCodeOf } from '../../../base/util/thrown.js'
+import { adapterOf } from '../../../contract/run/agreed-world.js'
+import { listOwnFiles } from '../../../contract/run/own-files.js'
+import type { Intercept } from '../../../contract/start/types.js'
+import { contractPaths, type NodeConfig } from '../../../engine/config/index.js'
+import { removeTree } from '../../../engine/state/disk/files.js'
+import { hashState, StateError } from '../../../engine/state/index.js'
+import { type FoundProgram, findProgram } from '../../../governance/deploy/store.js'
+import { findDeployedBinary } from '../../../governance/programs/command.js'
+import { ScratchNode } from '../scratch-node.js'
+
+export const copyUse = ({ dir }: NodeConfig): DiskUse => temporaryUse('a copy of the state and the program', dir)
+
+/** A copy of a contract directory, whose state and program can be set back. It never writes to the original. */
+export class DirectoryCopy {
+  /** The root of the state that the next execution builds on; null while there is no state. */
+  root: Hash | null = null
+  #copiedBytes = 0
+  #open: { node: ScratchNode; program: Hash | undefined | null; intercept: Intercept | undefined } | null = null
+
+  constructor(
+    readonly config: NodeConfig,
+    readonly dir: string,
+    readonly signal: AbortSignal
+  ) {}
+
+  /** Copies the files beside the state as they are today. Scripts and libraries may be among them. */
+  async copyPrivateFiles(): Promise<void> {
+    const { cfg, hist } = contractPaths(this.dir)
+    for (const folder of [cfg, hist]) await makeDirs(folder)
+    for (const name of listOwnFiles(this.config.dir)) {
+      if (name !== 'bin' && name !== MIRROR_FOLDER) await this.#replace(name, join(this.config.dir, name))
+    }
+  }
+
+  /** Returns false unless the files at `source` have this root. A null source is the empty state. */
+  async restore(source: string | null, root: Hash): Promise<boolean> {
+    await this.close()
+    this.#copiedBytes = 0
+    await this.#replace('state', source)
+    const { state } = contractPaths(this.dir)
+    await makeDirs(state)
+    // A node on this state keeps a snapshot of it.
+    requireSpare(this.dir, this.#copiedBytes, copyUse(this.config))
+    const found = await hashState(state).catch((error: unknown) => {
+      if (error instanceof StateError) return null
+      throw error
+    })
+    this.root = found?.root ?? null
+    return this.root === root
+  }
+
+  /**
+   * Returns a node whose state is `root`, or null if the program is not kept.
+   *
+   * @param intercept replaces the contract's start, and runs outside the sandbox
+   */
+  async nodeFor(program: Hash | undefined, contractId: string, intercept?: Intercept): Promise<ScratchNode | null> {
+    const open = this.#open
+    // The last run's files stay until now, so that a kept copy shows them.
+    await open?.node.state.rollback()
+    if (open !== null && open.program === program && open.intercept === intercept) return open.node
+    const found = await findProgram(this.config, program)
+    const isServer = open !== null && adapterOf(open.node.program ?? open.node.config.contract) === 'http'
+    // A node shuts its server down within the new program's first execution, and what the server saves then is agreed.
+    if (isServer && found !== null && open.intercept === undefined && intercept === undefined) {
+      const { binary, args, settings } = (await this.install(found, contractId)).contract
+      open.node.program = { hash: program ?? '', binary, args, settings: settings ?? [] }
+      open.program = program
+      return open.node
+    }
+    await this.close()
+    return found && (await this.#start(found, contractId, program, intercept))
+  }
+
+  /** Returns a node whose state is `root`, with a program that need not be deployed. */
+  async nodeWith(found: FoundProgram, contractId: string): Promise<ScratchNode> {
+    await this.close()
+    return await this.#start(found, contractId, null)
+  }
+
+  /** Puts a program into the copy, and returns the config that starts it there. */
+  async install(found: FoundProgram, contractId: string): Promise<NodeConfig> {
+    const { config, dir } = this
+    const source = await realpath(found.bin).catch(() => null)
+    if (this.#open === null || source === null) await this.#replace('bin', source)
+    else {
+      // The folder itself stays, as on a node. A program that still runs has it in its sandbox, and would be killed.
+      for (const name of await readdir(join(dir, 'bin')).catch(() => [])) await removeTree(join(dir, 'bin', name), dir)
+      await this.#copy(source, join(dir, 'bin'))
+    }
+    const args = found.args.map((word) => word.replaceAll(`${config.dir}/`, `${dir}/`))
+    const contract = { ...config.contract, binary: await this.#findBinary(found), settings: found.settings ?? [], args }
+    return { ...config, contractId, contract }
+  }
+
+  /**
+   * A node looks up a bare name of hp.cfg on its PATH. Left to the runner, it would mean the system's interpreter,
+   * which may be another version.
+   */
+  async #findBinary({ binary, args }: FoundProgram): Promise<string> {
+    if (binary.includes('/') || (await isReachable(join(this.config.dir, binary)))) return binary
+    return await findDeployedBinary({ binary, args }, '')
+  }
+
+  async #start(
+    found: FoundProgram,
+    contractId: string,
+    program: Hash | undefined | null,
+    intercept?: Intercept
+  ): Promise<ScratchNode> {
+    const config = await this.install(found, contractId)
+    if (intercept) config.contract.sandbox = { ...config.contract.sandbox, mode: 'off' }
+    const node = await ScratchNode.open(config, { dir: this.dir, ...(intercept && { intercept }) })
+    this.#open = { node, program, intercept }
+    return node
+  }
+
+  async close(): Promise<void> {
+    await this.#open?.node.close()
+    this.#open = null
+  }
+
+  async #replace(name: string, source: string | null): Promise<void> {
+    const target = join(this.dir, name)
+    await removeTree(target, this.dir)
+    if (source !== null) await this.#copy(source, target)
+  }
+
+  async #copy(source: string, target: string): Promise<void> {
+    const options = { recursive: true, verbatimSymlinks: true, mode: constants.COPYFILE_FICLONE }
+    await cp(source, target, { ...options, filter: (path) => this.#isCopied(path) }).catch((error: unknown) => {
+      // A running node removes files meanwhile. A state that lacks any is detected by its root.
+      if (errorCodeOf(error) !== 'ENOENT') throw error
+    })
+  }
+
+  /** The sandbox hides the TLS key only at its own path, so the copy must not have it. */
+  async #isCopied(path: string): Promise<boolean> {
+    this.signal.throwIfAborted()
+    const { tls } = this.config.users
+    const entry = await lstat(path)
+    if (!entry.isFile()) return entry.isDirectory() || entry.isSymbolicLink()
+    requireSpare(this.dir, entry.size, copyUse(this.config))
+    this.#copiedBytes += entry.size
+    return tls === null || (await realpath(path)) !== (await realpath(tls.keyPath).catch(() => null))
+  }
+}

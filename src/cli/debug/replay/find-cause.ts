@@ -1,0 +1,65 @@
+/**
+ * Finds out why the nodes' results of one stored ledger differed. It is `hp-p2p check` for that very ledger: the same two
+ * environments and trials, but with the ledger's own users, inputs and time, and on the state that it ran on.
+ */
+import { join } from 'node:path'
+import { makeDirs } from '../../../base/util/files.js'
+import { compareResults } from '../../../engine/compare/compare.js'
+import { contractPaths } from '../../../engine/config/index.js'
+import { executionOf } from '../../../engine/replication/execution/run.js'
+import { removeTree } from '../../../engine/state/disk/files.js'
+import type { StateStore } from '../../../engine/state/index.js'
+import type { FoundProgram } from '../../../governance/deploy/store.js'
+import { findLeaks } from '../check/attribute.js'
+import { describeLeak } from '../check/describe-leak.js'
+import { describeLimits, Lab, type Site } from '../check/lab.js'
+import { FIRST_WORLD, SECOND_WORLD } from '../check/world.js'
+import { AuditError } from '../errors.js'
+import type { ScratchRun } from '../scratch-node.js'
+import { DirectoryCopy } from './copy.js'
+import type { AgreedLedger } from './ledgers.js'
+
+const NOT_VARIED =
+  'not checked: the versions of interpreters and libraries, limits, and what a resident program remembers of earlier ledgers'
+
+/** @param state has committed the state on which the ledger ran, and keeps what the replay has written since */
+export async function findCause(
+  copy: DirectoryCopy,
+  state: StateStore,
+  program: FoundProgram,
+  entry: AgreedLedger
+): Promise<string[]> {
+  const { ledger, config, contractId } = entry
+  // This brings the snapshot's files up to date.
+  await state.holdStill(async () => {})
+  const site: Site = async (dir, node) => {
+    const world = new DirectoryCopy(copy.config, dir, copy.signal)
+    await world.copyPrivateFiles()
+    if (!(await world.restore(state.snapshotDir, ledger.header.result.stateRoot)))
+      throw new AuditError(`the state of ledger ${ledger.header.seq} could not be copied`)
+    const keys = { ...copy.config.keys, publicKey: config.unl[node] ?? copy.config.keys.publicKey }
+    return { ...(await world.install(program, contractId)), keys }
+  }
+  const dir = join(contractPaths(copy.dir).hist, 'worlds')
+  const subject = {
+    binary: program.binary,
+    binargs: program.args,
+    extra: { binsettings: program.settings ?? [] },
+    site
+  }
+  const lab = new Lab(subject, dir, 0, copy.signal)
+  const steps = [{ ...executionOf(ledger, config), about: '' }]
+  await makeDirs(dir)
+  try {
+    let runs: ScratchRun[] = []
+    for await (const results of lab.run([FIRST_WORLD, SECOND_WORLD], steps)) runs = results.runs
+    const [first, second] = runs as [ScratchRun, ScratchRun]
+    const found = await compareResults(first.result, second.result)
+    if (found.differences.length === 0)
+      return ['it gives the same result in two simulated environments', NOT_VARIED, ...describeLimits(lab)]
+    const leaks = await findLeaks(lab, steps, found, false)
+    return ['it gives different results in two simulated environments', ...leaks.flatMap((leak) => describeLeak(leak))]
+  } finally {
+    await removeTree(dir, copy.dir)
+  }
+}

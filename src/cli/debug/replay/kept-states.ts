@@ -1,0 +1,93 @@
+/**
+ * Finds a state from which `hp-p2p replay` can start, and loads it into the scratch directory. The candidates are the
+ * node's checkpoints, its latest snapshot, the empty state, and a folder that the operator names.
+ */
+import { realpath } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Hash } from '../../../base/model/index.js'
+import type { AgreedContent } from '../../../engine/compare/agreed.js'
+import { contractPaths } from '../../../engine/config/index.js'
+import { listCheckpoints } from '../../../engine/replication/history/checkpoint-files.js'
+import { EMPTY_ROOT, hashState } from '../../../engine/state/index.js'
+import { AuditError } from '../errors.js'
+import type { DirectoryCopy } from './copy.js'
+import type { LedgerSource } from './ledgers.js'
+
+/** No candidate is used unless its files hash to the agreed root. */
+export class KeptStates {
+  readonly #source: LedgerSource
+  readonly #copy: DirectoryCopy
+  /** Directories by the ledger that ran on them, or by their root. */
+  readonly #dirs = new Map<number | Hash, string>()
+
+  private constructor(source: LedgerSource, copy: DirectoryCopy) {
+    this.#source = source
+    this.#copy = copy
+  }
+
+  static async find(source: LedgerSource, copy: DirectoryCopy): Promise<KeptStates> {
+    const { dir } = copy.config
+    const states = new KeptStates(source, copy)
+    for (const { seq, path } of await listCheckpoints(dir)) {
+      if (seq >= source.first && seq <= source.tip) states.#dirs.set(seq, path)
+    }
+    states.#dirs.set(await source.rootAt(source.tip), join(contractPaths(dir).snapshot, 'snapshot'))
+    return states
+  }
+
+  /** Adds a folder that the operator has kept, as the state of ledger `seq`. */
+  async add(folder: string, seq: number): Promise<void> {
+    const { root } = await hashState(folder)
+    const wanted = await this.#source.rootAt(seq)
+    if (root !== wanted) throw new AuditError(`${folder} has the root ${root}, but ledger ${seq} ran on ${wanted}`)
+    this.#dirs.set(root, await realpath(folder))
+  }
+
+  /** Restores the nearest state at or before ledger `from`, or the oldest of all. Returns its ledger. */
+  async start(from: number | undefined, to: number): Promise<number> {
+    const seqs = [this.#source.first, ...[...this.#dirs.keys()].filter((key) => typeof key === 'number')]
+    const usable = seqs.filter((seq) => seq <= (from ?? to))
+    for (const seq of new Set(from === undefined ? usable : [from, ...usable.reverse()])) {
+      if (await this.reach(seq, await this.#source.rootAt(seq))) return seq
+    }
+    const later = seqs.find((seq) => seq > (from ?? to))
+    const reach = later === undefined ? '' : `; a replay can start at ledger ${later}`
+    throw new AuditError(
+      `no intact state of ledger ${from ?? to} or an earlier one is kept here${reach}: ` +
+        '--state takes a copy that you have, and `historystate` in hp.cfg keeps more from now on'
+    )
+  }
+
+  /** Restores the nearest state before ledger `seq`. Returns its ledger, or null if there is none. */
+  async startBefore(seq: number): Promise<number | null> {
+    const seqs = [this.#source.first, ...[...this.#dirs.keys()].filter((key) => typeof key === 'number')]
+    for (const earlier of seqs.filter((each) => each < seq).reverse()) {
+      this.#copy.root = null
+      if (await this.reach(earlier, await this.#source.rootAt(earlier))) return earlier
+    }
+    return null
+  }
+
+  /**
+   * Brings the copy to the state on which ledger `seq` ran. Returns false if it has another state and that one is not
+   * kept.
+   */
+  async reach(seq: number, root: Hash): Promise<boolean> {
+    if (this.#copy.root === root) return true
+    if (root === EMPTY_ROOT) return await this.#copy.restore(null, root)
+    for (const key of [seq, root]) {
+      const dir = this.#dirs.get(key)
+      if (dir !== undefined && (await this.#copy.restore(dir, root))) return true
+      this.#dirs.delete(key)
+    }
+    return false
+  }
+
+  /** Returns the files on which ledger `seq` ran, if they are kept. */
+  async read(seq: number, root: Hash): Promise<AgreedContent['state']> {
+    const dir = this.#dirs.get(seq) ?? this.#dirs.get(root)
+    if (dir === undefined) return null
+    const found = await hashState(dir).catch(() => null)
+    return found?.root === root ? { dir, after: found.tree } : null
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * An adapted web server keeps the state of its random generators in memory, so its results depend on when it was last
+ * restarted. Nodes restart it at agreed ledgers (a coordinated restart). `hp-p2p replay` uses this class to restart it
+ * at the same ledgers, and to know when it has missed a restart and so cannot expect the agreed result.
+ */
+
+import type { Hash, LedgerHeader } from '../../../base/model/index.js'
+import type { Execution } from '../../../contract/index.js'
+import { lifetimeOf, periodOf } from '../../../contract/resident/lifetime.js'
+import { adapterOf } from '../../../contract/run/agreed-world.js'
+import type { NodeConfig } from '../../../engine/config/index.js'
+import { ASK_LIFE_MS, StartRequests } from '../../../engine/replication/execution/coordinated-restart.js'
+import { findProgram } from '../../../governance/deploy/store.js'
+import type { ScratchNode } from '../scratch-node.js'
+import type { AgreedLedger } from './ledgers.js'
+
+export class ServerStarts {
+  /** True if the last run's server was started for the same ledger as on the nodes, and has had the same requests. */
+  isInStep = false
+  readonly #headers = new Map<number, LedgerHeader>()
+  readonly #requests = new StartRequests(async (seq) => this.#headers.get(seq) ?? null)
+  readonly #isServer = new Map<Hash | undefined, boolean>()
+  /** The nodes restart the server for their next execution. */
+  #isFresh = false
+  /** The nodes have killed the server, because its last execution was discarded. */
+  #isDiscarded = false
+  #renews = false
+  /** The period of the server's lifetime in which the last ledger lay. */
+  #period: number | null = null
+  #node: ScratchNode | null = null
+
+  constructor(private readonly config: NodeConfig) {}
+
+  /** Called for each ledger before it is judged. Returns true if a server runs it, whose memory it can change. */
+  async begin({ ledger, previous, config, isSkipped }: AgreedLedger): Promise<boolean> {
+    const { timeMs } = ledger.header
+    this.#headers.set(previous.seq, previous)
+    for (const [seq, header] of this.#headers) {
+      if (header.timeMs >= timeMs - 2 * ASK_LIFE_MS) break
+      this.#headers.delete(seq)
+    }
+    const isServer = await this.#findIsServer(config.program)
+    this.#renews = isServer && !isSkipped && (await this.#requests.isDue(ledger))
+    const lifetimeMs = lifetimeOf(config, 'http')
+    const before = this.#period ?? periodOf(previous.timeMs, lifetimeMs)
+    this.#period = periodOf(timeMs, lifetimeMs)
+    this.#isFresh ||= this.#renews || !previous.isSalted || before !== this.#period
+    return isServer && ledger.header.isSalted === true
+  }
+
+  /** Returns what the ledger's execution on this node needs in addition. */
+  run(node: ScratchNode): Pick<Execution, 'renews' | 'continues'> {
+    const more = { renews: this.#renews, ...(this.#isDiscarded && { continues: false }) }
+    this.isInStep = this.#isFresh || (this.isInStep && node === this.#node)
+    this.#isFresh = false
+    this.#isDiscarded = false
+    this.#node = node
+    return more
+  }
+
+  /** Called for each ledger after it was judged. */
+  end({ agreed, isRepeated, isSkipped, config, nextConfig }: AgreedLedger, wasRun: boolean): void {
+    if (!isSkipped && !wasRun) {
+      this.#isFresh = false
+      this.isInStep = false
+    }
+    if (!isSkipped) this.#isDiscarded = isRepeated || agreed.status === 'void' || agreed.status === 'failed'
+    this.#isFresh ||= this.#isDiscarded || config.program !== nextConfig.program
+  }
+
+  async #findIsServer(program: Hash | undefined): Promise<boolean> {
+    const isServer =
+      this.#isServer.get(program) ?? adapterOf((await findProgram(this.config, program)) ?? {}) === 'http'
+    this.#isServer.set(program, isServer)
+    return isServer
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * Executes a contract exactly as a node does, but without consensus or a network. `hp-p2p check`, `hp-p2p replay` and
+ * the dry run of a deploy are built on it.
+ */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { outputsRootOf } from '../../base/codec/index.js'
+import { LOG_FILES } from '../../base/logs/index.js'
+import type { Hash, Ledger } from '../../base/model/index.js'
+import { removeAll } from '../../base/util/files.js'
+import type {
+  ContractLimits,
+  ContractRunner,
+  DeployedProgram,
+  Execution,
+  ExecutionOutcome
+} from '../../contract/index.js'
+import { executeUndoing } from '../../contract/run/undo.js'
+import { LocalResult } from '../../engine/compare/result.js'
+import { contractPaths, type NodeConfig } from '../../engine/config/index.js'
+import { recordAnswers } from '../../engine/replication/execution/ledger-requests.js'
+import { isStateError } from '../../engine/replication/execution/state-repair.js'
+import { contractLimits, createRunner, type RunnerPlace } from '../../engine/replication/runner.js'
+import { OPEN_READ } from '../../engine/state/disk/files.js'
+import { StateStore } from '../../engine/state/index.js'
+import { rootOf } from '../../engine/state/tree/tree.js'
+
+const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
+const PRINTED_BYTES_MAX = 8192
+const log = pino({ level: 'silent' })
+
+export interface ScratchRun {
+  outcome: ExecutionOutcome
+  /** Its files can be read until the next rollback or execution. */
+  result: LocalResult
+  status: 'ok' | 'failed'
+  stateRoot: Hash
+  outputsRoot: Hash
+}
+
+/** A node's runner and state store without the rest of the node. It executes ledgers in a disposable directory. */
+export class ScratchNode {
+  /** The program that has replaced that of `config` in bin/. */
+  program: DeployedProgram | undefined
+  /** The root that the last execution has left, if that succeeded. */
+  #leftRoot: Hash | null = null
+
+  private constructor(
+    readonly config: NodeConfig,
+    readonly dir: string,
+    readonly runner: ContractRunner,
+    readonly state: StateStore
+  ) {}
+
+  /** Takes the files in `place.dir`/state as the agreed state. */
+  static async open(config: NodeConfig, place: RunnerPlace & { dir: string }): Promise<ScratchNode> {
+    const paths = contractPaths(place.dir)
+    const runner = createRunner(config, log, place)
+    const state = await StateStore.open({ stateDir: paths.state, metaDir: paths.snapshot, log })
+    const node = new ScratchNode(config, place.dir, runner, state)
+    try {
+      await runner.start()
+      await state.commit((await state.scan()).root)
+      return node
+    } catch (error) {
+      await node.close()
+      throw error
+    }
+  }
+
+  /**
+   * The caller then commits or rolls back. Throws ContractError if the program cannot be started.
+   *
+   * @param execution with its `ledger`, the answers to that ledger's signed requests are recorded as a node does it
+   */
+  async execute(
+    { ledger, ...execution }: Execution & { ledger?: Ledger },
+    signal: AbortSignal,
+    limits: Partial<ContractLimits> = {}
+  ): Promise<ScratchRun> {
+    const { runner, state, config } = this
+    const kill = () => runner.kill('stopped')
+    signal.throwIfAborted()
+    signal.addEventListener('abort', kill)
+    runner.setLimits({ ...contractLimits(config, execution.config ?? config.consensus), ...limits })
+    const continues = this.#leftRoot === state.committedRoot
+    const rollBack = () => state.rollback().then(() => !signal.aborted)
+    const outcome = await executeUndoing((each) => runner.execute(each), rollBack, {
+      continues,
+      isUntimed: true,
+      ...(this.program && { program: this.program }),
+      ...execution
+    }).finally(() => signal.removeEventListener('abort', kill))
+    signal.throwIfAborted()
+    const failure = outcome.reason ?? (await this.#scan(outcome))
+    const before = state.committedTree
+    const recorded = () => (ledger ? recordAnswers(ledger, execution.config ?? {}, outcome.outputs) : outcome.outputs)
+    const effects =
+      failure === null
+        ? { outputs: recorded(), config: outcome.config, after: state.scannedTree ?? before }
+        : { outputs: [], after: before }
+    this.#leftRoot = failure === null ? rootOf(effects.after) : null
+    return {
+      outcome,
+      result: new LocalResult({ ...effects, failure, before, dir: state.stateDir }),
+      status: failure === null ? 'ok' : 'failed',
+      stateRoot: rootOf(effects.after),
+      outputsRoot: outputsRootOf(effects.outputs)
+    }
+  }
+
+  /** Returns the end of what the contract has printed since the last call. */
+  async takePrinted(logDir = contractPaths(this.dir).log): Promise<string> {
+    let printed = ''
+    for (const name of LOGS) {
+      const path = join(logDir, name)
+      const bytes = await readFile(path, { flag: OPEN_READ }).catch(() => Buffer.alloc(0))
+      printed += bytes.subarray(-PRINTED_BYTES_MAX).toString()
+      await removeAll(path)
+    }
+    return printed.trimEnd()
+  }
+
+  async close(): Promise<void> {
+    await this.runner.stop()
+    await this.state.close()
+  }
+
+  /**
+   * Hashes the state. Returns an error message if the contract has left files that a state cannot hold, and otherwise
+   * null.
+   */
+  async #scan({ written }: ExecutionOutcome): Promise<string | null> {
+    try {
+      await this.state.scan(written)
+      return null
+    } catch (error) {
+      if (!isStateError(error, 'unsupported-entry', 'limit', 'changing')) throw error
+      return error.message
+    }
+  }
+}

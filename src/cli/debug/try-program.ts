@@ -1,0 +1,143 @@
+/**
+ * The dry run with which `hp-p2p deploy` tests a new program on this machine before the validator approves it. It
+ * catches a program that fails, or is not deterministic, on the network's current state.
+ */
+
+import { randomBytes } from 'node:crypto'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { ConsensusConfig, Hash } from '../../base/model/index.js'
+import type { ProgramFault } from '../../base/model/program-fault.js'
+import { WIRE, wireOf } from '../../base/model/wire.js'
+import { whileSpare } from '../../base/system/disk-reserve.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import { ContractError } from '../../contract/index.js'
+import { compareResults, describeComparison } from '../../engine/compare/compare.js'
+import { contractPaths, type NodeConfig, newScratchPath } from '../../engine/config/index.js'
+import type { FoundProgram } from '../../governance/deploy/store.js'
+import { restoreBackup } from '../../operator/backup/index.js'
+import { countChanges, type DataChange } from './count-changes.js'
+import { AuditError } from './errors.js'
+import { copyUse, DirectoryCopy } from './replay/copy.js'
+import type { ScratchRun } from './scratch-node.js'
+
+/** A running node, as far as a dry run needs it. */
+export interface TriedNode {
+  config: NodeConfig
+  contractId: string
+  agreed: ConsensusConfig
+  tip: { seq: number; hash: Hash }
+  /** The root of the state that is committed at this moment. */
+  committedRoot(): Promise<Hash>
+  /** Writes a backup without keys. */
+  backUp(path: string): Promise<unknown>
+}
+
+export interface TrialReport {
+  /** `unknown` is for a program that uses the party line, where nobody answers it. */
+  verdict: 'passed' | 'failed' | 'differs' | 'unknown'
+  /** The root of the state on which it ran. */
+  stateRoot: Hash
+  durationMs: number
+  reason: string | null
+  /** What a failed run or a failed `onLedger` has printed, or how two runs differ. */
+  lines: string[]
+  /** What is wrong with a program that passes all the same. */
+  faults?: ProgramFault[]
+  /** What a program that has passed does to the data. What it leaves alone is not listed. */
+  changes?: DataChange[]
+  /** Why the program ran without a sandbox, or null. */
+  unconfined: string | null
+}
+
+/**
+ * Runs the program's first ledger, without inputs, on a copy of the agreed state. It runs twice, because the network
+ * would discard an execution whose results differ.
+ *
+ * @param isTrusted false for a program that may run only in a sandbox without network. Otherwise AuditError is thrown.
+ */
+export const tryProgram: typeof runTwice = (program, node, place, signal) =>
+  whileSpare(place.workDir, copyUse(node.config), (short) =>
+    runTwice(program, node, place, AbortSignal.any([signal, short]))
+  )
+
+async function runTwice(
+  program: FoundProgram,
+  node: TriedNode,
+  { workDir, isTrusted }: { workDir: string; isTrusted: boolean },
+  signal: AbortSignal
+): Promise<TrialReport> {
+  const { config, agreed, tip } = node
+  const copy = new DirectoryCopy(config, join(workDir, 'node'), signal)
+  try {
+    await copy.copyPrivateFiles()
+    const stateRoot = await copyState(copy, node, workDir)
+    const scratch = await copy.nodeWith(program, node.contractId)
+    // The sandbox of this command counts, and it can be missing although the node has one.
+    const { active, reason } = scratch.runner.sandbox
+    const unconfined = active ? null : (reason ?? '"sandbox" is off in hp.cfg')
+    if (!isTrusted) requireConfined(unconfined, config)
+    const onTrial = { ...agreed, fallback: agreed.program ?? ORIGINAL_PROGRAM }
+    const ledger = { seq: tip.seq + 1, lcl: tip.hash, timeMs: Date.now(), unl: agreed.unl, users: [], config: onTrial }
+    const secret = wireOf(agreed) >= WIRE.secrets ? randomBytes(32).toString('hex') : undefined
+    const facts = { stateRoot, durationMs: 0, reason: null, lines: [], unconfined }
+    const runs: ScratchRun[] = []
+    let printed = ''
+    while (runs.length < 2) {
+      await scratch.state.rollback()
+      // SQLite's 'now' counts whole seconds, and two runs within one would hide a migration that stores it.
+      if (runs.length > 0) await delay(1001 - (Date.now() % 1000), undefined, { signal })
+      const run = await scratch
+        .execute({ ...ledger, secret, continues: false, allJobs: 1 }, signal)
+        .catch((error: unknown) => {
+          if (error instanceof ContractError) return error
+          throw error
+        })
+      if (run instanceof ContractError) return { ...facts, verdict: 'failed', reason: run.message }
+      facts.durationMs = run.outcome.durationMs
+      printed = await scratch.takePrinted()
+      if (run.outcome.nplMessages > 0 && run.status === 'failed') return { ...facts, verdict: 'unknown' }
+      if (run.status === 'failed')
+        return { ...facts, verdict: 'failed', reason: run.result.parts.failure, lines: printed.split('\n') }
+      await run.result.save(scratch.state.stateDir)
+      runs.push(run)
+    }
+    const [first, second] = runs as [ScratchRun, ScratchRun]
+    if (first.stateRoot === second.stateRoot && first.outputsRoot === second.outputsRoot) {
+      const { faults } = second.outcome
+      const lines = faults?.some(({ kind }) => kind === 'error') ? printed.split('\n') : []
+      await scratch.runner.stop()
+      const changes = await countChanges(scratch.state, second.result.parts, workDir, signal)
+      return { ...facts, verdict: 'passed', lines, changes, ...(faults && { faults }) }
+    }
+    if (first.outcome.nplMessages > 0) return { ...facts, verdict: 'unknown' }
+    const comparison = await compareResults(first.result, second.result)
+    return { ...facts, verdict: 'differs', lines: describeComparison(comparison, ['first run', 'second run']) }
+  } finally {
+    await copy.close()
+  }
+}
+
+/** With the machine's network, a program could reach local services, and send the node's private files away. */
+function requireConfined(unconfined: string | null, { contract }: NodeConfig): void {
+  if (unconfined === null && contract.sandbox.network === 'none') return
+  const how = unconfined === null ? "with this machine's network" : `without a sandbox (${unconfined})`
+  throw new AuditError(
+    `the program is not tried, because it is new to the network and would run ${how}. Add --unconfined if you trust it, or --no-try to only compare it`
+  )
+}
+
+/** A busy node changes its snapshot faster than it can be copied. A backup is slower, but holds one state. */
+async function copyState(copy: DirectoryCopy, node: TriedNode, workDir: string): Promise<Hash> {
+  const { snapshot } = contractPaths(node.config.dir)
+  const root = await node.committedRoot()
+  if (await copy.restore(join(snapshot, 'snapshot'), root)) return root
+  const path = newScratchPath(node.config.dir, 'dry-run')
+  const { dir, stateRoot } = await node
+    .backUp(path)
+    .then(() => restoreBackup(path, join(workDir, 'restored'), { signal: copy.signal }))
+    .finally(() => rm(path, { force: true }))
+  if (await copy.restore(contractPaths(dir).state, stateRoot)) return stateRoot
+  throw new AuditError('the state could not be copied whole: `--no-try` leaves the program untried')
+}

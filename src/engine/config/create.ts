@@ -1,0 +1,165 @@
+/**
+ * Creates a node's directory (the contract directory) with its hp.cfg and a fresh key pair, and rewrites that file for
+ * commands such as `rekey`. A configuration is validated before it is written.
+ */
+
+import { mkdir } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { createKeyPair, type KeyPair } from '../../base/crypto/index.js'
+import { makeDurable, replaceFile } from '../../base/util/durable-file.js'
+import { isFile, listIfThere, makeDirs, removeAll } from '../../base/util/files.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
+import { crossCheck } from './cross-checks.js'
+import { ConfigProblems, configError } from './errors.js'
+import { CONFIG_KEYS } from './keys.js'
+import { contractPaths } from './paths.js'
+import { checkConfigShape, parseConfigText, readConfigText } from './read.js'
+import { NEW_MESSAGE_BYTES } from './user-limits.js'
+
+/** The keys of a new hp.cfg, as JSON values. Absent keys get their defaults. */
+export interface CreateOptions {
+  binary?: string
+  binargs?: string | string[]
+  peerport?: number
+  tcpport?: number | null
+  pubport?: number
+  hpport?: number
+  /** The validators. By default the new node is the only validator. */
+  unl?: string[]
+  /** A caller that creates a whole network needs the keys in advance. */
+  keys?: KeyPair
+  /** Any other keys of hp.cfg. */
+  extra?: Record<string, unknown>
+}
+
+/** A new hp.cfg lists these keys with their defaults, so that operators find them. */
+const SHOWN_KEYS = [
+  'ip',
+  'peerport',
+  'tcpport',
+  'roundtime',
+  'minroundtime',
+  'pubport',
+  'pubmaxsize',
+  'pubmaxcpm'
+] as const
+
+/** Returns the keys of hp.cfg that hold a key pair. */
+export function keyFieldsOf({ publicKey, secretKey }: KeyPair): Record<string, string> {
+  return { pubkey: publicKey, seckey: Buffer.from(secretKey).toString('hex'), keytype: 'ed25519' }
+}
+
+function newConfig(options: CreateOptions, keys: KeyPair): Record<string, unknown> {
+  const shown = Object.fromEntries(SHOWN_KEYS.map((name) => [name, CONFIG_KEYS[name].fallback]))
+  return {
+    hotpocket: '0.1',
+    ...keyFieldsOf(keys),
+    contractid: CONFIG_KEYS.contractid.fallback,
+    binary: options.binary ?? 'bin/contract',
+    binargs: options.binargs ?? [],
+    peers: [],
+    unl: options.unl ?? [keys.publicKey],
+    ...shown,
+    ip: '::',
+    pubmaxsize: Math.min(NEW_MESSAGE_BYTES, Number(options.extra?.ledgerbytes) || NEW_MESSAGE_BYTES),
+    tcpport: options.tcpport ?? 0,
+    ...(options.peerport === undefined ? {} : { peerport: options.peerport }),
+    ...(options.pubport === undefined ? {} : { pubport: options.pubport }),
+    ...(options.hpport === undefined ? {} : { hpport: options.hpport }),
+    ...options.extra
+  }
+}
+
+/** Throws `ConfigError` if the configuration would not load. */
+function checkConfig(value: Record<string, unknown>): void {
+  const problems = new ConfigProblems()
+  crossCheck(checkConfigShape(value), problems.report)
+  problems.throwIfAny()
+}
+
+/** Writes <dir>/cfg/hp.cfg, and refuses a configuration that would not load. */
+export async function writeConfig(dir: string, value: Record<string, unknown>): Promise<void> {
+  checkConfig(value)
+  await replaceFile(contractPaths(dir).config, `${JSON.stringify(value, null, 2)}\n`, { concurrent: true })
+}
+
+/** Creates the missing folders that a node writes to. The node's private folders are closed to other users. */
+export async function ensureContractDirs(dir: string): Promise<void> {
+  const paths = contractPaths(dir)
+  for (const path of [paths.bin, paths.state, paths.log]) await makeDirs(path)
+  await makeDirs(paths.hist, 0o700)
+}
+
+/** Describes what occupies the path of a new directory. */
+export async function describeTaken(dir: string): Promise<string> {
+  if (!(await isContractDir(dir))) return `${dir} is there already: choose another name`
+  return `${dir} is a node already, with its keys and ledgers: \`hp-p2p run ${shellWord(dir)}\` runs it; choose another name for a new one`
+}
+
+/**
+ * Creates a contract directory with a fresh key pair: bin, cfg/hp.cfg (0600), hist, state and log. Throws
+ * `ConfigError`, and leaves nothing behind, if `dir` exists or an option is wrong.
+ */
+export async function createContractDir(dir: string, options: CreateOptions = {}): Promise<{ publicKey: string }> {
+  const keys = options.keys ?? createKeyPair()
+  const value = newConfig(options, keys)
+  checkConfig(value)
+  const paths = contractPaths(dir)
+  try {
+    await makeDirs(dirname(paths.dir))
+    await mkdir(paths.dir)
+  } catch (error) {
+    const code = errorCodeOf(error)
+    if (code === 'EEXIST') throw configError('dir-exists', null, await describeTaken(paths.dir))
+    throw configError('dir-broken', null, `${paths.dir} cannot be made (${code || messageOf(error)})`)
+  }
+  try {
+    await mkdir(paths.cfg)
+    await ensureContractDirs(dir)
+    await writeConfig(dir, value)
+    await makeDurable(paths.dir)
+  } catch (error) {
+    await removeAll(paths.dir)
+    throw error
+  }
+  return { publicKey: keys.publicKey }
+}
+
+export interface RekeyResult {
+  oldPublicKey: string | null
+  publicKey: string
+  /** The UNL in the new hp.cfg. */
+  unl: unknown[]
+  /** Names in hist/ that belonged to the old key and are gone. */
+  dropped: string[]
+}
+
+/**
+ * Gives a copied contract directory its own key pair. The caller ensures that no node runs on it.
+ *
+ * The new key joins the UNL. The old key's journal is dropped. The peer store stays with the ledgers and the state,
+ * because no peer dials the new key, and `peers` may name nobody who still runs. In a single-node network that has never
+ * run, the new key replaces the old key, which would never vote.
+ */
+export async function replaceKey(dir: string): Promise<RekeyResult> {
+  const { text } = await readConfigText(dir)
+  const value = parseConfigText(text)
+  const keys = createKeyPair()
+  const oldPublicKey = typeof value.pubkey === 'string' ? value.pubkey : null
+  const history = await listIfThere(contractPaths(dir).hist)
+  const listed: unknown[] = Array.isArray(value.unl) ? value.unl : []
+  const isAlone = listed.every((key) => key === oldPublicKey) && !history.includes('ledgers')
+  const unl = isAlone ? [keys.publicKey] : [...listed, keys.publicKey]
+  const next = { ...value, ...keyFieldsOf(keys), unl }
+  checkConfig(next)
+  // The journal is removed first, so that a crash never leaves the new key with the old key's journal.
+  const dropped = history.filter((name) => name.startsWith('journal'))
+  for (const name of dropped) await removeAll(join(contractPaths(dir).hist, name))
+  await writeConfig(dir, next)
+  return { oldPublicKey, publicKey: keys.publicKey, unl, dropped }
+}
+
+export async function isContractDir(dir: string): Promise<boolean> {
+  return await isFile(contractPaths(dir).config)
+}

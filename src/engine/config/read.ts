@@ -1,0 +1,157 @@
+/**
+ * Reads hp.cfg, parses it, and checks each key against its definition in keys.ts. Every error names the key or the
+ * position, and a remedy. load.ts goes on from the result.
+ */
+
+import { open, readlink, stat } from 'node:fs/promises'
+import { statOrNull, withOpen } from '../../base/util/files.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
+import type { Report } from './errors.js'
+import { ConfigError, ConfigProblems, configError } from './errors.js'
+import { findJsonProblem } from './json.js'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey, DEFAULT_HP_PORT, type RawConfig } from './keys.js'
+import { type NodeNames, namesKey } from './names.js'
+import { nearestWord } from './nearest.js'
+import { contractPaths } from './paths.js'
+import { isJsonObject, showValue, WrongValue } from './specs.js'
+
+const KEY_HINT = 'put it back, or if this node never had a key, `hp-p2p rekey <dir>` makes a key pair'
+
+/** This limit is far above the size of any real hp.cfg. */
+const MAX_FILE_BYTES = 1024 * 1024
+const UNKNOWN_KEYS_SHOWN = 20
+
+const MISSING: Partial<Record<ConfigKey, string>> = {
+  pubkey: KEY_HINT,
+  seckey: KEY_HINT,
+  binary: 'put in the path of the contract\u2019s executable',
+  unl: 'put in the public key of every validator, at least your own'
+}
+
+async function checkDirectory(dir: string): Promise<void> {
+  const paths = contractPaths(dir)
+  const found = await stat(paths.dir).catch((error: unknown) => errorCodeOf(error) ?? 'EIO')
+  if (typeof found === 'string') {
+    const why = found === 'ENOENT' ? 'does not exist: `hp-p2p new` makes one' : `cannot be read (${found})`
+    throw configError('dir-missing', null, `the contract directory ${paths.dir} ${why}`)
+  }
+  if (!found.isDirectory()) throw configError('dir-broken', null, `${paths.dir} is a file, not a contract directory`)
+  for (const piece of [paths.cfg, paths.bin, paths.hist, paths.state, paths.log]) {
+    const part = await statOrNull(piece)
+    const target = part === null ? await readlink(piece).catch(() => null) : null
+    if (target !== null) {
+      const remedy = 'mount its disk, or correct the link'
+      throw configError('dir-broken', null, `${piece} is a link to ${target}, which cannot be reached: ${remedy}`)
+    }
+    if (part !== null && !part.isDirectory()) {
+      throw configError('dir-broken', null, `${piece} must be a directory: move that file away`)
+    }
+  }
+}
+
+function decodeText(bytes: Buffer): string {
+  // Zero bytes reveal UTF-16, because JSON in UTF-8 never contains them.
+  if (bytes.includes(0)) {
+    const message = 'hp.cfg is not saved as plain text in UTF-8, perhaps as UTF-16: save it as UTF-8'
+    throw configError('not-json', null, message)
+  }
+  // Editors on Windows begin a file with a byte order mark.
+  return bytes.toString('utf8').replace(/^\uFEFF/, '')
+}
+
+/** Explains a missing hp.cfg, if `service install` has taken it away. */
+export async function refuseHalfMoved(dir: string): Promise<void> {
+  const paths = contractPaths(dir)
+  if ((await statOrNull(paths.movingConfig)) === null) return
+  const message = `the move of ${paths.dir} was interrupted: repeat \`sudo hp-p2p service install\` with the same words`
+  throw configError('file-missing', null, message)
+}
+
+/** The text of hp.cfg and whether others may read it. */
+export async function readConfigText(dir: string): Promise<{ text: string; mode: number }> {
+  await checkDirectory(dir)
+  const path = contractPaths(dir).config
+  try {
+    return await withOpen(open(path, 'r'), async (file) => {
+      const info = await file.stat()
+      if (!info.isFile()) throw configError('dir-broken', null, `${path} is not a file`)
+      if (info.size > MAX_FILE_BYTES) {
+        const message = `${path} has ${info.size} bytes, more than ${MAX_FILE_BYTES}: is it the right file?`
+        throw configError('file-too-large', null, message)
+      }
+      return { text: decodeText(await file.readFile()), mode: info.mode & 0o777 }
+    })
+  } catch (error) {
+    if (error instanceof ConfigError) throw error
+    const code = errorCodeOf(error)
+    if (code === 'ENOENT') {
+      await refuseHalfMoved(dir)
+      const why = `${contractPaths(dir).dir} is no contract directory (\`hp-p2p new\` makes one)`
+      throw configError('file-missing', null, `${path} does not exist: ${why}`)
+    }
+    const why = code || messageOf(error)
+    throw configError('file-unreadable', null, `${path} cannot be read (${why}): ${await adviseReader(dir)}`)
+  }
+}
+
+async function adviseReader(dir: string): Promise<string> {
+  const { dir: root, config } = contractPaths(dir)
+  const [ofDir, ofFile] = await Promise.all([root, config].map((path) => statOrNull(path)))
+  const own = process.getuid?.()
+  if (own === undefined || ofFile?.uid === own) return 'check its owner and mode'
+  if (ofDir?.uid === own)
+    return `give it back to the owner of the directory: \`sudo chown ${own} ${shellWord(config)}\``
+  return `the directory belongs to user ${ofDir?.uid}: \`sudo -u '#${ofDir?.uid}' hp-p2p ...\``
+}
+
+/** Parses the text of an hp.cfg. Throws `ConfigError` with line and column unless the text is a JSON object. */
+export function parseConfigText(text: string): Record<string, unknown> {
+  const problem = findJsonProblem(text)
+  if (problem !== null) {
+    const { key, reason, line, column } = problem
+    const where = `line ${line}, column ${column}`
+    if (key === undefined) throw configError('not-json', null, `hp.cfg is not JSON: ${where}: ${reason}`)
+    throw configError('duplicate-key', key, `hp.cfg: ${showValue(key)} ${reason} (${where})`)
+  }
+  const value: unknown = JSON.parse(text)
+  if (isJsonObject(value)) return value
+  throw configError('not-json', null, 'hp.cfg must hold one JSON object: { "hotpocket": "0.1", ... }')
+}
+
+function reportUnknownKeys(value: Record<string, unknown>, report: Report): void {
+  const unknown = Object.keys(value).filter((name) => name !== '$schema' && !Object.hasOwn(CONFIG_KEYS, name))
+  for (const name of unknown.slice(0, UNKNOWN_KEYS_SHOWN)) {
+    const near = nearestWord(name, CONFIG_KEY_NAMES)
+    const remedy =
+      near === null ? 'remove it (docs/reference/configuration.md lists the keys)' : `did you mean "${near}"?`
+    report('unknown-key', name, `unknown key ${showValue(name)}: ${remedy}`)
+  }
+}
+
+function readKey(name: ConfigKey, given: unknown, report: Report): unknown {
+  const { read, fallback } = CONFIG_KEYS[name]
+  const value = given === undefined ? fallback : given
+  if (value === undefined) return report('missing-key', name, `${name} is missing: ${MISSING[name] ?? 'add it'}`)
+  try {
+    return read(value)
+  } catch (error) {
+    if (!(error instanceof WrongValue)) throw error
+    return report(name === 'unl' ? 'unl' : 'wrong-value', name, `${name} ${error.message}`)
+  }
+}
+
+/** Checks each key separately and fills in the defaults. Throws a `ConfigError` that lists every mistake. */
+export function checkConfigShape(value: Record<string, unknown>): RawConfig {
+  const problems = new ConfigProblems()
+  reportUnknownKeys(value, problems.report)
+  const raw = Object.fromEntries(CONFIG_KEY_NAMES.map((name) => [name, readKey(name, value[name], problems.report)]))
+  problems.throwIfAny()
+  if (value.interface === 'hotpocket' && value.hpport === undefined) raw.hpport = DEFAULT_HP_PORT
+  return raw as RawConfig
+}
+
+/** Reads `names` alone, so that a mistake in another key does not hide them. */
+export async function readNodeNames(dir: string): Promise<NodeNames> {
+  return namesKey.read(parseConfigText((await readConfigText(dir)).text).names ?? {})
+}

@@ -1,0 +1,96 @@
+/**
+ * Records when certain config changes happened: the last change of the validator set or threshold, each validator's
+ * removal, and the wire upgrade that introduced idempotent batches.
+ *
+ * The dates are rebuilt at startup from the milestones, which are the ledgers that changed the config. No node prunes
+ * those, so all nodes arrive at the same dates.
+ */
+
+import { networkIdOf } from '../../base/codec/index.js'
+import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
+import type { ConsensusConfig, Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
+import { formatNetworkId, prefixOf } from '../../base/model/network-id.js'
+import { WIRE, wireOf } from '../../base/model/wire.js'
+import { quorumOf, safeFaults } from '../../consensus/quorum.js'
+import { LedgerStoreError } from './errors.js'
+import { decodeLinkRecord } from './link-record.js'
+import type { LedgerStore } from './store.js'
+
+/**
+ * Returns a string of the config fields that decide who can close a ledger, so that two configs can be compared by
+ * them.
+ */
+export const quorumRuleOf = ({ unl, threshold, recoveredAt }: ConsensusConfig): string =>
+  [threshold, recoveredAt, ...unl].join()
+
+export class ConfigDates {
+  #config: ConsensusConfig
+  #validatorsSince = 0
+  #idempotentAfterMs = 0
+  readonly #removedAt = new Map<PublicKey, number>()
+
+  /** @param first the config of the genesis */
+  constructor(first: ConsensusConfig) {
+    this.#config = first
+  }
+
+  /** @param agreed the config in force after the store's last ledger */
+  static async read(ledgers: LedgerStore, first: ConsensusConfig, agreed: ConsensusConfig): Promise<ConfigDates> {
+    const dates = new ConfigDates(first)
+    try {
+      for await (const record of ledgers.milestones()) {
+        const { header, config } = decodeLinkRecord(record)
+        if (config !== null) dates.note(header, config)
+      }
+    } catch (error) {
+      // Only a running node can repair a damaged milestone, so the start goes on with the latest possible date. That
+      // makes the full network id no weaker than the true date would.
+      if (!(error instanceof LedgerStoreError)) throw error
+      dates.#config = agreed
+      dates.#validatorsSince = ledgers.tip().seq
+    }
+    return dates
+  }
+
+  /** Records a ledger that changes the config. Call this in ledger order. */
+  note({ seq, timeMs, taken }: Pick<LedgerHeader, 'seq' | 'timeMs' | 'taken'>, config: ConsensusConfig): void {
+    if (quorumRuleOf(config) !== quorumRuleOf(this.#config)) this.#validatorsSince = seq
+    for (const key of this.#config.unl) if (!config.unl.includes(key)) this.#removedAt.set(key, seq)
+    const bringsIdempotentBatches =
+      wireOf(this.#config) < WIRE.idempotentBatches && wireOf(config) >= WIRE.idempotentBatches
+    if (bringsIdempotentBatches && taken !== undefined) this.#idempotentAfterMs = timeMs + REQUEST_BATCH.lifeMs
+    this.#config = config
+  }
+
+  /**
+   * An unsigned HTTP request that expires after this time becomes an idempotent batch. One that expires earlier may
+   * already have run as the plain batch that older releases make of it, so a retry must produce that same batch.
+   */
+  get idempotentAfterMs(): number {
+    return wireOf(this.#config) < WIRE.idempotentBatches ? Number.POSITIVE_INFINITY : this.#idempotentAfterMs
+  }
+
+  /** The last ledger that changed who can close a ledger, or 0. */
+  get validatorsSince(): number {
+    return this.#validatorsSince
+  }
+
+  /** The last ledger that removed this validator, or 0. */
+  removedAt(key: PublicKey): number {
+    return this.#removedAt.get(key) ?? 0
+  }
+
+  /** Returns the full network id, which names the current validators as well as the network (protocols/receipts.md). */
+  fullIdOf(networkId: Hash): string {
+    const { unl, threshold } = this.#config
+    const needed = safeFaults(unl.length, quorumOf(unl.length, threshold)) + 1
+    return formatNetworkId(networkId, { since: this.#validatorsSince, needed, prefixes: unl.map(prefixOf) })
+  }
+}
+
+/** Returns the full network id after the store's last ledger, or null if the store has no genesis. */
+export async function fullNetworkIdOf(store: LedgerStore): Promise<string | null> {
+  const genesis = store.getGenesis()
+  const agreed = genesis && (await store.configAt(store.tip().seq + 1))
+  return agreed && (await ConfigDates.read(store, genesis.config, agreed)).fullIdOf(networkIdOf(genesis))
+}

@@ -1,0 +1,482 @@
+import assert from 'node:assert/strict'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Logger } from 'pino'
+import {
+  encodeConsensusConfig,
+  encodeGenesis,
+  encodeOutputList,
+  findWeakValidator,
+  genesisLedger,
+  LIMITS,
+  networkIdOf
+} from '../../base/codec/index.js'
+import type { History } from '../../base/model/history.js'
+import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../../base/model/index.js'
+import { durationMs, isDuration } from '../../base/util/duration.js'
+import { STORAGE_FORMAT } from '../../base/util/storage-format.js'
+import { isInDoubt } from './ambiguous-history.js'
+import { DedupRecords } from './dedup-records.js'
+import { EarlierLedgers, type KeptLedgers } from './earlier.js'
+import { LedgerStoreError } from './errors.js'
+import { Executions } from './executions.js'
+import { checkFormatFile, FORMAT_MARK, readFormatMark, writeFormatMarks } from './format-mark.js'
+import { readGenesisFile, writeGenesisFile } from './genesis-file.js'
+import { encodeSeq, KEYS } from './keys.js'
+import { LedgerDb, type WriteOp, type WriteOptions } from './leveldb/db.js'
+import { decodeLinkRecord } from './link-record.js'
+import { type KeptRange, rangeOp } from './ranges.js'
+import { LedgerReader } from './reader.js'
+import { Reclaimer } from './reclaimer.js'
+import { LedgerTable } from './records.js'
+import { NamedRecoveries } from './recovery.js'
+import { setAsideValues } from './set-aside-values.js'
+import { loadChain } from './start.js'
+import { checkStart, type Start, writeStart } from './start-from.js'
+import { appendOps, assertNext, dropUsersOps, endRangeOps, pruneOps, replaceOps, usersBefore } from './writing.js'
+
+export interface LedgerStoreOptions {
+  log: Logger
+  /** The ledgers to keep, which are never fewer than `KEPT_FOR_OTHERS`. Default 'full'. */
+  history?: History
+  /** The recoveries that a start or a verification accepts. Default: none. */
+  recoveries?: readonly Hash[] | undefined
+  /** Why that list may be incomplete. It is thrown where the store would otherwise call a recovery unaccepted. */
+  recoveriesError?: Error | undefined
+  /**
+   * Reads on the main thread. Waking the thread pool costs far more than a cached read, so a walk over the whole chain
+   * takes a fraction of the time. A running node must not do this, because a slow disk would hold up its votes.
+   */
+  blockingReads?: boolean
+}
+
+/** The store always keeps this many ledgers, because a validator needs them to vote. */
+export const KEPT_MIN = LIMITS.forwardLedgers
+/** A joining node fetches `KEPT_MIN` ledgers, which must not be pruned while it does. */
+export const KEPT_FOR_OTHERS = 3 * KEPT_MIN
+/** Ledgers that one batch of pruning drops. */
+const PRUNE_BATCH = 32
+/** Pruning starts once the store holds this many ledgers beyond `history`. */
+const PRUNE_SLACK = 32
+/** Name and size of a meta value. */
+const META_NAME = /^[a-z0-9][a-z0-9.-]{0,63}$/
+const META_BYTES = 64 * 1024
+
+/**
+ * Keeps a node's closed ledgers in LevelDB, with certificates, configs, outputs and small values. Writes are
+ * serialised. A user list is stored once for all ledgers that share it. This class has the writes and the pruning,
+ * and `LedgerReader` has the queries.
+ */
+export class LedgerStore extends LedgerReader {
+  readonly executions = new Executions(this.db, this.table, this, (write) => this.#exclusive(write))
+  readonly taken = new DedupRecords(this.db, (write) => this.#exclusive(write))
+  readonly #log: Logger
+  #history: History
+  #writes: Promise<unknown> = Promise.resolve()
+  #pruning: Promise<void> | null = null
+  #heldFrom = Number.POSITIVE_INFINITY
+  #pins = 0
+  /** The first ledger when this process last erased the pruned ones. */
+  #erasedBelow = 1
+  #reclaimer: Reclaimer | null = null
+  /** The last ledger that this process has appended. */
+  #appended: Hash | null = null
+  #closing: Promise<void> | null = null
+  /** The callers of `nextAppend`. */
+  readonly #awaiting = new Set<() => void>()
+
+  private constructor(db: LedgerDb, options: LedgerStoreOptions) {
+    super(db, new LedgerTable(db), new NamedRecoveries(options.recoveries, options.recoveriesError))
+    const { history = 'full' } = options
+    const isCount = typeof history === 'number' && Number.isSafeInteger(history) && history >= 1
+    assert.ok(history === 'full' || isCount || isDuration(history), 'history: "full", a duration or at least 1')
+    this.#log = options.log
+    this.#history = history
+  }
+
+  /**
+   * Opens or creates the store in the directory `path` and verifies its tip. A store of an older release keeps its mark
+   * until the caller writes to it, so that release can still open it after a command that only reads.
+   *
+   * @throws LedgerStoreError 'locked', 'damaged', 'newer-layout' or 'io', each saying what to do
+   */
+  static async open(path: string, options: LedgerStoreOptions): Promise<LedgerStore> {
+    await checkFormatFile(path)
+    const db = await LedgerDb.open(path, options.log)
+    db.blockingReads = options.blockingReads === true
+    try {
+      const store = new LedgerStore(db, options)
+      const format = await readFormatMark(db, store.table)
+      store.chain = await loadChain(db, store.table)
+      await store.#openGenesis()
+      await store.executions.load(store.chain?.tip.header.seq ?? 0)
+      const repaired = store.chain?.repaired ?? null
+      if (repaired !== null) {
+        options.log.warn(repaired, 'The ledger files were damaged: ledgers were dropped and must be fetched again')
+      }
+      if (store.chain !== null && (await store.#isHistoryInDoubt())) store.#history = 'full'
+      const kept = () => ({ first: store.chain === null ? 1 : store.oldest(), last: store.chain?.tip.header.seq ?? 0 })
+      store.#reclaimer = new Reclaimer(db, kept, options.log)
+      if (format < STORAGE_FORMAT) db.addToNextWrite(FORMAT_MARK)
+      return store
+    } catch (error) {
+      await db.close()
+      throw error
+    }
+  }
+
+  /** What the store keeps. That is 'full' while it is in doubt whether the option means minutes (ambiguous-history.ts). */
+  get history(): History {
+    return this.#history
+  }
+
+  async #isHistoryInDoubt(): Promise<boolean> {
+    for (const { last } of [...this.earlier(), { last: Number.POSITIVE_INFINITY }]) {
+      if (await isInDoubt(this.#history, await this.rangeOf(last), KEPT_FOR_OTHERS)) return true
+    }
+    return false
+  }
+
+  /** The ledgers that are kept before gaps, oldest first. */
+  earlier(): KeptRange[] {
+    return this.started().earlier.map((range) => ({ ...range }))
+  }
+
+  /** Like `first`, but counts the earlier ranges. */
+  oldest(): number {
+    return this.started().earlier[0]?.first ?? this.first()
+  }
+
+  /** Returns the range that has ledger `seq`, or else the next range. The newest range is the store itself. */
+  async rangeOf(seq: number): Promise<KeptLedgers> {
+    const chain = this.started()
+    const range = chain.earlier.find(({ last }) => seq <= last)
+    return range === undefined ? this : await EarlierLedgers.open(this.db, this.table, this, chain, range)
+  }
+
+  /** Durably shuts out older releases. Call this before anything else in the node's directory is written. */
+  async markFormat(): Promise<void> {
+    await this.#exclusive(() => writeFormatMarks(this.db, this.table))
+  }
+
+  /** Keeps a copy of the genesis beside the database. An empty database takes its genesis from that copy. */
+  async #openGenesis(): Promise<void> {
+    const { path } = this.db
+    if (this.chain !== null) return await writeGenesisFile(path, this.chain.genesis, this.db.aside)
+    const known = await readGenesisFile(path)
+    if (known === null) return
+    this.#log.warn(`The ledger store ${path} is empty: the ledgers of its network must be fetched from peers`)
+    await this.#begin(known)
+  }
+
+  /**
+   * Binds the store to the network of `genesis`. Repeating the call does nothing.
+   *
+   * @throws LedgerStoreError 'other-network' if the store has another genesis, 'weak-key' if a validator has a weak key
+   */
+  async putGenesis(genesis: Genesis): Promise<void> {
+    const weak = this.chain === null ? findWeakValidator(genesis.config) : null
+    if (weak !== null) {
+      const message = `The network begins with the validator ${weak.key}, whose key ${weak.fault}: no new node takes part in it. Begin a network without this key, from the old network's state if you have it.`
+      throw new LedgerStoreError('weak-key', message)
+    }
+    await this.#begin(genesis)
+  }
+
+  async #begin(genesis: Genesis): Promise<void> {
+    await this.#exclusive(async () => {
+      const networkId = networkIdOf(genesis)
+      if (this.chain !== null) {
+        const stored = this.chain.genesisLedger.header.networkId
+        if (stored === networkId) return
+        const message = `The ledger store ${this.db.path} belongs to network ${stored}, the configuration makes ${networkId}. Put the earlier configuration back, or use a new directory for the other network.`
+        throw new LedgerStoreError('other-network', message)
+      }
+      await writeGenesisFile(this.db.path, genesis, this.db.aside)
+      const ledger = genesisLedger(genesis)
+      const { configHash } = ledger.header.result
+      const config = encodeConsensusConfig(genesis.config)
+      const ops = [
+        { type: 'put' as const, key: KEYS.genesis, value: encodeGenesis(genesis) },
+        { type: 'put' as const, key: KEYS.tip, value: encodeSeq(0, ledger.hash) },
+        { type: 'put' as const, key: KEYS.hash(ledger.hash), value: encodeSeq(0) },
+        { type: 'put' as const, key: KEYS.config(configHash), value: config }
+      ]
+      await this.db.write(ops, { sync: true })
+      this.chain = { genesis, genesisLedger: ledger, tip: ledger, first: 1, earlier: [], repaired: null }
+    })
+  }
+
+  /**
+   * Starts the chain without its history. The `milestones` prove the `base`, which becomes the tip. Earlier ledgers
+   * count as pruned. The start is atomic even across a crash, and needs bounded memory.
+   *
+   * @throws LedgerStoreError 'not-empty' if the store has ledgers, 'not-proven' if a record is malformed or does not
+   * follow from the genesis
+   */
+  async startFrom(start: Start): Promise<void> {
+    await this.#exclusive(async () => {
+      const chain = this.started()
+      if (chain.tip.header.seq > 0) {
+        const message = `The ledger store ${this.db.path} has ledgers already: only a new directory can start without history.`
+        throw new LedgerStoreError('not-empty', message)
+      }
+      const { header, hash } = await writeStart(this.db, chain, start, this.recoveries)
+      chain.tip = { header, hash }
+      chain.first = header.seq + 1
+    })
+  }
+
+  /**
+   * Like `startFrom`, for a store that has fallen behind the history of all peers. The stored ledgers become an
+   * earlier range, and a start that contradicts them is refused.
+   *
+   * @throws LedgerStoreError 'not-proven', also if the base is not above the tip
+   */
+  async skipTo(start: Start & { milestones: Uint8Array[] }): Promise<void> {
+    await this.#pruning
+    await this.#exclusive(async () => {
+      const chain = this.started()
+      const { seq } = chain.tip.header
+      await checkStart(chain, start, this.recoveries, (at) => this.link(at))
+      if (decodeLinkRecord(start.base).header.seq <= seq) {
+        throw new LedgerStoreError(
+          'not-proven',
+          `The ledger to go on from is not after ledger ${seq}, the last one here.`
+        )
+      }
+      const ending = await endRangeOps(this.db, this.table, chain.first, chain.tip)
+      const { header, hash } = await writeStart(this.db, chain, start, this.recoveries, ending)
+      if (chain.first <= seq) chain.earlier.push({ first: chain.first, last: seq })
+      chain.tip = { header, hash }
+      chain.first = header.seq + 1
+    })
+  }
+
+  /**
+   * Adds the next ledger. By default it is on disk when this returns.
+   *
+   * @throws AssertionError when it is not exactly the next ledger with its own certificate
+   */
+  async append(ledger: Ledger, certificate: Certificate, options: WriteOptions = { sync: true }): Promise<void> {
+    await this.#exclusive(async () => {
+      const chain = this.started()
+      assertNext(ledger, certificate, chain.tip)
+      const config = await this.configOf(chain.tip.header.result.configHash)
+      const to = { previous: chain.tip, config, first: chain.first, isPreviousWhole: chain.tip.hash === this.#appended }
+      const ops = await appendOps(this.db, ledger, certificate, to)
+      if (this.executions.hasDamagedOutputs) await this.executions.setAsideOutputs(chain.tip.header.seq)
+      await this.db.write([...ops, ...this.executions.appendOps(ledger)], options)
+      chain.tip = { header: ledger.header, hash: ledger.hash }
+      this.#appended = ledger.hash
+    })
+    for (const wake of this.#awaiting) wake()
+    this.#pruneLater()
+    if (this.#pruning === null) this.#reclaimer?.wake()
+  }
+
+  /** Resolves once another ledger is appended, or after `mostMs`. */
+  async nextAppend(mostMs: number): Promise<void> {
+    await new Promise<void>((resolve) => {
+      const wake = (): void => {
+        clearTimeout(timer)
+        this.#awaiting.delete(wake)
+        resolve()
+      }
+      const timer = setTimeout(wake, mostMs)
+      this.#awaiting.add(wake)
+    })
+  }
+
+  /**
+   * Durably overwrites a damaged ledger with a copy that the caller has proven. Below `first()` only its link record is
+   * written. A ledger that was pruned meanwhile stays pruned.
+   *
+   * @param config in force for the ledger
+   */
+  async replace(ledger: Ledger, certificate: Certificate, config: ConsensusConfig): Promise<void> {
+    await this.#exclusive(async () => {
+      const { first, tip } = this.started()
+      const { seq } = ledger.header
+      assert.ok(seq <= tip.header.seq, `replace: ledger ${seq} is not closed, the tip is ${tip.header.seq}`)
+      if (seq < first - 1 && ledger.config === null) return
+      const ops = replaceOps(ledger, certificate, { config, first })
+      await setAsideValues(this.db, ops, `Ledger ${seq} was damaged, and is replaced`)
+      await this.db.write(ops, { sync: true })
+    })
+  }
+
+  /** Returns once all that was written before is on disk. */
+  async sync(): Promise<void> {
+    await this.#exclusive(async () => {
+      const { header, hash } = this.started().tip
+      await this.db.write([{ type: 'put', key: KEYS.tip, value: encodeSeq(header.seq, hash) }], { sync: true })
+    })
+  }
+
+  /** Stores agreed outputs that came from a peer or a file. They are kept as long as their ledger. */
+  async putOutputs(seq: number, outputs: UserOutput[], options: WriteOptions = { sync: false }): Promise<void> {
+    await this.#exclusive(async () => {
+      const { first, tip } = this.started()
+      if (seq < first) return
+      assert.ok(seq <= tip.header.seq, `putOutputs: ledger ${seq} is not closed, the tip is ${tip.header.seq}`)
+      const ops: WriteOp[] = [{ type: 'put', key: KEYS.outputs(seq), value: encodeOutputList(outputs) }]
+      await this.executions.setAsideOutputs(seq, ops)
+      await this.db.write(ops, options)
+    })
+  }
+
+  /** Keeps a small value (at most 64 KiB) under a name of a-z, 0-9, dot and dash. On disk when this returns. */
+  async putMeta(name: string, value: Uint8Array, options: WriteOptions = { sync: true }): Promise<void> {
+    assert.match(name, META_NAME, `putMeta: name ${name}`)
+    assert.ok(value.length <= META_BYTES, `putMeta: ${value.length} bytes for ${name}, at most ${META_BYTES}`)
+    await this.#exclusive(() => this.db.write([{ type: 'put', key: KEYS.meta(name), value }], options))
+  }
+
+  /** Takes a small value that its owner cannot read out of the store. */
+  async setAsideMeta(name: string): Promise<void> {
+    const ops: WriteOp[] = [{ type: 'del', key: KEYS.meta(name) }]
+    await this.#exclusive(async () => {
+      await setAsideValues(this.db, ops, `The stored value "${name}" cannot be read, and is forgotten`)
+      await this.db.write(ops, { sync: true })
+    })
+  }
+
+  /** Protects the ledgers from `seq` on against pruning, because they await execution. Infinity releases them. */
+  holdFrom(seq: number): void {
+    this.#heldFrom = seq
+  }
+
+  /** Suspends pruning for a reader of a long range, until the reader calls the returned function. */
+  async pin(): Promise<() => void> {
+    let isPinned = true
+    this.#pins += 1
+    // A batch that is under way still drops ledgers, and moves `first()` only afterwards.
+    await this.#pruning
+    return () => {
+      if (isPinned) this.#pins -= 1
+      isPinned = false
+    }
+  }
+
+  /**
+   * Drops the ledgers below `keepFrom` in small batches, so that other work goes on. The newest `KEPT_MIN` ledgers and
+   * the link records of milestones always stay.
+   */
+  prune(keepFrom: number): Promise<void> {
+    return this.#inTurn(() => this.#prune(keepFrom))
+  }
+
+  /** Drops all ledgers that `history` no longer covers. An append does that only for `PRUNE_SLACK` ledgers at once. */
+  pruneToHistory(): Promise<void> {
+    return this.#inTurn(async () => this.#prune(await this.#findKeepFrom()))
+  }
+
+  /** Removes the inputs and outputs of pruned ledgers from the files. Pruning only marks them as deleted. */
+  async erasePruned(signal: AbortSignal): Promise<void> {
+    const first = this.oldest()
+    if (first <= this.#erasedBelow) return
+    await this.#reclaimer?.erase(first, (ops) => this.#exclusive(() => this.db.write(ops, { sync: false })), signal)
+    this.#erasedBelow = first
+  }
+
+  async #findKeepFrom(): Promise<number> {
+    const { seq, timeMs } = this.started().tip.header
+    const history = this.#history
+    if (typeof history === 'number') return seq - Math.max(history, KEPT_FOR_OTHERS) + 1
+    const spanMs = durationMs(history)
+    if (spanMs === null) return 1
+    // Pruning cannot be undone, so a ledger must be old by the agreed time and by this machine's clock.
+    return Math.min(await this.#oldestSince(Math.min(timeMs, Date.now()) - spanMs), seq - KEPT_FOR_OTHERS + 1)
+  }
+
+  async #oldestSince(timeMs: number): Promise<number> {
+    for (const { last } of this.earlier()) {
+      const range = await this.rangeOf(last)
+      const seq = await range.firstSince(timeMs)
+      if (seq <= range.tip().seq) return seq
+    }
+    return await this.firstSince(timeMs)
+  }
+
+  /** Runs one pruning at a time. */
+  async #inTurn(prune: () => Promise<void>): Promise<void> {
+    const run = (this.#pruning ?? Promise.resolve()).then(prune)
+    const settled = run.catch(() => {})
+    this.#pruning = settled
+    try {
+      await run
+    } finally {
+      if (this.#pruning === settled) this.#pruning = null
+      this.#reclaimer?.wake()
+    }
+  }
+
+  async #prune(keepFrom: number): Promise<void> {
+    const target = Math.min(keepFrom, this.tip().seq - KEPT_MIN + 1, this.#heldFrom)
+    while (this.oldest() < target && this.#mayPrune()) {
+      await this.#exclusive(() => this.#pruneBatch(target))
+      await nextTurn()
+    }
+    const first = this.oldest()
+    if (!this.#mayPrune()) return
+    for (const hash of await usersBefore(this.db, first)) {
+      if (!this.#mayPrune()) return
+      await this.#exclusive(async () => this.db.write(await dropUsersOps(this.db, hash, first), { sync: false }))
+      await nextTurn()
+    }
+  }
+
+  /** Drops the oldest few ledgers below `target`. */
+  async #pruneBatch(target: number): Promise<void> {
+    const chain = this.started()
+    const [range] = chain.earlier
+    const first = this.oldest()
+    if (!this.#mayPrune() || first >= target) return
+    const last = Math.min(first + PRUNE_BATCH - 1, target - 1, range?.last ?? target)
+    const ops = await pruneOps(this.db, this.table, { first, last }, last !== range?.last)
+    ops.push(
+      range ? rangeOp({ ...range, first: last + 1 }) : { type: 'put', key: KEYS.first, value: encodeSeq(last + 1) }
+    )
+    await this.db.write(ops, { sync: false })
+    if (range === undefined) chain.first = last + 1
+    else range.first = last + 1
+    if (last === range?.last) chain.earlier.shift()
+  }
+
+  #mayPrune(): boolean {
+    return this.#closing === null && this.#pins === 0
+  }
+
+  #pruneLater(): void {
+    if (this.#pruning !== null || !this.#mayPrune()) return
+    const history = this.#history
+    if (history === 'full') return
+    const { seq } = this.tip()
+    const report = (error: unknown): void => this.#log.error({ err: error }, 'Old ledgers could not be pruned')
+    if (typeof history === 'number') {
+      const keepFrom = Math.min(seq - Math.max(history, KEPT_FOR_OTHERS) + 1, this.#heldFrom)
+      if (keepFrom >= this.oldest() + PRUNE_SLACK) this.prune(keepFrom).catch(report)
+    } else if (seq % PRUNE_SLACK === 0) this.pruneToHistory().catch(report)
+  }
+
+  /** Ends pruning, waits for writes under way and closes the files. */
+  async close(): Promise<void> {
+    this.#closing ??= (async () => {
+      await this.#reclaimer?.stop()
+      await this.#pruning
+      await this.#writes.catch(() => {})
+      // A store that takes no more writes must still close. Nothing depends on these.
+      await this.db.write(this.executions.closeOps(), { sync: false }).catch(() => {})
+      await this.db.close()
+    })()
+    await this.#closing
+  }
+
+  /** Runs one write at a time, in the order of the calls. */
+  async #exclusive<T>(write: () => Promise<T>): Promise<T> {
+    if (this.#closing !== null) throw new LedgerStoreError('closed', `The ledger store ${this.db.path} is closed.`)
+    const result = this.#writes.then(write)
+    this.#writes = result.catch(() => {})
+    return await result
+  }
+}

@@ -1,0 +1,251 @@
+/**
+ * Verifies the stored chain from the genesis on, for `ledger verify` and for a node's own search for damage. A
+ * milestone is a ledger that changes the config. Pruned ledgers are bridged by their milestones (see trust.ts), and
+ * every ledger in the requested range is checked whole.
+ */
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { CodecError, EMPTY_OUTPUTS_ROOT } from '../../base/codec/index.js'
+import type { Certificate, ConsensusConfig, Genesis, Ledger, LedgerHeader } from '../../base/model/index.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { checkClosedLedger, type LedgerLink } from './check.js'
+import type { KeptLedgers } from './earlier.js'
+import { isDamage } from './errors.js'
+import { InputAudit } from './input-audit.js'
+import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
+import type { KeptRange } from './ranges.js'
+import type { Recovery } from './recovery.js'
+import type { LedgerStore } from './store.js'
+import { TrustChain } from './trust.js'
+
+export interface VerifyOptions {
+  /** Default: the oldest ledger kept. */
+  from?: number
+  /** Default: the tip. */
+  to?: number
+  /** Called now and then with the seq just checked. */
+  onProgress?: (seq: number, lastSeq: number) => void
+  /** An abort rejects with the signal's reason. */
+  signal?: AbortSignal
+  /** The trust chain of an earlier call that ended below `from`. This call continues it, and skips its milestones. */
+  trust?: TrustChain
+  /** Skips the users' signatures and nonces. A search for damage needs only the hashes that cover them. */
+  trustsInputs?: boolean
+}
+
+/** A fault in a ledger, or in the outputs of its execution. */
+export interface LedgerProblem {
+  seq: number
+  part: 'ledger' | 'outputs'
+  what: string
+}
+
+export interface VerifyReport {
+  ok: boolean
+  /** The number of valid ledgers. */
+  checked: number
+  /** The range asked for, within what is kept. */
+  firstSeq: number
+  lastSeq: number
+  /** Executions whose agreed outputs are not stored here, which is no fault: the node may have skipped them. */
+  outputsMissing: number
+  /** The number of valid milestones, including pruned ledgers. */
+  milestones: number
+  /** The recoveries among them; absent if there are none. */
+  recoveries?: Recovery[]
+  /** The sound ledgers before gaps, which the other fields do not count; absent if there are none. */
+  earlier?: KeptRange[]
+  problem: LedgerProblem | null
+}
+
+const PROGRESS_EVERY = 256
+
+/**
+ * Verifies the stored chain, and stops at the first problem. The milestones are followed from the genesis on. Each
+ * ledger's hash, link, time, body and certificate are then checked. Stored outputs must have the agreed root.
+ */
+export async function verifyChain(store: KeptLedgers, options: VerifyOptions = {}): Promise<VerifyReport> {
+  const unpin = await store.pin()
+  try {
+    return await new Verification(store, options).run()
+  } finally {
+    unpin()
+  }
+}
+
+/** Verifies all that a store keeps, which includes the ledgers before gaps. */
+export async function verifyKept(
+  store: LedgerStore,
+  options: Pick<VerifyOptions, 'onProgress'> = {}
+): Promise<VerifyReport> {
+  const unpin = await store.pin()
+  try {
+    const earlier = store.earlier()
+    for (const { first, last } of earlier) {
+      const report = await verifyChain(await store.rangeOf(last), options)
+      if (!report.ok) return report
+      const seq = Math.max(first, report.lastSeq + 1)
+      if (seq <= last) return { ...report, ok: false, problem: { seq, part: 'ledger', what: 'it is damaged' } }
+    }
+    return { ...(await verifyChain(store, options)), ...(earlier.length > 0 && { earlier }) }
+  } finally {
+    unpin()
+  }
+}
+
+/** Ends a verification at the ledger that is at fault. */
+class Fault extends Error {
+  readonly seq: number
+
+  constructor(seq: number, what: string) {
+    super(what)
+    this.seq = seq
+  }
+}
+
+class Verification {
+  readonly #store: KeptLedgers
+  readonly #options: VerifyOptions
+  readonly #report: VerifyReport
+  /** Numbers of the ledgers that change the config, from the genesis on. */
+  readonly #milestones: AsyncGenerator<number>
+  #milestone: number | null = null
+  readonly #trust: TrustChain
+  #inputs = new InputAudit()
+  /** The ledger and the part that are being checked. */
+  #seq = 0
+  #part: LedgerProblem['part'] = 'ledger'
+
+  constructor(store: KeptLedgers, options: VerifyOptions) {
+    this.#store = store
+    this.#options = options
+    const tip = store.tip().seq
+    const firstSeq = Math.max(options.from ?? 1, store.first())
+    const lastSeq = Math.min(options.to ?? tip, tip)
+    this.#report = { ok: true, checked: 0, firstSeq, lastSeq, outputsMissing: 0, milestones: 0, problem: null }
+    this.#trust = options.trust ?? new TrustChain(store.getGenesis() as Genesis, store.recoveries)
+    this.#milestones = store.milestoneSeqs(this.#trust.seq + 1)
+  }
+
+  async run(): Promise<VerifyReport> {
+    const report = this.#report
+    try {
+      const base = await this.#checkBase()
+      // The scrub verifies a few ledgers at a time, and would read hundreds of these records for each batch.
+      if (this.#options.trustsInputs !== true)
+        this.#inputs = new InputAudit(await this.#store.taken.readLog(base.header))
+      await this.#checkLedgers(base)
+      const { recoveries } = this.#trust
+      return recoveries.length === 0 ? report : { ...report, recoveries }
+    } catch (error) {
+      const isFault = error instanceof Fault || error instanceof CodecError
+      if (!isFault && !isDamage(error)) throw error
+      const seq = error instanceof Fault ? error.seq : this.#seq
+      return { ...report, ok: false, problem: { seq, part: this.#part, what: messageOf(error) } }
+    } finally {
+      await this.#milestones.return(undefined)
+    }
+  }
+
+  /** Follows the milestones up to the ledger before the range, and checks that ledger's certificate. */
+  async #checkBase(): Promise<LedgerLink> {
+    const { firstSeq } = this.#report
+    await this.#nextMilestone()
+    while (this.#milestone !== null && this.#milestone < firstSeq) {
+      this.#options.signal?.throwIfAborted()
+      this.#seq = this.#milestone
+      await this.#acceptMilestone(await this.#readLink(this.#seq))
+      await nextTurn()
+    }
+    this.#seq = firstSeq - 1
+    if (this.#seq === 0) return (await this.#store.link(0)) as LedgerLink
+    const base = await this.#readLink(this.#seq)
+    this.#refuse(this.#trust.checkEntry(base))
+    return base
+  }
+
+  async #checkLedgers(base: LedgerLink): Promise<void> {
+    const { onProgress, signal } = this.#options
+    const report = this.#report
+    const { firstSeq, lastSeq } = report
+    let previous = base
+    let { config } = this.#trust
+    for (let seq = firstSeq; seq <= lastSeq; seq++) {
+      signal?.throwIfAborted()
+      this.#seq = seq
+      const { ledger, certificate } = await this.#checkLedger(seq, previous, config)
+      previous = { header: ledger.header, hash: ledger.hash }
+      config = ledger.config ?? config
+      await this.#checkOutputs(previous.header)
+      await this.#checkMilestone({ ...previous, config: ledger.config, certificate: () => certificate })
+      report.checked++
+      if (seq % PROGRESS_EVERY === 0 || seq === lastSeq) {
+        onProgress?.(seq, lastSeq)
+        await nextTurn()
+      }
+    }
+    const tip = this.#store.tip()
+    if (lastSeq === tip.seq && previous.hash !== tip.hash) throw new Fault(lastSeq, `it is not the tip ${tip.hash}`)
+  }
+
+  async #checkLedger(
+    seq: number,
+    previous: LedgerLink,
+    config: ConsensusConfig
+  ): Promise<{ ledger: Ledger; certificate: Certificate }> {
+    const { ledger, certificate } = (await this.#store.get(seq)) ?? {}
+    if (ledger === undefined || !certificate) throw new Fault(seq, 'it is missing')
+    this.#refuse(checkClosedLedger(ledger, certificate, previous, config, this.#store.recoveries))
+    if (this.#options.trustsInputs !== true) this.#refuse(await this.#inputs.check(ledger, config))
+    return { ledger, certificate }
+  }
+
+  /** Checks the previous ledger's outputs, on which `header` agrees. */
+  async #checkOutputs(header: LedgerHeader): Promise<void> {
+    const seq = header.seq - 1
+    if (seq < this.#store.first() || header.result.status !== 'ok') return
+    this.#seq = seq
+    this.#part = 'outputs'
+    const outputs = await this.#store.getOutputs(seq)
+    if (outputs === null && header.result.outputsRoot !== EMPTY_OUTPUTS_ROOT) this.#report.outputsMissing++
+    this.#seq = header.seq
+    this.#part = 'ledger'
+  }
+
+  /** Other nodes start from the list of milestones, so it must name exactly the ledgers that changed the config. */
+  async #checkMilestone(entry: LedgerEntry): Promise<void> {
+    const { seq } = entry.header
+    const isListed = this.#milestone === seq
+    if (isListed !== (entry.config !== null)) {
+      throw new Fault(seq, `the list of ledgers that changed the config ${isListed ? 'has' : 'lacks'} it`)
+    }
+    if (isListed) await this.#acceptMilestone(entry)
+  }
+
+  async #acceptMilestone(entry: LedgerEntry): Promise<void> {
+    const { seq, result } = entry.header
+    if ((await this.#store.milestoneConfig(seq)) !== result.configHash) {
+      throw new Fault(seq, 'the list of ledgers that changed the config has another config for it')
+    }
+    this.#refuse(this.#trust.advance(entry))
+    this.#report.milestones += 1
+    await this.#nextMilestone()
+  }
+
+  async #nextMilestone(): Promise<void> {
+    const { value, done } = await this.#milestones.next()
+    this.#milestone = done === true ? null : value
+  }
+
+  async #readLink(seq: number): Promise<LedgerEntry> {
+    const bytes = await this.#store.linkRecord(seq)
+    if (bytes === null) throw new Fault(seq, 'it is missing')
+    const entry = decodeLinkRecord(bytes)
+    if (entry.header.seq !== seq) throw new Fault(seq, `it says that it is ledger ${entry.header.seq}`)
+    return entry
+  }
+
+  #refuse(problem: string | null): void {
+    if (problem !== null) throw new Fault(this.#seq, problem)
+  }
+}

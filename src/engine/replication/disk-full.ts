@@ -1,0 +1,10 @@
+import { NodeError } from '../../base/util/node-error.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { explainNoRoom } from '../state/index.js'
+
+export function diskFullError(dir: string, error: unknown): NodeError {
+  const reason = messageOf(error).split('\n')[0]
+  return new NodeError(
+    `${explainNoRoom(error, dir)} and start the node again; nothing that was agreed is lost (${reason})`
+  )
+}

@@ -1,0 +1,137 @@
+/**
+ * The first step of a node's start: lock the contract directory, open the ledger store, the state and the consensus
+ * journal, and create the genesis on a first start. It also works out whether lost or damaged data requires this
+ * validator to abstain from voting. The order of the steps matters, because a crash may interrupt any of them.
+ *
+ * The contract runner is created here too, since it must kill a contract left over from an earlier process before the
+ * state is opened.
+ */
+
+import type { Logger } from 'pino'
+import { networkIdOf } from '../../base/codec/index.js'
+import type { Genesis, Hash } from '../../base/model/index.js'
+import { acquireNodeLock, type NodeLock } from '../../base/system/directory-lock.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { SetAside } from '../../base/util/set-aside.js'
+import type { AbstentionReason } from '../../consensus/abstention.js'
+import type { LedgerTip } from '../../consensus/close-ledger.js'
+import type { ContractRunner } from '../../contract/index.js'
+import { contractPaths, type NodeConfig } from '../config/index.js'
+import { ConfigDates } from '../ledger/config-dates.js'
+import { LedgerStore } from '../ledger/index.js'
+import { StateStore } from '../state/index.js'
+import { Chain } from './driver/chain.js'
+import { Journal, type JournalRecord, openJournalFile } from './driver/journal.js'
+import { abstentionAfterLoss, noteJournal } from './driver/journal-note.js'
+import { restoreResultFromFile } from './driver/journaled-result.js'
+import { readTip } from './driver/read-chain.js'
+import { createGenesis, findGenesisDifference } from './genesis.js'
+import type { Lifecycle } from './lifecycle.js'
+import { migrateLastRun } from './migrate-last-run.js'
+import { Recoveries } from './recovery/recoveries.js'
+import { createRunner } from './runner.js'
+
+/** The open stores of a node, and what they held at the start. */
+export interface Disk {
+  lock: NodeLock
+  aside: SetAside
+  ledgers: LedgerStore
+  state: StateStore
+  runner: ContractRunner
+  genesis: Genesis
+  chain: Chain
+  recoveries: Recoveries
+  networkId: Hash
+  journal: Journal
+  journalRecords: JournalRecord[]
+  /** The last ledger at the start. */
+  tip: LedgerTip
+  /**
+   * The first ledger that this node can check for repeated forwarded inputs. Earlier ones depend on ledgers that are
+   * missing or damaged here.
+   */
+  knownFrom: number
+  abstentionReasons: AbstentionReason[]
+}
+
+/** Locks a contract directory, and opens its stores. */
+export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifecycle): Promise<Disk> {
+  const paths = contractPaths(config.dir)
+  const lock = await acquireNodeLock(config.dir)
+  lifecycle.onStop('lock', () => lock.release())
+  const ledgers = await LedgerStore.open(paths.ledgers, {
+    log: log.child({ part: 'ledger' }),
+    history: config.history,
+    recoveries: config.recoveries
+  })
+  lifecycle.onStop('ledger store', () => ledgers.close())
+  await ledgers.markFormat()
+  const aside = new SetAside(paths.ledgers, log)
+  // Every node must tell the contract the same id, whatever its hp.cfg says now.
+  const { contractId } = ledgers.getGenesis() ?? config
+  const runner = createRunner({ ...config, contractId }, log)
+  // Starting the runner kills any contract that a killed node left running, so that it cannot write into the state.
+  await runner.start()
+  const state = await StateStore.open({
+    stateDir: paths.state,
+    metaDir: paths.snapshot,
+    log: log.child({ part: 'state' })
+  })
+  lifecycle.onStop('state store', () => state.close())
+  const isFirstStart = ledgers.getGenesis() === null
+  const genesis = await loadOrCreateGenesis(config, ledgers, state, log)
+  const networkId = networkIdOf(genesis)
+  // This comes before the journal is parsed, because a damaged journal aborts the start and the operator then moves it
+  // away.
+  await restoreResultFromFile(ledgers, paths.journal)
+  const file = await openJournalFile(paths.journal)
+  const { journal, records } = await Journal.open(file, networkId, config.keys.publicKey, aside)
+  lifecycle.onStop('journal', () => journal.close())
+  const abstentionReasons = abstentionAfterLoss(await noteJournal(ledgers, journal, isFirstStart))
+  // The genesis is stored last. A node that is killed earlier starts as a new node, and does not conclude that it lost
+  // its journal.
+  if (isFirstStart) await ledgers.putGenesis(genesis)
+  const agreed = await ledgers.configAt(ledgers.tip().seq + 1)
+  if (agreed === null) throw new NodeError('the config in force is not in the ledger store')
+  if (agreed.interface === 'hotpocket') logKeyAccess(config, log)
+  const dates = await ConfigDates.read(ledgers, genesis.config, agreed)
+  const chain = new Chain(ledgers, agreed, dates, config.keys.publicKey, log)
+  const recoveries = await Recoveries.open(ledgers, chain, log)
+  await migrateLastRun(paths.lastRun, ledgers, aside)
+  journal.carryResults(() => ledgers.executions.unsynced)
+  const { tip, knownFrom } = await readTip(ledgers, log)
+  if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', mayVoteFrom: knownFrom })
+  const opened = { lock, aside, ledgers, chain, recoveries, state, runner, genesis, networkId }
+  return { ...opened, journal, journalRecords: records, tip, knownFrom, abstentionReasons }
+}
+
+function logKeyAccess({ contract }: NodeConfig, log: Logger): void {
+  if (contract.getsKey) log.info('the contract gets the secret key of this node, because "contractkey" is set')
+  else
+    log.info(
+      'the contract gets an empty private_key: if it signs with the key of this node, read "Security" in docs/reference/coming-from-hotpocket.md and set "contractkey"'
+    )
+}
+
+/** Returns the stored genesis. Without one, it builds a genesis from hp.cfg and the state directory. */
+async function loadOrCreateGenesis(
+  config: NodeConfig,
+  ledgers: LedgerStore,
+  state: StateStore,
+  log: Logger
+): Promise<Genesis> {
+  const { contractId, consensus } = config
+  const stored = ledgers.getGenesis()
+  if (stored === null) {
+    const { root } = await state.scan()
+    await state.commit(root)
+    return createGenesis(contractId, consensus, root)
+  }
+  const difference = findGenesisDifference(stored, contractId, consensus)
+  if (difference !== null) {
+    log.warn(
+      `${difference} in hp.cfg is not what this network began with, so the node uses the network's value. To change an agreed setting, use \`hp-p2p config set\` or \`hp-p2p unl\`. After \`rekey\`, this warning needs no action`
+    )
+  }
+  return stored
+}

@@ -1,0 +1,79 @@
+/**
+ * Every closed ledger enters the node through `Chain.append`, whether this node voted on it or fetched it. The ledger
+ * is synced to disk first, then any config that it carries takes effect, and then the listeners run one after another.
+ * `src/node/node.ts` sets their order.
+ */
+
+import type { Logger } from 'pino'
+import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../../base/model/index.js'
+import { formatCount } from '../../../base/util/format.js'
+import type { ConfigDates } from '../../ledger/config-dates.js'
+import type { LedgerStore } from '../../ledger/index.js'
+
+/** Names the fields that differ, with the new value of each number. */
+function listChanges(before: ConsensusConfig, after: ConsensusConfig): string[] {
+  const names = Object.keys({ ...before, ...after }) as (keyof ConsensusConfig)[]
+  return names
+    .filter((name) => String(before[name]) !== String(after[name]))
+    .map((name) => {
+      if (name === 'unl') return formatCount(after.unl.length, 'validator')
+      return typeof after[name] === 'number' ? `${name} ${after[name]}` : name
+    })
+}
+
+/** A part that acts on each closed ledger, once the ledger is on disk and its config is in force. */
+export interface LedgerListener {
+  /** @param beganMs when the ledger was first proposed, by performance.now() */
+  ledgerClosed(ledger: Ledger, beganMs: number, certificate: Certificate): void | Promise<void>
+}
+
+/** Appends closed ledgers to the store, notifies the listeners, and knows the config in force. */
+export class Chain {
+  readonly dates: ConfigDates
+  readonly #ledgers: LedgerStore
+  readonly #self: PublicKey
+  readonly #log: Logger
+  readonly #listeners: LedgerListener[] = []
+  #agreed: ConsensusConfig
+
+  constructor(ledgers: LedgerStore, agreed: ConsensusConfig, dates: ConfigDates, self: PublicKey, log: Logger) {
+    this.dates = dates
+    this.#ledgers = ledgers
+    this.#agreed = agreed
+    this.#self = self
+    this.#log = log
+  }
+
+  /** The config in force for the next ledger. */
+  get agreed(): ConsensusConfig {
+    return this.#agreed
+  }
+
+  isValidator(key: PublicKey): boolean {
+    return this.#agreed.unl.includes(key)
+  }
+
+  addListeners(...listeners: LedgerListener[]): void {
+    this.#listeners.push(...listeners)
+  }
+
+  async append(ledger: Ledger, certificate: Certificate, beganMs: number): Promise<void> {
+    const { seq } = ledger.header
+    await this.#ledgers.append(ledger, certificate, { sync: true })
+    if (ledger.config !== null) {
+      this.dates.note(ledger.header, ledger.config)
+      this.#adoptConfig(ledger.config, seq)
+    }
+    for (const listener of this.#listeners) await listener.ledgerClosed(ledger, beganMs, certificate)
+    this.#log.debug({ seq, inputs: ledger.inputs.length, users: ledger.users.length }, `ledger ${seq} closed`)
+  }
+
+  #adoptConfig(config: ConsensusConfig, seq: number): void {
+    const wasValidator = this.isValidator(this.#self)
+    const changed = listChanges(this.#agreed, config).join(', ')
+    this.#agreed = config
+    const role = wasValidator ? 'an observer' : 'a validator'
+    const change = this.isValidator(this.#self) === wasValidator ? '' : `; this node is ${role} from now on`
+    this.#log.info(`ledger ${seq} changes the config: ${changed}${change}`)
+  }
+}

@@ -1,0 +1,49 @@
+/** The dependencies of `ConsensusDriver`. They have a file of their own because `Effects` needs them too. */
+
+import type { Logger } from 'pino'
+import type { Signer } from '../../../base/crypto/index.js'
+import type { ConfigApproval, ConsensusConfig, ExecutionResult, Hash, PublicKey } from '../../../base/model/index.js'
+import type { AbstentionReason } from '../../../consensus/abstention.js'
+import type { LedgerTip } from '../../../consensus/close-ledger.js'
+import type { Timeouts } from '../../../consensus/events.js'
+import type { Lifecycle } from '../lifecycle.js'
+import type { Chain } from './chain.js'
+import type { Journal } from './journal.js'
+import type { ProposalContent } from './proposal-content.js'
+import type { ProposalPool } from './proposal-pool.js'
+
+export interface ConsensusDriverOptions {
+  networkId: Hash
+  signer: Signer
+  chain: Pick<Chain, 'agreed' | 'append'>
+  tip: LedgerTip
+  journal: Journal
+  /** Reasons not to vote that were found at startup. The driver adds those that follow from the journal's records. */
+  abstentionReasons: readonly AbstentionReason[]
+  pool: ProposalPool
+  peers: {
+    readonly relaysGossip: boolean
+    publish(topic: 'consensus', bytes: Uint8Array, resend: boolean, deferred?: readonly PublicKey[]): void
+    repeatTo(peer: PublicKey, bytes: Uint8Array): void
+    /** Gives null for a peer that is not connected, or not measured yet. */
+    roundTripMs?(peer: PublicKey): number | null
+  }
+  approvals: {
+    readonly own: ConfigApproval[]
+    hear(validator: PublicKey, seq: number, approvals: ConfigApproval[]): void
+  }
+  lifecycle: Pick<Lifecycle, 'fail'>
+  log: Logger
+  timeouts?: Timeouts
+  wireOf?: (config: ConsensusConfig) => number
+  maxGossipBytes: number
+}
+
+/** The parts that are built after the driver, because they feed it as well. */
+export interface DriverPartners {
+  source: { compose(seq: number): ProposalContent }
+  /** The time for a proposal. The default is this machine's clock. */
+  time?: { now(): number }
+  executor: { resultCertain(seq: number, result: ExecutionResult): void }
+  catchUp: { hear(seq: number, peer: PublicKey): void; isBehind(peer: PublicKey): boolean }
+}

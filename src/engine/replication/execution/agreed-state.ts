@@ -1,0 +1,71 @@
+/**
+ * Tells the read service which version of the state it may use: the newest one that is both agreed and on this node's
+ * disk. The executor updates it.
+ *
+ * That is usually the committed state. It can be one execution ahead, when the validators' attestations have made a
+ * result certain before the next ledger records it. Users are answered at that moment, and their next read must see the
+ * effect.
+ */
+
+import type { Hash, Ledger } from '../../../base/model/index.js'
+import { type DirNode, rootOf, type StateStore } from '../../state/index.js'
+import type { Run } from './run.js'
+
+/** A place in the chain. A state at this place includes the executions of all ledgers up to this number and time. */
+export interface Position {
+  seq: number
+  timeMs: number
+}
+
+/** An agreed state, with what a contract needs to run on it. */
+export interface StateVersion extends Position {
+  root: Hash
+  tree: DirNode
+  configHash: Hash
+  /** The newest ledger when this state became known as agreed. */
+  ledger: { seq: number; lcl: Hash; timeMs: number }
+}
+
+export class AgreedState {
+  onChange: () => void = () => {}
+  /** Called together with `onChange`. It wakes the reads that wait for a given ledger before they ask for a replica. */
+  onAdvance: () => void = () => {}
+  readonly #state: StateStore
+  #current: StateVersion | null = null
+
+  constructor(state: StateStore) {
+    this.#state = state
+  }
+
+  /** Null until the executor has matched the state on disk to a ledger. */
+  get current(): StateVersion | null {
+    return this.#current
+  }
+
+  /** Call this when the state on which `next` builds has been committed. */
+  committed(next: Ledger): void {
+    const { seq, timeMs, result } = next.header
+    if (this.#state.committedRoot !== result.stateRoot) return
+    // Ledger times rise strictly, from 0 at the genesis.
+    this.#set(next, { seq: seq - 1, timeMs: Math.max(0, timeMs - 1) }, result.stateRoot, this.#state.committedTree)
+  }
+
+  /**
+   * Call this when the next ledger is certain to agree on this run, whose uncommitted files are in the state directory.
+   */
+  certain({ ledger, result }: Run): void {
+    const tree = this.#state.scannedTree
+    // During a repair, the state directory passes through other states.
+    if (tree === undefined || rootOf(tree) !== result.stateRoot) return
+    // A state that comes with a new config is of use only when that config is in force.
+    if (result.configHash !== ledger.header.result.configHash) return
+    this.#set(ledger, ledger.header, result.stateRoot, tree)
+  }
+
+  #set({ hash, header }: Ledger, { seq, timeMs }: Position, root: Hash, tree: DirNode): void {
+    const ledger = { seq: header.seq, lcl: hash, timeMs: header.timeMs }
+    this.#current = { seq, timeMs, root, tree, configHash: header.result.configHash, ledger }
+    this.onChange()
+    this.onAdvance()
+  }
+}

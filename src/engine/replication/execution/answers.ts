@@ -1,0 +1,172 @@
+/**
+ * Delivers the outcome of each executed ledger: outputs and notices go to the connected users, and the services for
+ * signed requests, events and output proofs are notified.
+ *
+ * The same ledger can be reported several times: early when its result is certain, again when the next ledger agrees on
+ * it, and again after a restart. The services tolerate repeats. Connected users must get each output at most once,
+ * which the delivered mark and the ledger's execution record ensure.
+ */
+
+import { splitOutput } from '../../../base/codec/index.js'
+import type { Hash, Ledger, PublicKey, UserOutput } from '../../../base/model/index.js'
+import { hasSession } from '../../../base/model/inputs/index.js'
+import { usersOutputsOf } from '../../../base/model/reserved-keys.js'
+import { workOf } from '../../../base/model/retry.js'
+import type { UserNotice } from '../../../base/model/user-notice.js'
+import type { Executions } from '../../ledger/index.js'
+import type { ConnectedUsers } from '../connected-users.js'
+import type { Chain } from '../driver/chain.js'
+import type { DeliveredMark } from './delivered.js'
+import { RecordedAnswers } from './ledger-requests.js'
+
+/** The agreed outcome of a ledger's execution. */
+export type Settlement =
+  | { status: 'ok'; ledger: Ledger; outputs: UserOutput[]; stateRoot: Hash }
+  | { status: 'state-only'; ledger: Ledger; stateRoot: Hash }
+  | { status: 'failed'; ledger: Ledger; reason: string }
+  | { status: 'void'; ledger: Ledger }
+  /** The execution had no effect, and a later ledger runs its inputs again. */
+  | { status: 'repeated'; ledger: Ledger }
+
+interface Users {
+  readonly server: Pick<ConnectedUsers, 'deliver' | 'notify' | 'users'> | null
+  /** The users have been sent all that this ledger has for them. */
+  answered?(seq: number): void
+}
+
+/** The agreed or certain result of one execution. Only an execution with the status `ok` has outputs. */
+export interface SettledOutputs {
+  seq: number
+  stateRoot: Hash
+  outputs: UserOutput[]
+}
+
+export interface AnswersOptions {
+  users: Users
+  /** Serves the users on `hpport`, whose outputs wait for the validators' signatures. */
+  proofs: {
+    settled(result: SettledOutputs): void
+    deliver(result: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[]
+  }
+  /** Serves the callers who wait for signed requests. It is notified on every call of `give`, including repeats. */
+  requests?: { settled(settlement: Settlement, answers: RecordedAnswers | null): void }
+  /** Serves the event subscribers. It is also notified on every call of `give`. */
+  events?: { settled(settlement: Settlement): void }
+  chain: Pick<Chain, 'agreed'>
+}
+
+export class Answers {
+  readonly #options: AnswersOptions
+  readonly #executions: Executions
+  readonly #mark: DeliveredMark
+  readonly #markAtStartMs: number
+  /** A ledger is usually given twice in a row, with the same outputs. */
+  #last: WeakRef<RecordedAnswers> | undefined
+
+  constructor(options: AnswersOptions, executions: Executions, mark: DeliveredMark) {
+    this.#options = options
+    this.#executions = executions
+    this.#mark = mark
+    this.#markAtStartMs = mark.timeMs
+  }
+
+  get hasUsers(): boolean {
+    return (this.#options.users.server?.users().length ?? 0) > 0
+  }
+
+  connectedUsers(): Set<PublicKey> {
+    return new Set(this.#options.users.server?.users().map(({ key }) => key))
+  }
+
+  /**
+   * Callers may give the same ledger again, and in any order.
+   *
+   * @param audience limits the answer to these users
+   */
+  async give(settlement: Settlement, audience: ReadonlySet<PublicKey> | null = null): Promise<void> {
+    const { ledger } = settlement
+    const { timeMs } = ledger.header
+    this.#options.proofs.settled(resultOf(settlement))
+    const { requests, events } = this.#options
+    const recorded = settlement.status === 'ok' ? this.#openAnswers(ledger, settlement.outputs) : null
+    requests?.settled(settlement, recorded)
+    events?.settled(settlement)
+    if (workOf(ledger).length === 0 && outputsOf(settlement).length === 0) return
+    // An earlier process may have answered this ledger, even if its execution record has since been lost.
+    if (timeMs <= this.#markAtStartMs) return
+    // A ledger beyond the mark has certainly not been answered, so it is sent without waiting for the store's record.
+    const send = () => this.#send(settlement, recorded, (user) => audience?.has(user) ?? true)
+    const notified = this.#mark.take(timeMs) ? send() : null
+    await this.#executions.answerOnce(ledger, () => notified ?? send())
+  }
+
+  #openAnswers(ledger: Ledger, outputs: UserOutput[]): RecordedAnswers | null {
+    const last = this.#last?.deref()
+    if (last?.outputs === outputs) return last
+    const recorded = RecordedAnswers.open(ledger, this.#options.chain.agreed, outputs)
+    if (recorded !== null) this.#last = new WeakRef(recorded)
+    return recorded
+  }
+
+  /** @returns the users who were sent anything */
+  #send(settlement: Settlement, recorded: RecordedAnswers | null, mayHear: (user: PublicKey) => boolean): PublicKey[] {
+    const { users, proofs, chain } = this.#options
+    const { server } = users
+    users.answered?.(settlement.ledger.header.seq)
+    if (server === null || settlement.status === 'repeated') return []
+    const { ledger } = settlement
+    // Clients take any other status than `ok` as a sign that the inputs had no effect, and may send them again.
+    const status = settlement.status === 'state-only' ? 'ok' : settlement.status
+    const loss = lossOf(settlement)
+    const notified = new Set(proofs.deliver(resultOf(settlement), mayHear))
+    for (const output of outputsOf(settlement)) {
+      const { user } = output
+      if (!mayHear(user)) continue
+      const content = recorded?.restOf(output) ?? output.content
+      if (content.length === 0) continue
+      for (const message of splitOutput(content, chain.agreed))
+        if (server.deliver(user, message) > 0) notified.add(user)
+    }
+    for (const [user, ids] of inputIdsByUser(ledger)) {
+      if (!mayHear(user)) continue
+      if (loss !== null && server.notify(user, loss) > 0) notified.add(user)
+      // This notice comes last, because clients take it as the end of what these inputs have caused.
+      if (server.notify(user, { notice: 'inputs_settled', seq: ledger.header.seq, status, ids }) > 0) notified.add(user)
+    }
+    return [...notified]
+  }
+}
+
+function outputsOf(settlement: Settlement): UserOutput[] {
+  return settlement.status === 'ok' ? usersOutputsOf(settlement.outputs) : []
+}
+
+function resultOf(settlement: Settlement): SettledOutputs {
+  const { seq, result } = settlement.ledger.header
+  const { stateRoot } = 'stateRoot' in settlement ? settlement : result
+  return { seq, stateRoot, outputs: outputsOf(settlement) }
+}
+
+/** The notice that says why there are no outputs. */
+function lossOf(settlement: Settlement): UserNotice | null {
+  const { seq } = settlement.ledger.header
+  if (settlement.status === 'ok' || settlement.status === 'repeated') return null
+  if (settlement.status === 'state-only') {
+    const reason = 'the inputs took effect, but the nodes did not agree on the outputs'
+    return { notice: 'outputs_dropped', seq, reason }
+  }
+  return settlement.status === 'void'
+    ? { notice: 'ledger_void', seq, reason: 'the nodes did not agree on a result: it has no effect' }
+    : { notice: 'execution_failed', seq, reason: settlement.reason }
+}
+
+/** Batches of signed requests are left out, because their senders get an outcome instead of notices. */
+function inputIdsByUser(ledger: Ledger): Map<PublicKey, Hash[]> {
+  const ids = new Map<PublicKey, Hash[]>()
+  for (const { user, id } of workOf(ledger).filter(hasSession)) {
+    const own = ids.get(user)
+    if (own === undefined) ids.set(user, [id])
+    else own.push(id)
+  }
+  return ids
+}

@@ -1,0 +1,169 @@
+/**
+ * Restarts an adapted server on all nodes at the same ledger.
+ *
+ * An adapted server is an unmodified program that runs as the contract. Its runtime seeds its random generators at
+ * startup, from the ledger in which it starts. If one node restarts the server alone, for example after a reboot, its
+ * generators differ from everybody else's, and so do its results from then on. Copying the state does not help.
+ *
+ * That node therefore submits a special signed batch, and every node restarts the server in the ledger that runs it.
+ * Logs and the wire call this a "common start". See protocols/agreed-world.md.
+ * - Only nodes can ask, because the batch is signed with a key derived from a recent ledger's secret.
+ * - The decision depends only on the ledgers, so all nodes, and later replays, restart at the same ledger.
+ * - At most six restarts happen per minute of ledger time. A further request waits for the next minute.
+ */
+
+import type { Logger } from 'pino'
+import { ledgerSecretOf } from '../../../base/codec/ledger-secret.js'
+import { decodeRequestBatch, encodeRequestBatch, REQUEST_BATCH } from '../../../base/codec/request-batch.js'
+import { createKeyPair, type KeyPair, Signer, taggedHash } from '../../../base/crypto/index.js'
+import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../../../base/model/index.js'
+import { workOf } from '../../../base/model/retry.js'
+import { pause } from '../../../base/util/pause.js'
+import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
+import type { ContractRunner } from '../../../contract/index.js'
+import { type LedgerStore, orNull } from '../../ledger/index.js'
+
+const KEY_DOMAIN = 'hp-p2p/common-start/1'
+const MESSAGE = /^hp-p2p common start (\d{16})$/
+const messageOf = (seq: number): Buffer => Buffer.from(`hp-p2p common start ${String(seq).padStart(16, '0')}`)
+const MESSAGE_AT = REQUEST_BATCH.headBytes + REQUEST_BATCH.lengthBytes
+const BATCH_BYTES = MESSAGE_AT + messageOf(0).length
+export const ASK_LIFE_MS = 60_000
+/**
+ * Limits this node's requests. If it differs for another reason, such as its runtime's version, restarts will never
+ * help.
+ */
+const ASKS = { perSecond: 1 / 60, burst: 6 }
+/** A Byzantine node can ask as often as it likes. Further requests wait for the next minute of ledger time. */
+const STARTS_PER_MINUTE = 6
+const MINUTE_MS = 60_000
+const WAIT_MS = 5000
+const POLL_MS = 5
+
+/** The part of `BatchIntake` that is needed to submit a batch. */
+interface Intake {
+  offer(
+    user: PublicKey,
+    content: Uint8Array,
+    signature: Uint8Array,
+    origin: string
+  ): { status: 'refused'; reason: string } | { status: 'queued' | 'taken' | 'expired' | 'unknown'; id: Hash }
+  statusOf(id: Hash, expiryMs: number): { status: string }
+}
+
+export interface CoordinatedRestartOptions {
+  networkId: Hash
+  runner: Pick<ContractRunner, 'needsCoordinatedRestart'>
+  ledgers: Pick<LedgerStore, 'header' | 'tip'>
+  users: { batches: Intake }
+  signal: AbortSignal
+  log: Logger
+}
+
+/** Only nodes know a ledger's secret, so no user can sign with this key. */
+function keysOf(header: LedgerHeader): KeyPair | null {
+  const secret = ledgerSecretOf(header)
+  if (secret === undefined) return null
+  return createKeyPair(Buffer.from(taggedHash(KEY_DOMAIN, Buffer.from(secret, 'hex')), 'hex'))
+}
+
+/** Decides from the ledgers alone at which of them all nodes restart the server, so that a replay can do the same. */
+export class StartRequests {
+  #minute = 0
+  #starts = 0
+  #isWaiting = false
+  /** A ledger may be executed twice, and counts once. */
+  #last = { seq: -1, isDue: false }
+
+  constructor(private readonly headerOf: (seq: number) => Promise<LedgerHeader | null>) {}
+
+  /** Call this for each ledger that is executed, in their order. */
+  async isDue(ledger: Ledger): Promise<boolean> {
+    const { seq, timeMs } = ledger.header
+    if (seq === this.#last.seq) return this.#last.isDue
+    const minute = Math.floor(timeMs / MINUTE_MS)
+    if (minute !== this.#minute) {
+      this.#minute = minute
+      this.#starts = 0
+    }
+    for (const input of workOf(ledger))
+      this.#isWaiting ||= input.content.length === BATCH_BYTES && (await this.#isRestartRequest(input, seq))
+    const isDue = this.#isWaiting && this.#starts < STARTS_PER_MINUTE
+    if (isDue) {
+      this.#isWaiting = false
+      this.#starts += 1
+    }
+    this.#last = { seq, isDue }
+    return isDue
+  }
+
+  async #isRestartRequest({ kind, user, content }: LedgerInput, ledgerSeq: number): Promise<boolean> {
+    const seq = MESSAGE.exec(Buffer.from(content.subarray(MESSAGE_AT)).toString('latin1'))?.[1]
+    if (kind !== 'batch' || seq === undefined || Number(seq) >= ledgerSeq) return false
+    const header = await this.headerOf(Number(seq))
+    // A former operator still knows the old secrets, so a secret serves only for a short time.
+    if (header === null || decodeRequestBatch(content).expiryMs > header.timeMs + ASK_LIFE_MS) return false
+    return keysOf(header)?.publicKey === user
+  }
+}
+
+export class CoordinatedRestart {
+  readonly #options: CoordinatedRestartOptions
+  readonly #asks = new TokenBucket(ASKS.perSecond, ASKS.burst)
+  readonly #requests: StartRequests
+  /** When this node started into a running network. Null once it has asked for a restart for that reason. */
+  #arrivedMs: number | null = null
+
+  constructor(options: CoordinatedRestartOptions) {
+    this.#options = options
+    this.#requests = new StartRequests((seq) => orNull(options.ledgers.header(seq)))
+  }
+
+  /** True if all nodes restart the server for this ledger. */
+  async isDue(ledger: Ledger): Promise<boolean> {
+    if (!(await this.#requests.isDue(ledger))) return false
+    this.#options.log.info(`all nodes start the server anew for ledger ${ledger.header.seq}, as one of them has asked`)
+    return true
+  }
+
+  /** Call this when the node starts with ledgers of its own. The other nodes' servers may be running then. */
+  noteArrival(nowMs: number): void {
+    this.#arrivedMs = nowMs
+  }
+
+  /**
+   * Call this after each execution. A node that has just started asks for a restart as soon as it has caught up. If it
+   * waited until a result differed, a quorum that depends on this node would lose the request with that result.
+   */
+  async askOnArrival({ seq, timeMs }: LedgerHeader): Promise<void> {
+    if (this.#arrivedMs === null || timeMs < this.#arrivedMs || seq !== this.#options.ledgers.tip().seq) return
+    this.#arrivedMs = null
+    await this.ask(seq)
+  }
+
+  /**
+   * Asks all nodes to restart the server. Call this when the result of ledger `seq` has differed here, before the
+   * agreed state is copied. In a busy network, it waits for the ledger that includes the request. The state is then
+   * copied while the others restart their servers, and need not be copied a second time.
+   */
+  async ask(seq: number): Promise<void> {
+    const { runner, ledgers, users, networkId, signal, log } = this.#options
+    if (!runner.needsCoordinatedRestart || !this.#asks.take()) return
+    const header = await orNull(ledgers.header(ledgers.tip().seq))
+    const keys = header && keysOf(header)
+    if (header === null || keys === null) return
+    // Nodes that ask at the same ledger make the same batch, which ledgers take once.
+    const signer = new Signer(keys)
+    const expiryMs = header.timeMs + ASK_LIFE_MS
+    const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
+    const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw: false, messages: [messageOf(header.seq)] })
+    const offered = users.batches.offer(signer.publicKey, content, signer.sign(content), 'this node')
+    if (offered.status === 'refused') return log.info(`this node cannot ask for a common start: ${offered.reason}`)
+    log.info('this node asks all nodes to start the server anew, so that its generators agree again')
+    // An idle network closes no ledger until this node proposes, which it cannot do without the state.
+    const isBusy = ledgers.tip().seq > seq + 1
+    const endMs = performance.now() + (isBusy ? WAIT_MS : 0)
+    const isOpen = () => users.batches.statusOf(offered.id, expiryMs).status === 'open'
+    while (!signal.aborted && performance.now() < endMs && isOpen()) await pause(POLL_MS, signal)
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * The dependencies and monitoring types of `Executor`. They have a file of their own because `LedgerRuns` needs them
+ * too.
+ */
+
+import type { Logger } from 'pino'
+import type { Hash, Ledger, LedgerHeader } from '../../../base/model/index.js'
+import type { ProgramFault } from '../../../base/model/program-fault.js'
+import type { ContractRunner, Execution } from '../../../contract/index.js'
+import type { NodeConfig } from '../../config/index.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { PendingInputs } from '../../mempool/pending-inputs.js'
+import type { StateStore } from '../../state/index.js'
+import type { ConsensusDriver } from '../driver/consensus-driver.js'
+import type { Lifecycle } from '../lifecycle.js'
+import type { Answers } from './answers.js'
+import type { Backlog } from './backlog.js'
+import type { CoordinatedRestartOptions } from './coordinated-restart.js'
+import type { FastForward } from './fast-forward.js'
+import type { Run } from './run.js'
+import type { StateRepair } from './state-repair.js'
+
+export type Installed = Pick<Execution, 'program'>
+
+export interface LastExecution {
+  seq: number
+  status: 'ok' | 'failed'
+  reason: string | null
+  durationMs: number
+  faults?: ProgramFault[]
+  nextJobMs?: number
+}
+
+/** The hooks through which monitoring is notified of each run of the contract. */
+export interface ExecutionObserver {
+  executed(execution: LastExecution): void
+  /** The network has agreed on another result than this node's. */
+  differed(seq: number): void
+}
+
+export interface ExecutorOptions extends Pick<CoordinatedRestartOptions, 'networkId' | 'users'> {
+  config: NodeConfig
+  ledgers: LedgerStore
+  state: StateStore
+  runner: ContractRunner
+  /** Puts a program into bin/, or returns null if it cannot yet. Without this part, every ledger runs the original. */
+  programs?: { prepare(hash: Hash | undefined): Promise<Installed | null> }
+  /** Wraps each execution, to record why a newly deployed program fails in its trial ledger. */
+  trials?: { watch(ledger: Ledger, execute: () => Promise<Run | null>): Promise<Run | null> }
+  backlog: Backlog
+  stateRepair: StateRepair
+  driver: ConsensusDriver
+  /** Measures how long a ledger takes until it is executed and answered. */
+  pending: PendingInputs
+  answers: Answers
+  fastForward: FastForward
+  /** Sees each run before it is committed or rolled back. */
+  differences?: { settling(run: Run, agreed: LedgerHeader['result']): Promise<void> }
+  /** Notified of each ledger while the state that it builds on is the committed one. */
+  checkpoints?: { executing(header: LedgerHeader): void }
+  /** Hears from each new run when the next scheduled job is due. */
+  jobClock?: { executed(run: Run): void }
+  lifecycle: Lifecycle
+  log: Logger
+}

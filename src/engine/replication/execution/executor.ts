@@ -1,0 +1,354 @@
+/**
+ * Executes closed ledgers in order, and keeps the local state equal to the agreed one.
+ *
+ * Consensus agrees on results one ledger late. Ledger N fixes the inputs, each node executes it and proposes its
+ * result, and the header of ledger N + 1 records the result that the validators agreed on. A run therefore stays
+ * uncommitted until the next ledger settles it:
+ * - If the agreed result is this node's, the state is committed and the users are answered.
+ * - If the execution failed, was void (no result had enough support) or will be retried, the state is rolled back.
+ * - If another result was agreed, the ledger is executed once more. If it still differs, the state is copied from
+ *   peers.
+ *
+ * Each step thus settles run N - 1 and then executes ledger N. At most one run is unsettled, and a ledger only runs on
+ * the state that its header names. Users may be answered before the settlement, but only when consensus reports the
+ * result as certain. When the backlog is long, the executor copies a newer state and fast-forwards to it.
+ */
+
+import type { AgreedResult, ExecutionResult, Ledger, PublicKey } from '../../../base/model/index.js'
+import { workOf } from '../../../base/model/retry.js'
+import { LOG_EVENT } from '../../../base/util/log-events.js'
+import { NodeError } from '../../../base/util/node-error.js'
+import { pause } from '../../../base/util/pause.js'
+import { isDamage, orNull } from '../../ledger/index.js'
+import type { LedgerListener } from '../driver/chain.js'
+import { readToExecute } from '../driver/read-chain.js'
+import { AgreedState } from './agreed-state.js'
+import { CoordinatedRestart } from './coordinated-restart.js'
+import { lostIn, spentIn } from './costs.js'
+import type { ExecutionObserver, ExecutorOptions, LastExecution } from './executor-options.js'
+import { describeRetry, Failures } from './failures.js'
+import { LedgerRuns } from './ledger-runs.js'
+import { commitIfAgreed, findFirstToExecute, findUncommittedRun } from './resume.js'
+import { describeResult, isConfirmed, isSame, mayCommit, type Run } from './run.js'
+import { isStateError } from './state-repair.js'
+
+export type { ExecutionObserver, ExecutorOptions, LastExecution }
+
+const REPAIR_RETRY_MS = 2000
+
+export class Executor implements LedgerListener {
+  readonly failures = new Failures()
+  readonly agreedState: AgreedState
+  observer: ExecutionObserver | null = null
+  /** True if the network has agreed with the last settled run of the contract here. */
+  isInAgreement = false
+  readonly #options: ExecutorOptions
+  readonly #signal: AbortSignal
+  readonly #coordinatedRestart: CoordinatedRestart
+  readonly #runs: LedgerRuns
+  /** The last run, until the next ledger settles it. */
+  #unsettled: Run | null = null
+  /** The users who may get the early answer of that run; null for all who are connected by then. */
+  #audience: ReadonlySet<PublicKey> | null = null
+  /** The newest result that consensus has reported as certain, ahead of the ledger that records it. */
+  #certain: { seq: number; result: ExecutionResult } | null = null
+  #working: Promise<void> | null = null
+  /** The work from `betweenLedgers` that runs when the current step has finished. */
+  #pendingWork: (() => Promise<void>) | null = null
+  #nextFastForwardMs = 0
+  #diverged: string | null = null
+
+  constructor(options: ExecutorOptions) {
+    this.#options = options
+    this.agreedState = new AgreedState(options.state)
+    this.#signal = options.lifecycle.signal
+    this.#coordinatedRestart = new CoordinatedRestart({ ...options, signal: this.#signal })
+    this.#runs = new LedgerRuns(options, this.#coordinatedRestart, this)
+  }
+
+  get lastExecution(): LastExecution | null {
+    return this.#runs.lastExecution
+  }
+  /** Why this node lacks the agreed state, or null. */
+  get diverged(): string | null {
+    return this.#diverged
+  }
+
+  /** True if the last execution had no inputs, has done something or failed, and waits for a ledger to agree on that. */
+  get hasUnagreedIdleEffect(): boolean {
+    if (this.#unsettled === null) return false
+    const { ledger, result, outputs } = this.#unsettled
+    if (workOf(ledger).length > 0) return false
+    const isStateChanged = result.stateRoot !== ledger.header.result.stateRoot
+    return result.status !== 'ok' || isStateChanged || outputs.length > 0 || result.config !== undefined
+  }
+
+  /** Continues from the state on disk. Ledgers that close meanwhile wait in the backlog. */
+  async start(): Promise<void> {
+    const { ledgers, state, backlog, fastForward, log } = this.#options
+    ledgers.holdFrom(0)
+    const tip = ledgers.tip().seq
+    if (tip > 0) this.#coordinatedRestart.noteArrival(Date.now())
+    // A store that has only the header of its tip copies the state of a later ledger.
+    if (tip > 0 && tip < ledgers.first()) {
+      backlog.startAt(tip + 1, tip)
+      return this.#wake()
+    }
+    const run = await findUncommittedRun(ledgers, state)
+    if (run === null) await commitIfAgreed(ledgers, state)
+    const first = run?.ledger.header.seq ?? (await findFirstToExecute(ledgers, state))
+    // A node that joins a network with first data has no state yet, and nothing is wrong with it.
+    if (first === null && tip === 0) log.info("the network's first data is not here yet: it is copied from peers")
+    else if (first === null)
+      log.error('the state directory holds no agreed state of the kept ledgers: it is copied from peers')
+    fastForward.resume(first ?? tip)
+    backlog.startAt(first ?? tip, tip)
+    if (run !== null) {
+      this.agreedState.committed(run.ledger)
+      this.#report(run)
+    }
+    this.#wake()
+  }
+
+  ledgerClosed(ledger: Ledger): void {
+    this.#options.backlog.add(ledger)
+    this.#wake()
+  }
+
+  /** Every possible next ledger agrees on this result of ledger `seq`, so the users need not wait for that ledger. */
+  resultCertain(seq: number, result: ExecutionResult): void {
+    this.#certain = { seq, result }
+    this.#answerIfCertain()
+  }
+
+  /**
+   * Runs `work` while no ledger is settled or executed, for one caller at a time. An error of `work` stops the node.
+   * Resolves after the work, or as soon as `signal` is aborted.
+   */
+  betweenLedgers(work: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      if (signal.aborted) return resolve()
+      const done = (): void => {
+        signal.removeEventListener('abort', done)
+        resolve()
+      }
+      signal.addEventListener('abort', done)
+      this.#pendingWork = () => work().finally(done)
+      this.#wake()
+    })
+  }
+
+  async stop(): Promise<void> {
+    const { runner, ledgers, lifecycle } = this.#options
+    await runner.stop()
+    await this.#working
+    const { unfinished } = this.#runs
+    // Attempts are counted on disk, so that an execution that crashes the node is not repeated forever. A clean stop is
+    // not the execution's fault, so its attempt is withdrawn.
+    if (unfinished !== null && !lifecycle.hasFailed) await ledgers.executions.withdraw(unfinished)
+  }
+
+  #wake(): void {
+    const { backlog } = this.#options
+    if (this.#working !== null || this.#signal.aborted || backlog.next === null) return
+    const pendingWork = this.#pendingWork
+    this.#pendingWork = null
+    if (pendingWork === null && backlog.size === 0) return
+    // After a failure `#working` stays set, and nothing more is executed.
+    this.#working = (pendingWork?.() ?? this.#step()).then(
+      () => {
+        this.#working = null
+        this.#wake()
+      },
+      (error: unknown) => this.#options.lifecycle.fail(error)
+    )
+  }
+
+  /** Executes the next ledger, or copies a newer state and fast-forwards the backlog to it. */
+  async #step(): Promise<void> {
+    const { backlog } = this.#options
+    await backlog.yieldToCatchUp()
+    const seq = backlog.next as number
+    const unanswered = this.#unsettled?.ledger.header.seq ?? seq
+    if (backlog.isTooLong() && performance.now() >= this.#nextFastForwardMs) {
+      if (await backlog.tryCopy((limit) => this.#fastForwardTo(unanswered, limit))) return
+      this.#nextFastForwardMs = performance.now() + REPAIR_RETRY_MS
+    }
+    this.#signal.throwIfAborted()
+    const ledger = backlog.take(seq) ?? (await this.#read(seq))
+    if (ledger === null) return await this.#awaitAgreedState(unanswered)
+    backlog.began()
+    if (!(await this.#settle(ledger))) return await this.#awaitAgreedState(unanswered)
+    this.agreedState.committed(ledger)
+    this.#options.checkpoints?.executing(ledger.header)
+    await this.#options.stateRepair.noteSettled(backlog)
+    const run = await orNull(this.#runs.execute(ledger, false))
+    // There is no run if the previous ledger is damaged or the program has not been fetched yet. Both are remedied in
+    // the background.
+    if (run === null) await pause(REPAIR_RETRY_MS, this.#signal)
+    else {
+      this.#options.jobClock?.executed(run)
+      this.#report(run)
+    }
+  }
+
+  /** @returns null for a damaged ledger */
+  async #read(seq: number): Promise<Ledger | null> {
+    try {
+      const ledger = await readToExecute(this.#options.ledgers, seq)
+      // The store has skipped ahead, because no peer kept the next ledger.
+      if (ledger === null) throw new NodeError(`ledger ${seq}, which is to be executed, is gone`, { restart: true })
+      return ledger
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      this.#options.log.warn(`ledger ${seq} cannot be executed: ${error.message}`)
+      return null
+    }
+  }
+
+  /** Hands a result to consensus, for the next proposal. */
+  #report(run: Run): void {
+    const { ledgers, backlog, answers, pending, driver, fastForward } = this.#options
+    const { seq } = run.ledger.header
+    this.#signal.throwIfAborted()
+    this.#unsettled = run
+    // Another node may answer well before this one. A user who moves here in between must not be answered again.
+    this.#audience = driver.isDeferring ? answers.connectedUsers() : null
+    backlog.executed(seq, { isSkipped: run.isSkipped, isFetching: fastForward.isFetching })
+    ledgers.holdFrom(seq)
+    if (seq === ledgers.tip().seq) pending.ledgerExecuted()
+    pending.time.executed(spentIn(run))
+    driver.executed(seq, run.result)
+    this.#answerIfCertain()
+  }
+
+  // Settling
+
+  #answerIfCertain(): void {
+    const { ledgers, answers, pending, lifecycle } = this.#options
+    if (this.#signal.aborted || this.#unsettled === null) return
+    const { ledger, result, outputs } = this.#unsettled
+    const isAwaited = outputs.length > 0 || (workOf(ledger).length > 0 && result.status === 'ok')
+    if (ledger.header.seq !== this.#certain?.seq || !isAwaited || !isSame(result, this.#certain.result)) return
+    this.agreedState.certain(this.#unsettled)
+    answers
+      .give({ status: 'ok', ledger, outputs, stateRoot: result.stateRoot }, this.#audience)
+      .catch((error: unknown) => lifecycle.fail(error))
+    if (ledger.header.seq === ledgers.tip().seq) pending.usersAnswered()
+  }
+
+  /** Applies what `next` agrees on to the run before it. @returns false when the agreed state must be copied */
+  async #settle(next: Ledger): Promise<boolean> {
+    const { state, stateRepair, answers, log } = this.#options
+    const agreed = next.header.result
+    const run = this.#unsettled
+    this.#unsettled = null
+    if (stateRepair.isDamaged) return false
+    if (run === null) return state.committedRoot === agreed.stateRoot
+    await this.#options.differences?.settling(run, agreed)
+    const { ledger, result, reason } = run
+    const { seq } = ledger.header
+    this.#options.pending.costs.record(lostIn(run, next.header))
+    if (!run.isSkipped) this.isInAgreement = isConfirmed(result, agreed)
+    if (this.#certain?.seq === seq && !isConfirmed(this.#certain.result, agreed))
+      log.error(
+        `the answers of ledger ${seq} may be false: all validators reported its result, and several took that back`
+      )
+    if (next.header.retry?.repeats) {
+      log.info(describeRetry(seq, next))
+      await answers.give({ status: 'repeated', ledger })
+      return stateRepair.rollBack()
+    }
+    if (!run.isSkipped && !isSame(result, agreed)) await stateRepair.reread()
+    if (stateRepair.isDamaged) return false
+    if (agreed.status === 'void') {
+      if (reason === null) this.failures.failed(seq, 'void: the nodes did not agree on a result')
+      log.warn(
+        { event: LOG_EVENT.ledgerVoid },
+        `execution of ledger ${seq} is void: too few validators had the same result, so its changes and outputs are discarded`
+      )
+      await answers.give({ status: 'void', ledger })
+      return await stateRepair.rollBack()
+    }
+    if (agreed.status === 'state-only')
+      log.warn(
+        { event: LOG_EVENT.outputsDropped },
+        `the outputs of ledger ${seq} are dropped: the nodes agreed on its state, and not on its outputs`
+      )
+    if (!isConfirmed(result, agreed)) {
+      const ours = describeResult(result)
+      const theirs = describeResult(agreed)
+      log.warn({ event: LOG_EVENT.outvoted }, `our result of ledger ${seq} (${ours}) is not the agreed one (${theirs})`)
+      this.observer?.differed(seq)
+    }
+    if (await this.#commit(run, agreed)) return true
+    const isRolledBack = await stateRepair.rollBack()
+    if (agreed.status === 'failed')
+      await answers.give({ status: 'failed', ledger, reason: reason ?? 'failed on most nodes' })
+    if (agreed.status === 'failed' || !isRolledBack) return isRolledBack
+    // A limit, a crash or an outside write to the state may have hit this node alone, so one retry is worthwhile.
+    const retry = await orNull(this.#runs.execute(ledger, true))
+    if (retry !== null && (await this.#commit(retry, agreed))) return true
+    await stateRepair.rollBack()
+    await this.#coordinatedRestart.ask(seq)
+    return false
+  }
+
+  /** Commits a run and answers its users. @returns false when it is not agreed, or its files have changed since */
+  async #commit(run: Run, agreed: AgreedResult): Promise<boolean> {
+    const { state, log } = this.#options
+    const { ledger, result } = run
+    if (!mayCommit(result, agreed, this.#runs.firstConfig)) return false
+    if (run.isSkipped) return true
+    try {
+      await state.commit(result.stateRoot)
+    } catch (error) {
+      if (!isStateError(error, 'changing')) throw error
+      const { seq } = ledger.header
+      log.warn(`the state was changed after the execution of ledger ${seq}, not by the contract: ${error.message}`)
+      return false
+    }
+    if (run.reason === null) this.failures.worked()
+    if (run.reason === null) this.#runs.agreedRun = result.stateRoot
+    await this.#answer(run, agreed)
+    return true
+  }
+
+  /** The run's own outputs go out only if they are the agreed ones. Other agreed outputs come from peers. */
+  #answer({ ledger, result, outputs, reason }: Run, agreed: AgreedResult): Promise<void> {
+    const { answers, fastForward } = this.#options
+    const { seq } = ledger.header
+    const { stateRoot } = result
+    if (agreed.status === 'state-only') return answers.give({ status: 'state-only', ledger, stateRoot })
+    if (!isSame(result, agreed)) return fastForward.settle(seq, seq + 1)
+    return answers.give(
+      reason === null ? { status: 'ok', ledger, outputs, stateRoot } : { status: 'failed', ledger, reason }
+    )
+  }
+
+  // Copying instead of executing
+
+  async #awaitAgreedState(unanswered: number): Promise<void> {
+    while (!this.#signal.aborted) {
+      this.#diverged = `the agreed state of ledger ${this.#options.backlog.newest} is not here yet: it is copied from peers`
+      if (await this.#fastForwardTo(unanswered)) break
+      await pause(REPAIR_RETRY_MS, this.#signal)
+    }
+    this.#diverged = null
+  }
+
+  /** Copies a recent agreed state, and answers the ledgers from `unanswered` up to it. @returns false when no peer has one */
+  async #fastForwardTo(unanswered: number, signal = this.#signal): Promise<boolean> {
+    const { backlog, stateRepair, fastForward, log } = this.#options
+    // A copy replaces files that a resident program may hold open, even if it comes to the same root.
+    this.#runs.agreedRun = null
+    const ledger = await stateRepair.copyNewest(backlog, signal)
+    if (ledger === null) return false
+    const { seq } = ledger.header
+    log.info(`the state of ledger ${seq} is in place: this node does not execute ledgers ${unanswered} to ${seq - 1}`)
+    this.#unsettled = null
+    backlog.skipTo(seq)
+    await fastForward.settle(unanswered, seq)
+    return true
+  }
+}

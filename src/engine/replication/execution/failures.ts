@@ -1,0 +1,67 @@
+/**
+ * Tracks consecutive failed executions, and formats failures for the operator. Ledgers keep closing when the contract
+ * fails, so without this warning a broken contract could go unnoticed.
+ */
+
+import type { Ledger } from '../../../base/model/index.js'
+import { standsForJobs } from '../../../base/model/jobs.js'
+import type { ExecutionOutcome } from '../../../contract/index.js'
+
+/** The failed and void executions since the contract last worked. */
+export interface FailureStreak {
+  count: number
+  firstSeq: number
+  lastSeq: number
+  /** Why the last execution failed. */
+  reason: string
+}
+
+/** This many failures in a row point to a broken contract, and not to a bad input. */
+const MANY = 3
+
+/**
+ * Reports a streak immediately if the contract has not worked since the node started, and otherwise after three
+ * failures.
+ */
+export class Failures {
+  #hasWorked = false
+  #streak: FailureStreak | null = null
+
+  /** A ledger that is reported twice counts once, with the later reason. */
+  failed(seq: number, reason: string): void {
+    const { count, firstSeq, lastSeq } = this.#streak ?? { count: 0, firstSeq: seq, lastSeq: null }
+    this.#streak = { count: seq === lastSeq ? count : count + 1, firstSeq, lastSeq: seq, reason }
+  }
+
+  worked(): void {
+    this.#hasWorked = true
+    this.#streak = null
+  }
+
+  /** Null while the contract works, or did until a moment ago. */
+  get streak(): FailureStreak | null {
+    return this.#streak !== null && (!this.#hasWorked || this.#streak.count >= MANY) ? this.#streak : null
+  }
+}
+
+/** Describes a failure for the operator: its reason, and the request that was running. */
+export function describeFailure({ reason, report }: ExecutionOutcome): string {
+  const { suspect } = report ?? {}
+  if (suspect !== undefined && standsForJobs(suspect)) return `${reason ?? 'failed'}, in a scheduled job`
+  return `${reason ?? 'failed'}${suspect ? `, in message ${suspect.index + 1} of the user ${suspect.user}` : ''}`
+}
+
+/** Says why the inputs of ledger `seq` run again. @param next the ledger that has decided so */
+export function describeRetry(seq: number, next: Ledger): string {
+  const why = next.header.result.status === 'void' ? 'gave different results on the nodes' : 'failed'
+  return `the execution of ledger ${seq} ${why}: its requests run again, apart from each other where need be`
+}
+
+/** @param logDir where the contract's standard output and error are kept */
+export function describeFailures({ count, firstSeq, lastSeq, reason }: FailureStreak, logDir: string): string {
+  const which =
+    count === 1
+      ? `its execution for ledger ${lastSeq}`
+      : `${count} executions in a row, for ledgers ${firstSeq} to ${lastSeq},`
+  return `the contract does not work: ${which} failed (${reason}); what it wrote is in ${logDir}/contract.stderr.log and contract.stdout.log`
+}

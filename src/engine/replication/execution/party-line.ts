@@ -1,0 +1,44 @@
+/**
+ * Wires `NplBridge` to the contract runner and the network. The party line is the channel on which the validators'
+ * contract instances exchange messages during an execution.
+ */
+
+import type { Logger } from 'pino'
+import type { Signer } from '../../../base/crypto/index.js'
+import type { Hash } from '../../../base/model/index.js'
+import type { ContractRunner } from '../../../contract/index.js'
+import type { Network } from '../../../network/index.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { Chain } from '../driver/chain.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
+import { NplBridge } from './npl-bridge.js'
+
+interface Parts {
+  networkId: Hash
+  signer: Signer
+  ledgers: LedgerStore
+  chain: Chain
+  runner: ContractRunner
+  network: Network
+  peers: PeerChoice
+  log: Logger
+}
+
+/** Connects the contract's party line to the gossip topic `npl`, in both directions. */
+export function connectPartyLine({ networkId, signer, ledgers, chain, runner, network, peers, log }: Parts): NplBridge {
+  const bridge = new NplBridge({
+    networkId,
+    signer,
+    log,
+    tipSeq: () => ledgers.tip().seq,
+    isValidator: (key) => chain.isValidator(key),
+    publish: (bytes, again) => peers.publish('npl', bytes, again),
+    observers: () => network.connected().filter((key) => !chain.isValidator(key)),
+    repeatTo: (peer, bytes) => network.repeatTo(peer, 'npl', bytes),
+    deliver: (message) => runner.deliverNpl(message)
+  })
+  runner.onNpl = (message, to) => bridge.send(message, to)
+  runner.setNplPeers(() => peers.validators())
+  network.onGossip('npl', (bytes, from) => bridge.receive(bytes, from))
+  return bridge
+}

@@ -1,0 +1,227 @@
+/**
+ * The executor's means of getting back to an agreed state, from the cheapest to the most expensive:
+ * - Roll the state directory back to the snapshot, which is the local copy of the last committed state.
+ * - Verify the blocks of either copy against their hashes, and repair a damaged copy from the other.
+ * - Copy a recent agreed state from peers. The target is always a root that a stored ledger names.
+ */
+
+import type { Logger } from 'pino'
+import type { Hash, Ledger } from '../../../base/model/index.js'
+import { pause } from '../../../base/util/pause.js'
+import { isDiskFull, messageOf } from '../../../base/util/thrown.js'
+import type { Network } from '../../../network/index.js'
+import { type LedgerStore, orNull } from '../../ledger/index.js'
+import {
+  dropFetched,
+  StateError,
+  type StateErrorCode,
+  type StateStore,
+  type SyncProgress,
+  type Verifier
+} from '../../state/index.js'
+import { readToExecute } from '../driver/read-chain.js'
+import { copyState } from '../fetch/state-copy.js'
+import { findRoots } from '../fetch/state-sources.js'
+import type { Backlog } from './backlog.js'
+import { FEW_LEDGERS, USUAL_BACKLOG } from './copy-or-replay.js'
+
+/** A copy is retried with a newer ledger when peers could not keep the state long enough. */
+const COPY_TRIES = 5
+const COPY_RETRY_MS = 50
+/** No state is copied for this long after a state that the file system could not hold. */
+const NOT_KEPT_PAUSE_MS = 30_000
+/**
+ * How long to wait for the ledger that agrees on the state that peers offer. It arrives here about as soon as there.
+ */
+const LEDGER_WAIT_MS = 2000
+const LEDGER_POLL_MS = 25
+/** Peers whose state is older than this many ledgers are behind themselves. */
+const LEDGERS_BACK_MAX = 64
+/** After a full read, none follows for this multiple of its time. A contract may cause differing results in every ledger. */
+const REREAD_PAUSE_FACTOR = 9
+const REREAD_BLOCKS = 1024
+
+export interface StateRepairOptions {
+  ledgers: LedgerStore
+  state: StateStore
+  network: Network
+  log: Logger
+  signal: AbortSignal
+}
+
+export class StateRepair {
+  /** The copy under way or the last copy, with the time of its last progress in ms since the epoch. */
+  copy: { progress: SyncProgress; atMs: number; running: boolean } | null = null
+  /** Why the last copy failed; null when it succeeded. */
+  copyFailure: Error | null = null
+  /** The file whose damage this node could not repair from its other copy, until a copy from peers succeeds. */
+  lostFile: string | null = null
+  /** The last pass over the state directory. It is not whole if a file could not be read. */
+  lastPass: { endMs: number; isWhole: boolean } | null = null
+  readonly #options: StateRepairOptions
+  #isDamaged = false
+  #isRewritten = false
+  #nextCopyMs = 0
+  #nextRereadMs = 0
+  /** The last pass that has met an error. Each pass logs only its first. */
+  #failedPass: Verifier | null = null
+  /** The number of consecutive ledgers that this node has settled without being behind. */
+  #inStep = 0
+
+  constructor(options: StateRepairOptions) {
+    this.#options = options
+  }
+
+  /** True when the snapshot is damaged too, and nothing can be executed before a copy. */
+  get isDamaged(): boolean {
+    return this.#isDamaged
+  }
+
+  /** Restores the last agreed state. @returns false when its snapshot is damaged */
+  async rollBack(): Promise<boolean> {
+    try {
+      await this.#options.state.rollback()
+      return true
+    } catch (error) {
+      if (!isStateError(error, 'snapshot-damaged')) throw error
+      this.#options.log.warn(error.message)
+      this.#isDamaged = true
+      return false
+    }
+  }
+
+  /**
+   * Returns true once after each repair of the state directory. A resident program may have cached damaged data, and
+   * must restart.
+   */
+  takeRewritten(): boolean {
+    const isRewritten = this.#isRewritten
+    this.#isRewritten = false
+    return isRewritten
+  }
+
+  /** Verifies the next blocks of a pass, and repairs what is damaged. No execution may run meanwhile. */
+  async verify(verifier: Verifier, blocks: number): Promise<void> {
+    const { state, log } = this.#options
+    const file = await state.findDamage(verifier, blocks).catch((error: unknown) => {
+      if (this.#failedPass !== verifier) log.warn(`a file of the state could not be checked: ${messageOf(error)}`)
+      this.#failedPass = verifier
+      return null
+    })
+    if (verifier.copy === 'state' && verifier.isDone)
+      this.lastPass = { endMs: Date.now(), isWhole: this.#failedPass !== verifier }
+    if (file === null || this.#isDamaged) return
+    const { copy } = verifier
+    const found = `${JSON.stringify(file)} in the ${copy === 'state' ? 'state directory' : 'snapshot of the state'}`
+    log.warn(`${found} is damaged on this disk and is being repaired: check the disk for faults`)
+    this.#isRewritten ||= copy === 'state'
+    if (await state.repair(copy)) return
+    log.warn('this node has no sound copy of the state: it executes nothing until it has copied the state from peers')
+    this.lostFile = file
+    this.#isDamaged = true
+  }
+
+  /**
+   * Verifies the whole state directory without pauses. Call this when a result has differed, which damage would
+   * explain.
+   */
+  async reread(): Promise<void> {
+    const { state, signal } = this.#options
+    const startMs = performance.now()
+    if (startMs < this.#nextRereadMs) return
+    const verifier = state.beginVerifying('state')
+    while (!verifier.isDone && !signal.aborted) await this.verify(verifier, REREAD_BLOCKS)
+    const endMs = performance.now()
+    this.#nextRereadMs = endMs + REREAD_PAUSE_FACTOR * (endMs - startMs)
+  }
+
+  /** Removes the files of an aborted copy once the replay has caught up, because no later copy will reuse them. */
+  async noteSettled(backlog: Backlog): Promise<void> {
+    this.#inStep = backlog.size > USUAL_BACKLOG ? 0 : this.#inStep + 1
+    if (this.#inStep !== FEW_LEDGERS) return
+    await dropFetched(this.#options.state).catch((error: unknown) =>
+      this.#options.log.warn(`the files of an unfinished copy of the state could not be removed: ${messageOf(error)}`)
+    )
+  }
+
+  /**
+   * @param signal gives the copy up, which leaves the state as it was. A later copy uses what was fetched.
+   * @returns the ledger whose agreed state is in place now; null when no peer has a recent state
+   */
+  async copyNewest(backlog: Backlog, signal = this.#options.signal): Promise<Ledger | null> {
+    const { ledgers, state } = this.#options
+    for (let tries = 0; tries < COPY_TRIES && !signal.aborted; tries++) {
+      if (tries > 0) await pause(COPY_RETRY_MS, signal)
+      const newest = await orNull(readToExecute(ledgers, backlog.newest))
+      if (newest === null) continue
+      // No peer is needed where only the outputs differed from the agreed ones.
+      if (!this.#isDamaged && newest.header.result.stateRoot === state.committedRoot) {
+        if (await this.rollBack()) return newest
+        continue
+      }
+      const seq = await this.#findOffered(backlog, signal)
+      const ledger = seq === null ? newest : await orNull(readToExecute(ledgers, seq))
+      if (ledger !== null && (await this.#copy(ledger.header.result.stateRoot, signal))) return ledger
+    }
+    return null
+  }
+
+  /** Finds a ledger whose state peers hold now. In a fast network they have dropped that of the newest ledger here. */
+  async #findOffered(backlog: Backlog, signal: AbortSignal): Promise<number | null> {
+    const { ledgers, network } = this.#options
+    const offered = await findRoots(network, signal)
+    const agreed = new Map<Hash, number>()
+    const endMs = performance.now() + LEDGER_WAIT_MS
+    let seq = Math.max(backlog.next ?? 0, backlog.newest - LEDGERS_BACK_MAX)
+    while (offered.length > 0 && !signal.aborted) {
+      for (; seq <= backlog.newest; seq++) {
+        const header = await orNull(ledgers.header(seq))
+        if (header !== null) agreed.set(header.result.stateRoot, seq)
+      }
+      const isOver = performance.now() > endMs
+      const found = (isOver ? offered : offered.slice(0, 1)).find((root) => agreed.has(root))
+      if (found !== undefined) return agreed.get(found) as number
+      if (isOver) return null
+      await pause(LEDGER_POLL_MS, signal)
+    }
+    return null
+  }
+
+  async #copy(root: Hash, signal: AbortSignal): Promise<boolean> {
+    const { network, state, log } = this.#options
+    if (signal.aborted || performance.now() < this.#nextCopyMs) return false
+    this.#inStep = 0
+    const onProgress = (progress: SyncProgress): void => {
+      this.copy = { progress, atMs: Date.now(), running: true }
+    }
+    try {
+      await copyState(root, { network, state, log, signal, onProgress })
+      this.copyFailure = null
+      this.lostFile = null
+      this.#isDamaged = false
+      return true
+    } catch (error) {
+      if (isDiskFull(error)) throw error
+      if (!signal.aborted) this.#noteFailure(error as Error)
+      if (isStateError(error, 'not-kept')) this.#nextCopyMs = performance.now() + NOT_KEPT_PAUSE_MS
+      // A copy finds damage one block at a time. A full read lets the next copy know all of it.
+      if (isStateError(error, 'snapshot-damaged')) await state.recover(root, { reread: true })
+      return false
+    } finally {
+      if (this.copy !== null) this.copy.running = false
+    }
+  }
+
+  /** A copy is retried every few seconds, maybe for hours, so only a new cause is logged. */
+  #noteFailure(error: Error): void {
+    if (error.message !== this.copyFailure?.message) {
+      const advice = '`hp-p2p doctor` says what can be done'
+      this.#options.log.warn(`the agreed state could not be copied now: ${error.message}; ${advice}`)
+    }
+    this.copyFailure = error
+  }
+}
+
+export function isStateError(error: unknown, ...codes: StateErrorCode[]): error is StateError {
+  return error instanceof StateError && codes.includes(error.code)
+}

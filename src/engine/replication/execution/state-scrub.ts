@@ -1,0 +1,77 @@
+/**
+ * Finds silent disk corruption in the contract's state, before it makes this node's results differ. `StateRepair`
+ * checks and repairs the blocks, and this file only schedules that work.
+ */
+
+import type { Logger } from 'pino'
+import { BackgroundTask } from '../../../base/util/background-task.js'
+import { pause } from '../../../base/util/pause.js'
+import type { StateCopy, StateStore } from '../../state/index.js'
+import type { Executor } from './executor.js'
+import type { StateRepair } from './state-repair.js'
+
+/** The delay of the first pass, which lets a starting node resume execution first. */
+const START_MS = 2000
+/** The time between the starts of two passes. */
+const PERIOD_MS = 24 * 60 * 60 * 1000
+/** The usual slice, 1 MiB. A ledger that closes during a slice waits for its end. */
+const SLICE_BLOCKS = 16
+/**
+ * Long executions leave few gaps for slices. A slice therefore grows by one block for every 4 ms that it waited, up to
+ * 64 MiB.
+ */
+const WAIT_PER_BLOCK_MS = 4
+const SLICE_BLOCKS_MAX = 1024
+/** A pause takes this multiple of its slice, so a pass costs at most a twentieth of the time. */
+const PAUSE_FACTOR = 19
+const PAUSE_MIN_MS = 5
+
+export interface StateScrubOptions {
+  state: Pick<StateStore, 'beginVerifying'>
+  stateRepair: Pick<StateRepair, 'verify'>
+  executor: Pick<Executor, 'betweenLedgers'>
+  log: Logger
+}
+
+/**
+ * Verifies the state directory and the snapshot in the background, soon after the start and once a day. Each slice runs
+ * between two ledgers, so a contract's writes are never taken for damage, and no repair happens under an execution.
+ */
+export class StateScrub extends BackgroundTask {
+  readonly #options: StateScrubOptions
+
+  constructor(options: StateScrubOptions) {
+    super()
+    this.#options = options
+  }
+
+  protected async run(): Promise<void> {
+    const { signal } = this
+    await pause(START_MS, signal)
+    while (!signal.aborted) {
+      const endMs = performance.now() + PERIOD_MS
+      await this.#pass('state')
+      await this.#pass('snapshot')
+      await pause(Math.max(0, endMs - performance.now()), signal)
+    }
+  }
+
+  async #pass(copy: StateCopy): Promise<void> {
+    const { state, stateRepair, executor, log } = this.#options
+    const { signal } = this
+    let verifier: ReturnType<StateStore['beginVerifying']> | undefined
+    while (verifier?.isDone !== true && !signal.aborted) {
+      const askedMs = performance.now()
+      let tookMs = 0
+      await executor.betweenLedgers(async () => {
+        const startMs = performance.now()
+        const blocks = SLICE_BLOCKS + Math.floor((startMs - askedMs) / WAIT_PER_BLOCK_MS)
+        verifier ??= state.beginVerifying(copy)
+        await stateRepair.verify(verifier, Math.min(blocks, SLICE_BLOCKS_MAX))
+        tookMs = performance.now() - startMs
+      }, signal)
+      await pause(Math.max(PAUSE_MIN_MS, PAUSE_FACTOR * tookMs), signal)
+    }
+    if (!signal.aborted) log.debug({ copy }, 'a copy of the state has been scrubbed')
+  }
+}

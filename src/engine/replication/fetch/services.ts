@@ -1,0 +1,135 @@
+/**
+ * The server side of the three basic requests between peers: proposals by hash, ledgers by range, and the outputs of a
+ * ledger. Each has limits on size and concurrency. protocols/sync.md specifies them.
+ */
+
+import {
+  bytesToHex,
+  decodeCanonical,
+  encodeOutputList,
+  encodeProposalMessage,
+  HASH_BYTES,
+  LIMITS,
+  PROPOSAL_LIMITS
+} from '../../../base/codec/index.js'
+import * as pb from '../../../base/codec/pb/sync.js'
+import type { Hash, Proposal } from '../../../base/model/index.js'
+import { WIRE } from '../../../base/model/wire.js'
+import { wireNeededBy } from '../../../base/model/wire-needs.js'
+import { type Network, RequestError } from '../../../network/index.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { ProposalPool } from '../driver/proposal-pool.js'
+import { readRequest } from '../read-request.js'
+
+/** Names of the request protocols; protocols/sync.md specifies them. */
+export const SERVICES = { proposals: 'proposals', ledgers: 'ledgers', outputs: 'outputs' } as const
+
+/** Names of the request protocols; protocols/join.md and deploy.md specify them. */
+export const JOIN_SERVICES = {
+  contract: 'contract',
+  start: 'start',
+  claim: 'claim',
+  guests: 'guests',
+  guestsChanged: 'guests-changed',
+  invitations: 'invitations',
+  introduce: 'introduce',
+  program: 'program',
+  settings: 'settings'
+} as const
+
+/** Ledgers asked for in one request. */
+export const LEDGERS_PER_REQUEST = 256
+const SMALL_REQUEST_BYTES = 64
+const PROPOSALS_REQUEST_BYTES = LIMITS.validators * 40
+/** An answer that has reached the tip waits this long for the next ledger. */
+const FOLLOW_MS = 250
+
+/** Registers the three request handlers. */
+export async function serve(network: Network, pool: ProposalPool, ledgers: LedgerStore): Promise<void> {
+  await network.handle(
+    SERVICES.proposals,
+    1,
+    {
+      maxRequestBytes: PROPOSALS_REQUEST_BYTES,
+      maxResponseBytes: PROPOSAL_LIMITS.messageBytes,
+      parallel: { perPeer: 4, observers: 8 }
+    },
+    (request, from) => serveProposals(pool, request, () => network.peer(from).wireVersion)
+  )
+  await network.handle(
+    SERVICES.ledgers,
+    1,
+    {
+      maxRequestBytes: SMALL_REQUEST_BYTES,
+      maxResponseBytes: LIMITS.recordBytes,
+      parallel: { perPeer: 2, observers: 16 }
+    },
+    (request) => serveLedgers(ledgers, request)
+  )
+  await network.handle(
+    SERVICES.outputs,
+    1,
+    {
+      maxRequestBytes: SMALL_REQUEST_BYTES,
+      maxResponseBytes: LIMITS.outputListBytes,
+      parallel: { perPeer: 2, observers: 4 }
+    },
+    (request) => serveOutputs(ledgers, request)
+  )
+}
+
+/** @param askerWire the newest wire version that the asking peer supports */
+async function* serveProposals(
+  pool: ProposalPool,
+  request: Uint8Array,
+  askerWire: () => number | null
+): AsyncGenerator<Uint8Array> {
+  const options = { maxBytes: PROPOSALS_REQUEST_BYTES, name: 'proposals request' }
+  const { hashes } = readRequest(() => decodeCanonical(pb.ProposalsRequest, request, options))
+  const names = hashes
+    .slice(0, LIMITS.validators)
+    .map((hash) => readRequest(() => bytesToHex(hash, HASH_BYTES, 'proposal hash')))
+  for (const hash of new Set(names)) {
+    const whole = pool.whole(hash)
+    if (whole === undefined) continue
+    // A malicious hint can make an older release ask for a proposal that it cannot decode, and it would then penalize
+    // this node.
+    const needed = wireNeededFor(pool, hash)
+    if (needed <= WIRE.oldestPeer || needed <= (askerWire() ?? WIRE.newest)) yield encodeProposalMessage(whole)
+  }
+}
+
+function wireNeededFor(pool: ProposalPool, hash: Hash): number {
+  const proposal = pool.held().find((held) => held.hash === hash) as Proposal
+  return Math.max(wireNeededBy(proposal), proposal.carried === undefined ? 0 : WIRE.approvalLists)
+}
+
+async function* serveLedgers(ledgers: LedgerStore, request: Uint8Array): AsyncGenerator<Uint8Array> {
+  const options = { maxBytes: SMALL_REQUEST_BYTES, name: 'ledgers request' }
+  const { from, count } = readRequest(() => decodeCanonical(pb.LedgersRequest, request, options))
+  const wanted = Math.min(count, LEDGERS_PER_REQUEST)
+  if (from < ledgers.first()) {
+    throw new RequestError('refused', `ledgers before ${ledgers.first()} are not kept here`)
+  }
+  let next = from
+  // Without that wait, a nearly synced peer would request each ledger separately, and miss the votes on all of them.
+  while (next < from + wanted) {
+    if (next === ledgers.tip().seq + 1) await ledgers.nextAppend(FOLLOW_MS)
+    const before = next
+    const last = Math.min(from + wanted - 1, ledgers.tip().seq)
+    if (next > last) return
+    for await (const record of ledgers.records(next, last)) {
+      next++
+      yield record
+    }
+    if (next === before) return
+  }
+}
+
+async function serveOutputs(ledgers: LedgerStore, request: Uint8Array): Promise<Uint8Array> {
+  const options = { maxBytes: SMALL_REQUEST_BYTES, name: 'outputs request' }
+  const { seq } = readRequest(() => decodeCanonical(pb.OutputsRequest, request, options))
+  const outputs = await ledgers.getOutputs(seq)
+  if (outputs === null) throw new RequestError('refused', `the outputs of ledger ${seq} are not here`)
+  return encodeOutputList(outputs)
+}

@@ -1,0 +1,108 @@
+/**
+ * Makes a limited history erase data. Pruning alone only marks old ledgers as deleted, and a node has further copies of
+ * old inputs and of earlier states: in its two journals, in checkpoints, in replicas for reads, in programs, and in its logs. Each of
+ * these is bounded by size, so on a quiet network it could keep a deleted value for years.
+ *
+ * A sweep visits all these places. Take a value that the program deletes at time T, on a node with the history D:
+ * - Only ledgers and states from before T hold it. The first sweep after T + D prunes and compacts those ledgers, and
+ *   removes the checkpoints that they ran on.
+ * - Journals and replicas are not part of the history. They lose it within two sweeps after T.
+ *
+ * No agreed result depends on a sweep, and each step may fail or be cut off by a crash, because the next sweep repeats
+ * it. Sweeps follow ledgers, so a network that stands still erases nothing.
+ */
+
+import type { Logger } from 'pino'
+import { expireLogs } from '../../../base/logs/index.js'
+import { durationMs } from '../../../base/util/duration.js'
+import type { SetAside } from '../../../base/util/set-aside.js'
+import { contractPaths, expireLocalBackups, type NodeConfig, removeAbandonedScratch } from '../../config/index.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { StateStore } from '../../state/index.js'
+import type { LedgerListener } from '../driver/chain.js'
+import type { Journal } from '../driver/journal.js'
+import type { Checkpoints } from './checkpoints.js'
+
+/** The time between sweeps. A short history gets `SWEEPS_PER_HISTORY` of them instead. */
+const INTERVAL_MS = 30 * 60_000
+const SWEEPS_PER_HISTORY = 4
+/** The first sweep comes earlier, because a node may be restarted often. */
+const FIRST_MS = 10 * 60_000
+/** However short the history, sweeps take at most a tenth of the time. */
+const REST_FACTOR = 9
+
+export interface EraserOptions {
+  config: Pick<NodeConfig, 'dir' | 'history'>
+  ledgers: Pick<LedgerStore, 'pruneToHistory' | 'erasePruned'>
+  journal: Pick<Journal, 'eraseSoon'>
+  state: Pick<StateStore, 'eraseEarlierStates'>
+  checkpoints: Pick<Checkpoints, 'removePruned'>
+  reads: { removeStaleReplicas(): void }
+  events: { forgetPruned(): void }
+  programs: { eraseFirstData(): Promise<void> }
+  aside: Pick<SetAside, 'expire'>
+  signal: AbortSignal
+  log: Logger
+}
+
+export class Eraser implements LedgerListener {
+  readonly #options: EraserOptions
+  /** Null unless the history is a duration. */
+  readonly #spanMs: number | null
+  readonly #intervalMs: number
+  /** By performance.now(). */
+  #nextMs: number
+  #sweeping: Promise<void> | null = null
+
+  constructor(options: EraserOptions) {
+    this.#options = options
+    this.#spanMs = durationMs(options.config.history)
+    this.#intervalMs = Math.min(INTERVAL_MS, (this.#spanMs ?? Number.POSITIVE_INFINITY) / SWEEPS_PER_HISTORY)
+    this.#nextMs = performance.now() + Math.min(FIRST_MS, this.#intervalMs)
+  }
+
+  ledgerClosed(): void {
+    const startMs = performance.now()
+    if (this.#options.config.history === 'full' || this.#sweeping !== null || startMs < this.#nextMs) return
+    this.#sweeping = this.#sweep().finally(() => {
+      this.#nextMs = startMs + Math.max(this.#intervalMs, (1 + REST_FACTOR) * (performance.now() - startMs))
+      this.#sweeping = null
+    })
+  }
+
+  /** Resolves when no sweep is under way. */
+  async idle(): Promise<void> {
+    await this.#sweeping
+  }
+
+  async #sweep(): Promise<void> {
+    const { config, ledgers, journal, state, checkpoints, reads, events, programs, aside, signal, log } = this.#options
+    const steps: Record<string, () => unknown> = {
+      'the ledgers': () => ledgers.pruneToHistory(),
+      'the cache of events': () => events.forgetPruned(),
+      'the journal of votes': () => journal.eraseSoon(),
+      'the replicas for reads': () => reads.removeStaleReplicas(),
+      'the journal of the state': () => state.eraseEarlierStates(),
+      'what killed commands have left': () => removeAbandonedScratch(config.dir),
+      'the checkpoints': () => checkpoints.removePruned(),
+      'the files of the ledger store': () => ledgers.erasePruned(signal)
+    }
+    // A number of ledgers may last only minutes, and does not say that the operator can do without these.
+    const spanMs = this.#spanMs
+    if (spanMs !== null) {
+      steps['the logs'] = () => expireLogs(contractPaths(config.dir).log, spanMs)
+      steps["the console's backups"] = () => expireLocalBackups(config.dir, spanMs)
+      steps['the programs'] = () => programs.eraseFirstData()
+      steps['what repairs have set aside'] = () => aside.expire(spanMs)
+    }
+    for (const [place, erase] of Object.entries(steps)) {
+      if (signal.aborted) return
+      try {
+        await erase()
+      } catch (error) {
+        if (!signal.aborted)
+          log.warn({ err: error }, `old data could not be erased from ${place}: the node tries again later`)
+      }
+    }
+  }
+}

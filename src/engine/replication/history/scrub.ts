@@ -1,0 +1,197 @@
+/**
+ * Finds silent disk corruption in the ledger store. Soon after startup and then periodically, it verifies all kept
+ * ledgers in small batches with pauses, and has `LedgerRepair` fetch damaged ones from peers. Ranges that cannot be
+ * repaired yet are retried with a backoff, and the operator is warned.
+ */
+
+import type { Logger } from 'pino'
+import { LIMITS } from '../../../base/codec/index.js'
+import type { Genesis, PublicKey } from '../../../base/model/index.js'
+import { BackgroundTask } from '../../../base/util/background-task.js'
+import { DAY_MS } from '../../../base/util/duration.js'
+import { pause } from '../../../base/util/pause.js'
+import type { Network } from '../../../network/index.js'
+import { type LedgerProblem, type LedgerStore, TrustChain, verifyChain } from '../../ledger/index.js'
+import { LedgerRepair } from './ledger-repair.js'
+
+/** The scrub waits until a starting node has found its peers. */
+const START_MS = 2000
+/** Full passes start a day apart, until there are more ledgers than this. They then check this many in an average day. */
+const LEDGERS_PER_DAY = 100_000
+/** Passes are never further apart, so that damage is found while peers still have a good copy. */
+const PERIOD_DAYS_MAX = 21
+/** Repairs of the newest ledgers are retried for this long before the first full pass. */
+const LAST_MS = 60_000
+/** Ledgers that are checked without a pause. */
+const BATCH = 16
+/** A pause takes this multiple of its batch, so a pass costs at most a fifth of a core. */
+const PAUSE_FACTOR = 4
+const PAUSE_MIN_MS = 5
+/** The backoff for a repair that no peer could supply. */
+const RETRY_MS = 2000
+const RETRY_MAX_MS = 60_000
+/** The operator is warned after this many failed repairs. */
+const TRIES_BEFORE_WARNING = 2
+/** The ranges that wait for a retry are merged beyond this number. */
+const LEFT_MAX = 16
+
+export interface ScrubOptions {
+  ledgers: LedgerStore
+  network: Network
+  log: Logger
+  /** Peers that may have the ledger `seq`, best first. */
+  peersAt: (seq: number) => PublicKey[]
+  /** Called after damaged ledgers have been repaired. */
+  onRepaired: () => void
+}
+
+/** Ledgers to check. */
+interface Range {
+  from: number
+  /** Inclusive. */
+  to: number
+  /** The damage that could not be repaired. */
+  problem: LedgerProblem | null
+  tries: number
+}
+
+export class Scrub extends BackgroundTask {
+  readonly #options: ScrubOptions
+  readonly #repair: LedgerRepair
+  /** The ranges that wait for a retry. */
+  #left: Range[] = []
+  /** The damage that was repaired since the last report. */
+  #repaired: { count: number; first: LedgerProblem | null } = { count: 0, first: null }
+
+  constructor(options: ScrubOptions) {
+    super()
+    this.#options = options
+    this.#repair = new LedgerRepair({ ...options, signal: this.signal })
+  }
+
+  /** The first damaged ledger that no peer had when it was asked for, or null. */
+  get lost(): number | null {
+    return this.#left.find(({ tries }) => tries >= TRIES_BEFORE_WARNING)?.problem?.seq ?? null
+  }
+
+  protected async run(): Promise<void> {
+    await pause(START_MS, this.signal)
+    const { seq } = this.#options.ledgers.tip()
+    // The newest ledgers come first: consensus may need them, and a full pass can take hours.
+    await this.#pass(Math.max(0, seq - LIMITS.forwardLedgers), seq, performance.now() + LAST_MS)
+    while (!this.signal.aborted) {
+      const kept = this.#options.ledgers.tip().seq - this.#options.ledgers.first() + 1
+      const endMs = performance.now() + scrubPeriodMs(kept)
+      // Ledgers that close during a pass were checked as they closed, and belong to the next pass.
+      await this.#pass(0, this.#options.ledgers.tip().seq + 1, endMs)
+      await pause(Math.max(0, endMs - performance.now()), this.signal)
+    }
+  }
+
+  /** Checks these ledgers, and retries failed repairs until `endMs`. */
+  async #pass(from: number, to: number, endMs: number): Promise<void> {
+    const { signal } = this
+    this.#left = await this.#checkRanges([{ from, to, problem: null, tries: 0 }])
+    let waitMs = RETRY_MS
+    while (this.#left.length > 0 && !signal.aborted && performance.now() < endMs) {
+      await pause(waitMs, this.signal)
+      if (!signal.aborted) this.#left = await this.#checkRanges(this.#left)
+      waitMs = Math.min(2 * waitMs, RETRY_MAX_MS)
+    }
+  }
+
+  /** @returns the ranges to retry */
+  async #checkRanges(ranges: Range[]): Promise<Range[]> {
+    const { log } = this.#options
+    const left: Range[] = []
+    for (const range of ranges) {
+      try {
+        await this.#check(range, left)
+      } catch (error) {
+        if (this.signal.aborted) break
+        log.warn(`kept ledgers could not be checked: ${(error as Error).message}`)
+        keepForRetry(left, range)
+      }
+    }
+    this.#report(left)
+    return left
+  }
+
+  async #check({ from, to, tries }: Range, left: Range[]): Promise<void> {
+    const { ledgers } = this.#options
+    const { signal } = this
+    const trust = new TrustChain(ledgers.getGenesis() as Genesis, ledgers.recoveries)
+    /** The repairs since the last good ledger. Damage that shows up again has not been repaired. */
+    const tried = new Set<string>()
+    let next = from
+    while (next <= Math.min(to, ledgers.tip().seq)) {
+      const startMs = performance.now()
+      const report = await verifyChain(ledgers, {
+        from: next,
+        to: Math.min(to, next + BATCH - 1),
+        trust,
+        signal,
+        trustsInputs: true
+      })
+      const tookMs = performance.now() - startMs
+      next = report.firstSeq + report.checked
+      if (report.checked > 0) tried.clear()
+      const { problem } = report
+      if (problem !== null && !(await this.#repairOnce(problem, trust, tried))) {
+        signal.throwIfAborted()
+        const { seq } = problem
+        keepForRetry(left, { from: seq, to: seq + 1, problem, tries: tries + 1 })
+        // The ledgers after a missing milestone cannot be checked.
+        if (seq < next - 1) return keepForRetry(left, { from: next, to, problem: null, tries })
+        next++
+      }
+      await pause(Math.max(PAUSE_MIN_MS, PAUSE_FACTOR * tookMs), this.signal)
+    }
+    // The outputs of the last ledger can be checked once the next one has agreed on them.
+    if (next <= to) keepForRetry(left, { from: next, to: next, problem: null, tries })
+  }
+
+  async #repairOnce(problem: LedgerProblem, trust: TrustChain, tried: Set<string>): Promise<boolean> {
+    const name = `${problem.part} ${problem.seq}`
+    if (tried.has(name)) return false
+    tried.add(name)
+    if (!(await this.#repair.repair(problem, trust))) return false
+    this.#repaired = { count: this.#repaired.count + 1, first: this.#repaired.first ?? problem }
+    return true
+  }
+
+  #report(left: Range[]): void {
+    const { log, onRepaired } = this.#options
+    const { count, first } = this.#repaired
+    if (first !== null) {
+      const words = count === 1 ? `ledger ${first.seq} was` : `${count} ledgers, the first ${first.seq}, were`
+      log.warn(
+        { seq: first.seq, part: first.part },
+        `${words} damaged on this disk and repaired from peers: check the disk for faults`
+      )
+      onRepaired()
+    }
+    this.#repaired = { count: 0, first: null }
+    for (const { problem, tries } of left) {
+      if (problem === null || tries !== TRIES_BEFORE_WARNING) continue
+      const name = problem.part === 'outputs' ? `the answers to ledger ${problem.seq}` : `ledger ${problem.seq}`
+      log.warn(
+        { seq: problem.seq, part: problem.part },
+        `damaged on this disk, and no peer has a copy now: ${name}. The node goes on, and keeps asking its peers`
+      )
+    }
+  }
+}
+
+/** The time between the starts of two full passes. Daily passes over a year's ledgers would double an idle node's work. */
+export function scrubPeriodMs(keptLedgers: number): number {
+  return DAY_MS * Math.min(Math.max(1, keptLedgers / LEDGERS_PER_DAY), PERIOD_DAYS_MAX)
+}
+
+/** Keeps a range for a retry. If the list is full, its last range is extended instead. */
+function keepForRetry(left: Range[], range: Range): void {
+  const last = left.at(-1)
+  if (last !== undefined && last.from === range.from && last.to === range.to) return
+  if (last === undefined || left.length < LEFT_MAX) left.push(range)
+  else left[left.length - 1] = { ...last, from: Math.min(last.from, range.from), to: Math.max(last.to, range.to) }
+}

@@ -1,0 +1,77 @@
+/**
+ * The last resort of the catch-up, for a node that was away so long that all peers have pruned its next ledger. The
+ * node continues from a later ledger, which is proven through the config changes as in a join, and keeps the ledgers
+ * that it has. The caller then restarts the node, which copies the state from peers.
+ */
+
+import type { Logger } from 'pino'
+import type { History } from '../../../base/model/history.js'
+import type { PublicKey } from '../../../base/model/index.js'
+import { messageOf } from '../../../base/util/thrown.js'
+import type { Network } from '../../../network/index.js'
+import { decodeLinkRecord, describeRanges, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
+import type { Chain } from '../driver/chain.js'
+import { Fetch } from '../fetch/fetch.js'
+import type { Turn } from '../fetch/race.js'
+import { type FetchedStart, fetchStart, wantedFor } from './start-records.js'
+
+/** A node with full history searches this long for the next ledger before it accepts a gap. */
+export const ARCHIVE_PATIENCE_MS = 60_000
+
+export interface SkipOptions {
+  network: Network
+  ledgers: LedgerStore
+  /** Ledgers that this node keeps. */
+  history: History
+  chain: Chain
+  log: Logger
+  signal: AbortSignal
+}
+
+/**
+ * Moves the store to a later ledger that a peer proves. All validators are asked, but only one observer, because the
+ * search ends only when every source has failed.
+ *
+ * @returns a message for the operator, or null if nothing was skipped
+ */
+export async function skipLostLedgers(peers: readonly PublicKey[], options: SkipOptions): Promise<string | null> {
+  const { network, ledgers, chain, history, log, signal } = options
+  const isMember = (peer: PublicKey): boolean => chain.isValidator(peer)
+  const { seq } = ledgers.tip()
+  const others = peers.filter((peer) => !isMember(peer))
+  const one = others[Math.floor(Math.random() * others.length)]
+  const sources = [...peers.filter(isMember), ...(one === undefined ? [] : [one])]
+  const warn = (peer: PublicKey, error: unknown): void =>
+    log.warn(`ledgers are missing here and peer ${peer} does not show where to go on: ${messageOf(error)}`)
+  const ask = async (turn: Turn): Promise<FetchedStart | null> => {
+    if (ledgers.tip().seq !== seq) return null
+    const wanted = wantedFor(history)
+    const start = await fetchStart(network, turn, wanted.ledgers, wanted.spanMs)
+    // A gap this short can still be fetched, and skipping it would make a validator abstain for a while.
+    return start === null || decodeLinkRecord(start.base).header.seq < seq + KEPT_MIN ? null : start
+  }
+  const skipTo = async (start: FetchedStart, peer: PublicKey): Promise<boolean> => {
+    if (ledgers.tip().seq !== seq) return false
+    try {
+      await ledgers.skipTo(start)
+      return true
+    } catch (error) {
+      if (signal.aborted) return false
+      if (error instanceof LedgerStoreError && error.code === 'not-proven') {
+        network.report(peer, 'wrong-answer', error.message)
+      }
+      warn(peer, error)
+      return false
+    }
+  }
+  const fetch = new Fetch({ sources: () => sources, log })
+  if (await fetch.getAndUse('a later start', ask, skipTo, signal)) {
+    const earlier = ledgers.earlier()
+    const limit = history === 'full' ? '' : ', as far as `history` covers them'
+    const kept =
+      earlier.length === 0 ? '' : `. It keeps its ledgers ${describeRanges(earlier)} for \`hp-p2p ledger\`${limit}`
+    return `the ledgers from ${seq + 1} on are kept by no peer: the node goes on from ledger ${ledgers.tip().seq}${kept}`
+  }
+  if (fetch.failure !== null && !signal.aborted) warn(fetch.failure.source, fetch.failure.error)
+  return null
+}

@@ -1,0 +1,112 @@
+/**
+ * Fetches a "start": the data with which a node can begin at a recent ledger instead of the genesis. Joining, skipping
+ * pruned ledgers and repairing the store all use it. Nothing is verified here.
+ *
+ * A start consists of the milestones (the ledgers that changed the config, which prove the current validators), the
+ * base (the header that the node continues from), and the ledger after the base, which shows that the base was closed.
+ */
+
+import { CodecError, LIMITS } from '../../../base/codec/index.js'
+import * as pb from '../../../base/codec/pb/join.js'
+import { LedgersRequest } from '../../../base/codec/pb/sync.js'
+import type { History } from '../../../base/model/history.js'
+import { WIRE } from '../../../base/model/wire.js'
+import { durationMs } from '../../../base/util/duration.js'
+import { NodeError } from '../../../base/util/node-error.js'
+import { type Network, RequestError } from '../../../network/index.js'
+import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../ledger/index.js'
+import { optionsOf } from '../fetch/fetch.js'
+import type { Turn } from '../fetch/race.js'
+import { JOIN_SERVICES, SERVICES } from '../fetch/services.js'
+
+/** The limit is far above the number of config changes in any real network. */
+const START_RECORDS_MAX = 100_000
+/** The records stay in memory until all have arrived and can be checked. */
+const START_BYTES_MAX = 256 * 1024 * 1024
+
+/** This count asks for all ledgers that the peer has. */
+const ALL_LEDGERS = 2 ** 32 - 1
+
+/** The ledgers before a peer's last one that are wanted in full. */
+export interface Wanted {
+  /** Infinity starts from the genesis, whatever the peer has. */
+  ledgers: number
+  /** Asks for the ledgers of this much time instead, if the peer can find them. */
+  spanMs?: number
+}
+
+/** Asks for as much of this history as the peer has. */
+export function wantedFor(history: History): Wanted {
+  if (typeof history === 'number') return { ledgers: history }
+  const spanMs = durationMs(history)
+  if (spanMs === null) return { ledgers: ALL_LEDGERS }
+  // The count is for peers of older releases, whose networks usually close a ledger a second.
+  return { ledgers: Math.min(ALL_LEDGERS, spanMs / 1000), spanMs }
+}
+
+/** What a peer offers as a start, unchecked. */
+export interface FetchedStart {
+  milestones: Uint8Array[]
+  base: Uint8Array
+  next: Uint8Array
+}
+
+/**
+ * Fetches a start with the ledger after its base. Returns null if the node should start from the genesis.
+ *
+ * @throws NodeError
+ */
+export async function fetchStart(
+  network: Network,
+  turn: Turn,
+  ledgers: number,
+  spanMs = 0
+): Promise<FetchedStart | null> {
+  const milestones = await fetchStartRecords(network, turn, ledgers, spanMs)
+  const base = milestones.pop()
+  if (base === undefined) return null
+  try {
+    const from = decodeLinkRecord(base).header.seq + 1
+    const request = LedgersRequest.encode({ from, count: 1 })
+    const options = optionsOf(turn, LIMITS.recordBytes)
+    for await (const next of network.requestStream(turn.source, SERVICES.ledgers, request, options)) {
+      return { milestones, base, next }
+    }
+    throw new NodeError(`the node lacks ledger ${from}, which must show that its start was closed: ask another node`)
+  } catch (error) {
+    if (!(error instanceof RequestError || error instanceof CodecError)) throw error
+    throw new NodeError(`the node did not hand over its ledgers: ${error.message}`)
+  }
+}
+
+/**
+ * Fetches unchecked link records: the ledgers that changed the config, ascending, and then the base. The base lies at
+ * least `ledgers` before the peer's tip. The result is empty if the node should start from the genesis.
+ *
+ * @throws NodeError
+ */
+export async function fetchStartRecords(
+  network: Network,
+  turn: Turn,
+  ledgers: number,
+  spanMs = 0
+): Promise<Uint8Array[]> {
+  if (ledgers === Number.POSITIVE_INFINITY) return []
+  const isByTime = spanMs > 0 && (network.peer(turn.source).wireVersion ?? 0) >= WIRE.startByTime
+  const request = pb.StartRequest.encode({ ledgers, spanMs: isByTime ? spanMs : 0 })
+  const records: Uint8Array[] = []
+  let bytes = 0
+  const options = optionsOf(turn, LINK_RECORD_BYTES)
+  try {
+    for await (const record of network.requestStream(turn.source, JOIN_SERVICES.start, request, options)) {
+      bytes += record.length
+      if (records.length >= START_RECORDS_MAX || bytes > START_BYTES_MAX)
+        throw new NodeError('the node does not end with its changes of the config')
+      records.push(record)
+    }
+  } catch (error) {
+    if (error instanceof RequestError) throw new NodeError(`the node did not hand over its ledgers: ${error.message}`)
+    throw error
+  }
+  return records
+}

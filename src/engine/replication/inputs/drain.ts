@@ -1,0 +1,38 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger } from 'pino'
+import { formatCount } from '../../../base/util/format.js'
+import type { ConsensusDriver } from '../driver/consensus-driver.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
+import type { UserInputs } from './user-inputs.js'
+
+/** A container engine kills a process ten seconds after it asked it to stop. */
+export const DRAIN_MS = 7000
+const POLL_MS = 20
+
+export interface DrainParts {
+  users: Pick<UserInputs, 'close' | 'owesAnswers' | 'dropUnproposed'>
+  /** Outputs on `hpport` wait for the validators' signatures. */
+  proofs: { readonly isSending: boolean }
+  peers: Pick<PeerChoice, 'validators'>
+  driver: Pick<ConsensusDriver, 'quorum' | 'isValidator'>
+  signal: AbortSignal
+  log: Logger
+}
+
+/**
+ * The first step of a graceful shutdown: refuses new inputs, and waits until the node has answered those that it
+ * accepted. Without a quorum, or after `DRAIN_MS`, it rejects the inputs that have not left the node. Only inputs that
+ * were already proposed or forwarded are then left with an unknown outcome.
+ */
+export async function drainInputs({ users, proofs, peers, driver, signal, log }: DrainParts): Promise<void> {
+  users.close()
+  const isOwing = () => users.owesAnswers || proofs.isSending
+  if (!isOwing()) return
+  log.info(`answering the users' last inputs, for at most ${DRAIN_MS / 1000} s`)
+  const hasQuorum = () => peers.validators().length + Number(driver.isValidator) >= driver.quorum
+  const endMs = performance.now() + DRAIN_MS
+  while (isOwing() && hasQuorum() && !signal.aborted && performance.now() < endMs) await delay(POLL_MS)
+  const refused = users.dropUnproposed()
+  if (refused > 0) log.warn(`refused ${formatCount(refused, 'input')} that no ledger took before the stop`)
+  if (users.owesAnswers) log.warn('the node stops before some inputs are answered: they may still be executed')
+}

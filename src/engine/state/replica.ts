@@ -1,0 +1,275 @@
+/**
+ * Reads (queries that change nothing) must see an agreed state while the contract already executes the next ledger in
+ * the state directory. They therefore run on replicas: private copies that are updated incrementally, without blocking
+ * commits, when a read needs a newer state.
+ */
+
+import fs from 'node:fs'
+import path from 'node:path'
+import type { Logger } from 'pino'
+import { reserveOf } from '../../base/system/disk-reserve.js'
+import { measureDisk } from '../../base/system/disk-room.js'
+import { StateError, toStateError } from './disk/errors.js'
+import { removeTree } from './disk/files.js'
+import { NO_LIMITS } from './disk/limits.js'
+import { Pacer } from './disk/pacer.js'
+import { adoptTree } from './scan/adopt.js'
+import { Scanner, type ScanOptions } from './scan/scanner.js'
+import { NOTHING_TRACKED, type TrackedDir } from './scan/tracked.js'
+import { Watcher } from './scan/watcher.js'
+import type { Overlay } from './snapshot/overlay.js'
+import { BlockSource } from './snapshot/source.js'
+import { TreeWriter } from './snapshot/writer.js'
+import type { StateStore } from './store.js'
+import { type Change, changedBlocks, changedBytes, planChanges } from './tree/changes.js'
+import {
+  blockCount,
+  blockHash,
+  type DirNode,
+  EMPTY_DIR,
+  type FileNode,
+  findNode,
+  hasBlock,
+  rootOf,
+  sameNode
+} from './tree/tree.js'
+
+/** The space that an entry takes beside its content. */
+const ENTRY_BYTES = 4096
+/** A replica's share of the user's inotify watches. It is small, because the state directory needs them more. */
+const WATCH_SHARE = 1 / 16
+/** After this many updates in a row that concurrent commits left incomplete, the next update blocks the store. */
+const OVERTAKEN_MAX = 3
+const LISTED = { bytesMin: 1024 * 1024, files: 64, blocks: 4096 }
+
+const replicasDir = (store: StateStore): string => path.join(store.metaDir, 'replicas')
+
+/** A folder for a reader's own files, which is removed along with the replicas of an earlier process. */
+export const roomOfReader = (store: StateStore, name: string) => ({
+  dir: path.join(replicasDir(store), `reader-${name}`),
+  stateBytes: (): number => costOfCopy(store),
+  remove: (entry: string | Buffer): Promise<void> => removeTree(entry, store.metaDir)
+})
+
+/** Lists the changed blocks of large files. A file with very many is left out, and so is all beyond the first files. */
+export async function listChangedBlocks(before: DirNode, after: DirNode): Promise<[string, number[]][]> {
+  const files = (await planChanges(before, after)).flatMap((change) =>
+    change.kind === 'file' && change.base !== undefined && change.node.size >= LISTED.bytesMin ? change : []
+  )
+  return files
+    .slice(0, LISTED.files)
+    .map(({ path, node, base }): [string, number[]] => [path, [...changedBlocks(node, base)]])
+    .filter(([, blocks]) => blocks.length <= LISTED.blocks)
+}
+
+/** Removes the replicas that an earlier process has left. */
+export function removeReplicas(store: StateStore): Promise<void> {
+  return removeTree(replicasDir(store), store.metaDir)
+}
+
+/** The disk space that replicas may still take. A negative number means that replicas should be removed. */
+export function roomForReplicas(store: StateStore): number {
+  const { freeBytes, totalBytes } = measureDisk(store.metaDir)
+  return freeBytes - reserveOf(totalBytes)
+}
+
+/** What a new replica has to write, in bytes. */
+export function costOfCopy({ committedSize }: StateStore): number {
+  return committedSize.bytes + ENTRY_BYTES * committedSize.entries
+}
+
+/**
+ * A disposable copy of the state, on which programs can run while the store moves on. It shares no inode with the
+ * store, and is never synced. Calls run one at a time, and while no program uses the copy.
+ */
+export class Replica {
+  readonly stateDir: string
+  readonly #dir: string
+  readonly #store: StateStore
+  /** Only a replica that programs can write to is watched and scanned. */
+  readonly #watcher: Watcher | undefined
+  #tracked: TrackedDir = NOTHING_TRACKED
+  /** What the files hold, apart from the missing blocks. */
+  #tree: DirNode = EMPTY_DIR
+  /** The blocks that a commit replaced before they were copied, by path. */
+  #missing = new Map<string, number[]>()
+  #overtaken = 0
+
+  constructor(store: StateStore, options: { name: string; isWritable: boolean; log: Logger }) {
+    this.#store = store
+    this.#dir = path.join(replicasDir(store), options.name)
+    this.stateDir = path.join(this.#dir, 'state')
+    this.#watcher = options.isWritable ? new Watcher(this.stateDir, options.log, WATCH_SHARE) : undefined
+  }
+
+  /**
+   * Writes what differs from `tree`: the changed bytes while the store remembers them, and otherwise whole blocks, which
+   * are verified. After an error the replica must be removed.
+   *
+   * @param tree the store's committed or last scanned tree
+   * @returns false if the store no longer had every block. An update to a newer tree completes the replica.
+   */
+  async update(tree: DirNode, signal: AbortSignal): Promise<boolean> {
+    const source = new StoreBlocks(this.#store, tree)
+    try {
+      const { recentGroups } = this.#store
+      const recent = this.#missing.size === 0 ? recentGroups.between(rootOf(this.#tree), rootOf(tree)) : undefined
+      if (recent !== undefined) await this.#patch(tree, recent, signal)
+      else if (this.#overtaken < OVERTAKEN_MAX) {
+        await this.#store.writeBack()
+        await this.#write(tree, source, signal)
+      } else {
+        await this.#store.holdStill(() => this.#write(tree, source, signal))
+        // No commit was under way, so the snapshot is damaged. The next commit repairs it.
+        if (source.firstMismatch !== undefined) this.#store.reader.suspect(source.firstMismatch)
+      }
+    } catch (error) {
+      throw toStateError(error, 'copying the state for reads')
+    } finally {
+      source.close()
+    }
+    this.#overtaken = this.#missing.size === 0 ? 0 : this.#overtaken + 1
+    return this.#missing.size === 0
+  }
+
+  /** Checks whether a program has changed the replica. If it has, the next update undoes the changes. */
+  async isUnchanged(): Promise<boolean> {
+    if (this.#watcher === undefined) return true
+    const wanted = this.#tree
+    try {
+      // These limits end the scan before it reads a huge file that the program has left.
+      const { entries, bytes } = this.#tracked
+      await this.#scan({ unsupported: 'throw', limits: { entries, bytes } })
+      return sameNode(this.#tree, wanted)
+    } catch {
+      this.#watcher.reset()
+      await this.#scan({ unsupported: 'remove', limits: NO_LIMITS, wanted })
+      return false
+    }
+  }
+
+  async remove(): Promise<void> {
+    await this.#watcher?.close()
+    await removeTree(this.#dir, replicasDir(this.#store))
+  }
+
+  async #scan(options: Pick<ScanOptions, 'unsupported' | 'limits' | 'wanted'>): Promise<void> {
+    this.#tracked = await new Scanner({
+      dir: this.stateDir,
+      scratchDir: this.#dir,
+      last: this.#tracked,
+      watch: this.#watcher?.beginScan(this.#tracked.entries),
+      hasTrueTimes: this.#store.hasTrueTimes,
+      normalise: 'all',
+      ...options
+    }).run()
+    this.#tree = this.#tracked.node
+  }
+
+  async #patch(tree: DirNode, recent: Overlay, signal: AbortSignal): Promise<void> {
+    const changes = await this.#plan(tree, recent.weight)
+    const writer = new TreeWriter({ dir: this.stateDir, scratchDir: this.#dir })
+    try {
+      for (const operation of recent.operations(changes)) {
+        signal.throwIfAborted()
+        await writer.apply(operation)
+      }
+    } finally {
+      writer.close()
+    }
+    await this.#adopt(tree)
+  }
+
+  async #write(tree: DirNode, source: StoreBlocks, signal: AbortSignal): Promise<void> {
+    const changes = await this.#plan(tree)
+    const owed = this.#missing
+    this.#missing = new Map()
+    const writer = new TreeWriter({ dir: this.stateDir, scratchDir: this.#dir })
+    const writeFile = async (file: string, node: FileNode, base: FileNode | undefined): Promise<void> => {
+      const { executable, size } = node
+      await writer.apply({ kind: 'file', path: file, executable, size, base: base === undefined ? 'fresh' : 'patch' })
+      const earlier = owed.get(file)?.filter((index) => index < blockCount(size)) ?? []
+      const missing: number[] = []
+      owed.delete(file)
+      for (const index of new Set([...changedBlocks(node, base), ...earlier])) {
+        signal.throwIfAborted()
+        const data = await source.read(file, node, index)
+        if (data === undefined) missing.push(index)
+        else await writer.apply({ kind: 'block', index, data })
+      }
+      if (missing.length > 0) this.#missing.set(file, missing)
+    }
+    try {
+      for (const change of changes) {
+        signal.throwIfAborted()
+        await (change.kind === 'file' ? writeFile(change.path, change.node, change.base) : writer.apply(change))
+      }
+      for (const file of owed.keys()) {
+        const node = findNode(tree, file)
+        if (node?.kind === 'file') await writeFile(file, node, node)
+      }
+    } finally {
+      writer.close()
+    }
+    await this.#adopt(tree)
+  }
+
+  async #adopt(tree: DirNode): Promise<void> {
+    this.#tree = tree
+    // No program has run during the writes, so the next scan rereads only the most recent files.
+    if (this.#watcher !== undefined) this.#tracked = await adoptTree(this.stateDir, tree, this.#tracked, Date.now())
+  }
+
+  /** @param contentBytes what will be written into files, if that is less than their changed blocks */
+  async #plan(tree: DirNode, contentBytes?: number): Promise<Change[]> {
+    const changes = await planChanges(this.#tree, tree)
+    const pacer = new Pacer()
+    let bytes = contentBytes ?? 0
+    for (const change of changes) {
+      if (pacer.due()) await pacer.pause()
+      bytes +=
+        ENTRY_BYTES +
+        (change.kind === 'file' && contentBytes === undefined ? changedBytes(change.node, change.base) : 0)
+    }
+    // The same amount must stay free, because a commit copies rewritten files whole.
+    if (2 * bytes > roomForReplicas(this.#store)) {
+      throw new StateError('disk-full', `the disk has too little room to copy ${bytes} bytes of the state for reads`)
+    }
+    if (this.#tree === EMPTY_DIR) fs.mkdirSync(this.stateDir, { recursive: true })
+    return changes
+  }
+}
+
+/** Reads the blocks of one tree from wherever the store has them at the moment. */
+class StoreBlocks {
+  /** A file of the snapshot that lacked one of its blocks, through a commit under way or through damage. */
+  firstMismatch: string | undefined
+  readonly #store: StateStore
+  readonly #tree: DirNode
+  readonly #committed: BlockSource
+  readonly #scanned: BlockSource
+
+  constructor(store: StateStore, tree: DirNode) {
+    this.#store = store
+    this.#tree = tree
+    this.#committed = new BlockSource(store.snapshotDir)
+    this.#scanned = new BlockSource(store.stateDir)
+  }
+
+  async read(file: string, node: FileNode, index: number): Promise<Uint8Array | undefined> {
+    const { writtenTree, scannedTree } = this.#store
+    const committed = findNode(writtenTree, file)
+    if (committed?.kind === 'file' && hasBlock(committed, index, blockHash(node, index))) {
+      const block = await this.#committed.read(file, node, index)
+      if (block === undefined) this.firstMismatch ??= file
+      return block
+    }
+    // No contract runs in the state directory between a scan and its commit.
+    return sameNode(scannedTree, this.#tree) ? await this.#scanned.read(file, node, index) : undefined
+  }
+
+  close(): void {
+    this.#committed.close()
+    this.#scanned.close()
+  }
+}

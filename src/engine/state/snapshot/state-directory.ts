@@ -1,0 +1,237 @@
+/**
+ * The store's handle on the directory in which the contract works. It scans the directory for its Merkle root, keeps
+ * the scan cache between ledgers, and restores the directory from the snapshot for a rollback or after a crash.
+ */
+
+import type { Logger } from 'pino'
+import type { Hash } from '../../../base/model/index.js'
+import type { WrittenFile } from '../../../base/system/file-writes.js'
+import { LOG_EVENT } from '../../../base/util/log-events.js'
+import { SetAside } from '../../../base/util/set-aside.js'
+import { findClockRewind, type Moment, readClocks } from '../disk/clocks.js'
+import { isUnreadable, StateError } from '../disk/errors.js'
+import { NO_LIMITS, type StateLimits } from '../disk/limits.js'
+import { adoptTree } from '../scan/adopt.js'
+import type { IndexCache } from '../scan/index-cache.js'
+import type { ScanIndex } from '../scan/index-file.js'
+import { noteRestored, OwnWrites } from '../scan/own-writes.js'
+import { PageHashes } from '../scan/page-hashes.js'
+import { Scanner, type ScanOptions, type ScanStats } from '../scan/scanner.js'
+import { distrust, findTracked, hasSameStat, isTrusted, type TrackedDir } from '../scan/tracked.js'
+import type { Watcher } from '../scan/watcher.js'
+import { planChanges } from '../tree/changes.js'
+import { type DirNode, rootOf } from '../tree/tree.js'
+import type { Scanned } from './next-state.js'
+import { cutGrownFiles, restoreChanges, restorePreserved } from './restore.js'
+import type { Snapshot } from './snapshot.js'
+import { BlockSource } from './source.js'
+import { duplicatesDir } from './staging.js'
+import { UnreadableFiles } from './unreadable-files.js'
+
+export interface ScanResult extends ScanStats {
+  root: Hash
+  /** False when the state is the last committed one. */
+  changed: boolean
+  durationMs: number
+}
+
+export interface StateDirectoryOptions {
+  dir: string
+  metaDir: string
+  snapshot: Snapshot
+  indexCache: IndexCache
+  /** The scan cache of the directory from the saved index, if there is one. */
+  known: TrackedDir | undefined
+  watcher: Watcher | undefined
+  hasTrueTimes: boolean
+  limits: StateLimits
+  log: Logger
+}
+
+/** Calls must not overlap, which `StateStore` ensures. */
+export class StateDirectory {
+  readonly #options: StateDirectoryOptions
+  readonly #dir: string
+  readonly #snapshot: Snapshot
+  readonly #source: BlockSource
+  readonly #watcher: Watcher | undefined
+  readonly #pageHashes = new PageHashes()
+  /** The files of which scans have read only the written blocks. */
+  readonly #partlyRead = new Set<string>()
+  /** The state directory as last scanned. `#scannedRoot` is set only if that scan was complete. */
+  #tracked: TrackedDir | undefined
+  #scannedRoot: Hash | undefined
+  /** When the last scan began. */
+  #scannedAt: Moment | undefined
+  /** Bounds what the last scan found changed: the bytes that it read, and those that the node had written. */
+  #changedBytesMax = 0
+  /** What the last scan knew of the node's own writes. */
+  #writes: OwnWrites | undefined
+
+  constructor(options: StateDirectoryOptions) {
+    this.#options = options
+    this.#dir = options.dir
+    this.#snapshot = options.snapshot
+    this.#source = new BlockSource(options.dir)
+    this.#watcher = options.watcher
+    this.#tracked = options.known
+  }
+
+  /** The tree of the last scan, if that was complete. */
+  get scannedTree(): DirNode | undefined {
+    return this.#scannedRoot === undefined ? undefined : this.#tracked?.node
+  }
+
+  get scannedRoot(): Hash | undefined {
+    return this.#scannedRoot
+  }
+
+  get changedBytesMax(): number {
+    return this.#changedBytesMax
+  }
+
+  get index(): ScanIndex {
+    return { state: this.#tracked, snapshot: this.#snapshot.isIntact ? this.#snapshot.written : undefined }
+  }
+
+  /** Makes the next scan read every file. */
+  forget(): void {
+    this.#tracked = undefined
+    this.#watcher?.reset()
+  }
+
+  async scan(written: readonly WrittenFile[] = []): Promise<ScanResult> {
+    const startMs = performance.now()
+    const writes =
+      written.length > 0 ? await OwnWrites.of(written, this.#snapshot.scratchDir, this.#pageHashes) : undefined
+    for (const { name } of written) this.#partlyRead.add(name)
+    const [{ node }, stats] = await this.#track({ unsupported: 'throw', limits: this.#options.limits, writes })
+    this.#pageHashes.trim(node)
+    const root = rootOf(node)
+    this.#scannedRoot = root
+    this.#changedBytesMax = stats.hashedBytes
+    for (const { parts } of written) for (const { bytes } of parts) this.#changedBytesMax += bytes.length
+    await this.#options.indexCache.saveIfStale(this.index, stats)
+    return { ...stats, root, changed: root !== this.#snapshot.root, durationMs: performance.now() - startMs }
+  }
+
+  /**
+   * Returns undefined if the directory holds no valid state.
+   *
+   * @param isSpare another copy exists, so content that overfills the disk may be given up
+   */
+  async tryScan(isSpare: boolean): Promise<Hash | undefined> {
+    try {
+      return await this.#scanAll()
+    } catch (error) {
+      if (!(error instanceof StateError) || (error.code === 'io' && !isUnreadable(error))) throw error
+      if (error.code === 'disk-full' && !isSpare) throw error
+      this.#options.log.warn(
+        { reason: error.message },
+        'the state directory holds something that a state may not contain'
+      )
+      return undefined
+    }
+  }
+
+  /** Rescans the directory after `tree` was written, and throws if the file system has altered it. */
+  async checkKept(tree: DirNode): Promise<void> {
+    if ((await this.#scanAll()) === rootOf(tree)) return
+    const [change] = await planChanges(this.#tracked?.node ?? tree, tree)
+    // The snapshot is on the same file system, so its files are probably wrong too.
+    await this.#snapshot.check()
+    const path = JSON.stringify(change?.path ?? '')
+    throw new StateError('not-kept', `${path} is not what was copied, as soon as it is read again`)
+  }
+
+  /** Like `tryScan`, but first puts the wanted state back if it is the preserved or the committed one. */
+  async findOrRestore(wanted: Hash | undefined): Promise<Hash | undefined> {
+    const isPreserved = wanted !== undefined && wanted === this.#snapshot.preservedRoot
+    // A result that changed nothing has no group, but a power cut can still damage its files.
+    const isKept = isPreserved || (wanted === this.#snapshot.root && this.#snapshot.isIntact)
+    const found = await this.tryScan(isKept)
+    if (found === wanted || !isKept) return found
+    this.#options.log.warn(
+      { event: LOG_EVENT.stateRestored, found: found ?? 'no state', agreed: wanted },
+      'the state is not the agreed one: restoring it'
+    )
+    await this.restore()
+    if (isPreserved) await restorePreserved(this.#snapshot, this.#dir)
+    return await this.tryScan(false)
+  }
+
+  scanned(root: Hash | undefined): Scanned {
+    if (this.#tracked === undefined || root === undefined || this.#scannedRoot !== root) {
+      const found = this.#scannedRoot ?? 'nothing'
+      throw new StateError('not-scanned', `commit of ${root}, but the last scan found ${found}`)
+    }
+    return { tracked: this.#tracked, dir: this.#dir, source: this.#source, known: this.#writes?.mostlyUnchanged }
+  }
+
+  /** Removes what has been added to the committed state. This needs nothing from the snapshot's files. */
+  async freeRoom(): Promise<void> {
+    const { tree } = this.#snapshot
+    await this.#snapshot.discard()
+    // Unreadable files are left to the restore, which sets them aside.
+    const [found] = await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS })
+    await cutGrownFiles(this.#snapshot, this.#dir, await planChanges(found.node, tree))
+  }
+
+  /**
+   * Makes the state directory equal to the snapshot.
+   *
+   * @param files prepared and verified files, by the missing path that each is for
+   */
+  async restore(files: ReadonlyMap<string, string> = new Map()): Promise<void> {
+    const { tree } = this.#snapshot
+    const unreadable = new UnreadableFiles(this.#dir, new SetAside(this.#options.metaDir, this.#options.log))
+    const onUnreadable = unreadable.beginScan()
+    const [found] = await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS, onUnreadable })
+    const nowMs = Date.now()
+    const changes = await planChanges(found.node, tree)
+    if (!unreadable.isEmpty) for (const change of changes) await unreadable.setAside(change.path)
+    const prepared = { dir: duplicatesDir(this.#options.metaDir), files }
+    const patched = await restoreChanges(this.#snapshot, this.#dir, changes, prepared)
+    const tracked = await adoptTree(this.#dir, tree, found, nowMs)
+    // As with a program's pages, the stat data must show that nobody else has written before or after the node.
+    const known = patched.flatMap(({ name, before, after }) => {
+      const [last, now] = [findTracked(found, name), findTracked(tracked, name)]
+      return last && now && isTrusted(last) && hasSameStat(last, before) && hasSameStat(now, after) ? now : []
+    })
+    if (known.length > 0) await noteRestored(known, this.#snapshot.scratchDir)
+    this.#tracked = tracked
+    this.#scannedRoot = rootOf(tree)
+  }
+
+  /** Brings `#tracked` up to date with the state directory. */
+  async #track(
+    options: Pick<ScanOptions, 'unsupported' | 'limits' | 'wanted' | 'onUnreadable' | 'writes'>
+  ): Promise<[TrackedDir, ScanStats]> {
+    this.#scannedRoot = undefined
+    this.#writes = options.writes
+    const rewoundToMs = findClockRewind(this.#scannedAt)
+    const scannedAt = readClocks()
+    if (rewoundToMs !== undefined) this.#watcher?.reset()
+    const scanner = new Scanner({
+      rewoundToMs,
+      dir: this.#dir,
+      scratchDir: this.#snapshot.scratchDir,
+      last: this.#tracked,
+      watch: this.#watcher?.beginScan(this.#tracked?.entries ?? 0),
+      hasTrueTimes: this.#options.hasTrueTimes,
+      normalise: 'all',
+      ...options
+    })
+    this.#tracked = await scanner.run()
+    this.#scannedAt = scannedAt
+    return [this.#tracked, scanner.stats]
+  }
+
+  /** Checks every entry, whatever the kernel has reported or the node has written. */
+  async #scanAll(): Promise<Hash> {
+    this.#watcher?.reset()
+    for (const name of this.#partlyRead) this.#tracked &&= await distrust(this.#tracked, [name])
+    this.#partlyRead.clear()
+    return (await this.scan()).root
+  }
+}

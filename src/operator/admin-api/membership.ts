@@ -1,0 +1,64 @@
+/**
+ * The JSON types with which the admin API shows the validator list (UNL), the agreed config, and changes that wait for
+ * a quorum of approvals. The field `wish` holds an approval.
+ */
+
+import type { ConfigApproval, ConsensusConfig, Hash, PublicKey } from '../../base/model/index.js'
+
+/** The end of the message that refuses a new validator for a reason that may be temporary. */
+export const NOT_READY_YET = 'wait until it is ready'
+
+/** A change of the config that is approved and not in force. */
+export interface PendingChangeView {
+  wish: ConfigApproval
+  /** Validators whose last proposal carried the approval, ascending. */
+  supporters: PublicKey[]
+  /** The other validators, ascending. */
+  missing: PublicKey[]
+  /** The number of supporters that puts the change in force. */
+  needed: number
+  /** This node's operator approves it. */
+  own: boolean
+  /** Why this node does not propose its operator's approval now. It is absent if it does. */
+  heldBack?: string
+}
+
+export interface UnlRow {
+  publicKey: PublicKey
+  role: 'validator' | 'observer'
+  /** True for this node's own row. */
+  self: boolean
+  connected: boolean
+  /** Null if the node has not reported its progress. */
+  synced: boolean | null
+  seq: number | null
+  /** The pending change of this node's membership. */
+  change: 'add' | 'remove' | null
+}
+
+/** The UNL in force, and the nodes that could be added to it. */
+export interface UnlView {
+  /** This node's role. */
+  role: 'validator' | 'observer'
+  threshold: number
+  quorum: { needed: number; present: number; validators: number }
+  /** Ascending by key. */
+  validators: UnlRow[]
+  /** Nodes outside the UNL: connected observers, this node, and candidates that an approval names. */
+  observers: UnlRow[]
+  /** Changes of the UNL. */
+  pending: PendingChangeView[]
+}
+
+/** The config that the network agrees on. */
+export interface ConfigView {
+  role: 'validator' | 'observer'
+  /** The config in force for the next ledger. */
+  agreed: ConsensusConfig
+  /** The hash of the config in force, as ledgers carry it. */
+  hash: Hash
+  quorum: { needed: number; present: number; validators: number }
+  /** Whether a quorum is in touch, if only through other validators. Nodes up to release 0.7 omit it. */
+  reachesQuorum?: boolean
+  pending: PendingChangeView[]
+}

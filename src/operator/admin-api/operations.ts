@@ -1,0 +1,159 @@
+/**
+ * The request and response types of the admin API's actions (POST), and the interface that src/operator implements for
+ * them.
+ */
+
+import type { ConfigApproval, Hash, PublicKey } from '../../base/model/index.js'
+import type { PendingChangeView } from './membership.js'
+import type { RolloutOperations } from './rollout.js'
+
+export interface ApprovalRequest {
+  wish: ConfigApproval
+  /** Accepts an approval that would leave the network without a quorum, or that names a node that is not ready. */
+  force?: boolean | undefined
+}
+
+export interface ApprovalResult {
+  /**
+   * `pending`: the approval waits for other validators. `in-force`: the config already has this value. `taken-back`: the
+   * config has this value, and an approval of another value was withdrawn. `not-counted`: this node is an observer, so the
+   * approval was dropped.
+   */
+  outcome: 'pending' | 'in-force' | 'taken-back' | 'not-counted'
+  /** The support for a pending approval. */
+  change: PendingChangeView | null
+  /** The objections that `force` overrode. */
+  notes: string[]
+}
+
+export interface BanRequest {
+  peer: string
+  reason?: string | undefined
+  /** The ban lasts a day by default. */
+  seconds?: number | undefined
+}
+
+export interface PingResult {
+  publicKey: PublicKey
+  /** The round-trip time of each ping in ms, or null if the ping had no answer. */
+  roundTripsMs: (number | null)[]
+  /** The error of the last failed ping. */
+  error: string | null
+}
+
+export interface BackupRequest {
+  /** An absolute path that does not exist yet, or a folder if `keep` is given. */
+  path: string
+  /** How many of this node's backups the folder keeps. */
+  keep?: number | undefined
+  /** False leaves the key pair out; true unless given. */
+  keys?: boolean | undefined
+}
+
+export interface BackupResult {
+  path: string
+  bytes: number
+  /** The newest ledger whose header names the root of the saved state. */
+  seq: number
+  /** The time of that ledger. The state has the effects of all earlier ledgers. Releases before 0.6 do not report it. */
+  timeMs?: number
+  /** True if that ledger has inputs, which a restored network executes anew. */
+  hasOpenInputs?: boolean
+  /** The last ledger in the backup. It is later than `seq` if the node had ledgers that it had not executed. */
+  tip: number
+  stateRoot: Hash
+  /** What was left out, in words. */
+  notes: string[]
+  /** How many backups are kept, if the disk has room for fewer than `keep`. */
+  roomFor?: number | undefined
+}
+
+export interface BackupStatus {
+  /** The last backup that succeeded. Its file may have been moved since. The path `-` is the standard output. */
+  last: ({ atMs: number } & Pick<BackupResult, 'seq' | 'bytes' | 'path' | 'roomFor'>) | null
+  /** The last attempt, if it failed. */
+  failure: { atMs: number; reason: string } | null
+}
+
+/** The place of a state in the chain. Each ledger agrees on the state that the previous ledger's execution left. */
+export interface StateRootView {
+  root: Hash
+  /** The newest searched ledger that agrees on this root, or null. */
+  ledger: number | null
+  /** The range of ledgers that was searched. */
+  from: number
+  to: number
+}
+
+export interface ExportRequest {
+  /** An absolute path that does not exist yet. */
+  path: string
+  /** Default: the oldest ledger that is kept. */
+  from?: number | undefined
+  /** Default: the last ledger. */
+  to?: number | undefined
+}
+
+export interface ExportView {
+  path: string
+  bytes: number
+  /** The digest of the file's content, as stored in its last frame. */
+  digest: Hash
+  first: number
+  last: number
+  /** The kept ledgers that a gap separates from the exported ones; absent if there are none. */
+  apart?: { first: number; last: number }[]
+}
+
+export interface StateDiffRequest {
+  peer: string
+  /** Compare what lies in the state directory now instead of the last agreed state. */
+  files?: boolean | undefined
+}
+
+/** `size` counts the bytes of a file or link target, or the direct entries of a directory. */
+export interface StateEntryView {
+  kind: 'file' | 'executable' | 'dir' | 'link'
+  size: number
+}
+
+export interface StateDifferenceView {
+  /** The path inside the state. A very long path is truncated. */
+  path: string
+  /** added: only the peer has it; removed: only this node has it; mode: only the executable bit differs. */
+  kind: 'added' | 'removed' | 'changed' | 'mode' | 'kind'
+  local: StateEntryView | null
+  remote: StateEntryView | null
+}
+
+/** The differences between this node's state and a peer's agreed state. */
+export interface StateDiffView {
+  peer: PublicKey
+  /** Which local state was compared: the last agreed one, or the files now in the state directory. */
+  compared: 'agreed' | 'files'
+  local: StateRootView
+  remote: StateRootView
+  isEqual: boolean
+  /** The list may be truncated. `total` counts all differences. */
+  differences: StateDifferenceView[]
+  total: number
+  fetchedBytes: number
+}
+
+/**
+ * The operations on a running node. A peer is named by its public key, its peer id, or a prefix of a known key. Each
+ * operation throws `AdminError` 'refused' or 'bad-request' with the reason.
+ */
+export interface AdminOperations extends RolloutOperations {
+  wish(request: ApprovalRequest): Promise<ApprovalResult>
+  connectPeer(address: string): Promise<{ publicKey: PublicKey }>
+  banPeer(request: BanRequest): { publicKey: PublicKey; untilMs: number }
+  unbanPeer(peer: string): { publicKey: PublicKey; wasBanned: boolean }
+  ping(peer: string, count: number): Promise<PingResult>
+  /** Writes the node's ledgers and state into one file. An abort removes the partial file. */
+  backup(request: BackupRequest, signal: AbortSignal): Promise<BackupResult>
+  /** Writes ledgers and their proofs into one file. An abort removes the partial file. */
+  exportLedgers(request: ExportRequest, signal: AbortSignal): Promise<ExportView>
+  /** Compares this node's state with a peer's current state. */
+  stateDiff(request: StateDiffRequest): Promise<StateDiffView>
+}

@@ -1,0 +1,269 @@
+/**
+ * The table of the admin API's POST routes. Each has a schema that validates its body, a sentence for the generated
+ * reference, and the call into the node. routes.ts has the GET routes.
+ */
+
+import * as v from 'valibot'
+import { CONFIG_NUMBERS } from '../../base/codec/limits.js'
+import type { ConfigNumber } from '../../base/model/index.js'
+import { AdminError } from './errors.js'
+import { QUERY_LISTS, QUERY_SECONDS, type QueryRequest } from './query.js'
+import { REQUESTS_LISTED, type RequestSearch } from './request-list.js'
+import { type AdminSource, type LedgerSearch, MAX_LEDGERS } from './types.js'
+
+/** The most pings that one request may ask for. */
+export const MAX_PINGS = 100
+/** The highest ledger number that a request may name. */
+export const MAX_SEQ = 2 ** 48
+export const MAX_BAN_S = 10 * 365 * 24 * 3600
+
+const key = v.pipe(
+  v.string(),
+  v.regex(/^[0-9a-fA-F]{64}$/, 'must be a public key (64 hex digits)'),
+  v.transform((text) => text.toLowerCase())
+)
+const hash = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'must be a hash (64 lower-case hex digits)'))
+const peer = v.pipe(v.string(), v.minLength(1), v.maxLength(128))
+const address = v.pipe(v.string(), v.minLength(1), v.maxLength(1024))
+const numberName = v.picklist(Object.keys(CONFIG_NUMBERS) as ConfigNumber[])
+
+/** The console builds its own, narrower requests from these parts. */
+export const FIELDS = { peer, address, hash }
+export const VALIDATOR_APPROVALS = [
+  v.strictObject({ kind: v.literal('add-validator'), key }),
+  v.strictObject({ kind: v.literal('remove-validator'), key })
+] as const
+export const SETTING_APPROVAL = v.strictObject({
+  kind: v.literal('set'),
+  name: numberName,
+  value: v.pipe(v.number(), v.safeInteger())
+})
+
+const APPROVAL = v.strictObject({
+  wish: v.variant('kind', [
+    ...VALIDATOR_APPROVALS,
+    v.strictObject({ kind: v.literal('program'), hash }),
+    SETTING_APPROVAL
+  ]),
+  force: v.optional(v.boolean())
+})
+const CONSOLE = v.strictObject({ port: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))) })
+const PROGRAM = v.strictObject({ hash, fetch: v.optional(v.boolean()) })
+const INVITATION = v.strictObject({
+  key,
+  expiresMs: v.pipe(v.number(), v.safeInteger()),
+  admits: v.optional(v.picklist(['validator', 'observer']))
+})
+const CONNECT = v.strictObject({ address })
+const BAN = v.strictObject({
+  peer,
+  reason: v.optional(v.pipe(v.string(), v.minLength(1), v.maxLength(200))),
+  seconds: v.optional(v.pipe(v.number(), v.minValue(1), v.maxValue(MAX_BAN_S)))
+})
+const ONE_PEER = v.strictObject({ peer })
+const PING = v.strictObject({
+  peer,
+  count: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(MAX_PINGS)), 1)
+})
+const path = v.pipe(v.string(), v.maxLength(4096), v.regex(/^\/[^\0]+$/, 'must be an absolute path'))
+const seq = v.pipe(v.number(), v.safeInteger(), v.minValue(1), v.maxValue(MAX_SEQ))
+const BACKUP = v.strictObject({
+  path,
+  keys: v.optional(v.boolean()),
+  keep: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1)))
+})
+const EXPORT = v.strictObject({ path, from: v.optional(seq), to: v.optional(seq) })
+const STATE_DIFF = v.strictObject({ peer, files: v.optional(v.boolean()) })
+const wholeNumber = (most: number) => v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(most))
+const withoutZero = v.pipe(v.string(), v.regex(/^[^\0]*$/, 'must not hold a zero byte'))
+export const QUERY = v.strictObject({
+  sql: v.optional(v.pipe(withoutZero, v.regex(/\S/, 'is empty'))),
+  list: v.optional(v.picklist(QUERY_LISTS)),
+  database: v.optional(withoutZero),
+  prefix: v.optional(v.string()),
+  limit: v.optional(wholeNumber(Number.MAX_SAFE_INTEGER)),
+  seconds: v.optional(wholeNumber(QUERY_SECONDS.most))
+})
+export const LEDGER_SEARCH = v.strictObject({
+  user: v.pipe(
+    v.string(),
+    v.regex(/^[0-9a-fA-F]{8,64}$/, "must be a user's public key, or at least its first 8 hex digits"),
+    v.toLowerCase()
+  ),
+  from: v.optional(seq),
+  upwards: v.optional(v.boolean()),
+  count: v.optional(wholeNumber(MAX_LEDGERS))
+})
+export const REQUEST_SEARCH = v.strictObject({
+  user: v.optional(LEDGER_SEARCH.entries.user),
+  failed: v.optional(v.boolean()),
+  text: v.optional(v.pipe(v.string(), v.minLength(1), v.maxLength(1000))),
+  from: v.optional(
+    v.strictObject({ ledger: seq, index: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))) })
+  ),
+  after: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))),
+  count: v.optional(wholeNumber(REQUESTS_LISTED.most))
+})
+
+/** Valibot calls both a missing and an unknown field an "invalid key", which reads like a fault in a public key. */
+function describeIssue({ type, path, expected, message }: v.BaseIssue<unknown>): string {
+  if (type !== 'strict_object' || path?.at(-1)?.origin !== 'key') return message
+  return expected === 'never' ? 'there is no such field' : 'this field is missing'
+}
+
+/** Throws `AdminError` 'bad-request', which names the first field that does not fit. */
+export function parseBody<S extends v.GenericSchema>(schema: S, body: unknown): v.InferOutput<S> {
+  const parsed = v.safeParse(schema, body)
+  if (parsed.success) return parsed.output
+  const [issue] = parsed.issues
+  const where = v.getDotPath(issue)
+  throw new AdminError('bad-request', `${where === null ? 'the request' : where}: ${describeIssue(issue)}`)
+}
+
+interface Operation {
+  /** One sentence for the reference. */
+  doc: string
+  fields: v.ObjectEntries
+  /** @param signal aborted when nobody waits for the answer any more */
+  run(source: AdminSource, body: unknown, signal: AbortSignal): unknown
+}
+
+function operation<S extends v.GenericSchema & { entries: v.ObjectEntries }>(
+  doc: string,
+  schema: S,
+  run: (source: AdminSource, body: v.InferOutput<S>, signal: AbortSignal) => unknown
+): Operation {
+  return { doc, fields: schema.entries, run: (source, body, signal) => run(source, parseBody(schema, body), signal) }
+}
+
+function linkToConsole(source: AdminSource, { port }: v.InferOutput<typeof CONSOLE>): unknown {
+  if (source.consoleLink === undefined) throw new AdminError('not-found', 'this node has no console')
+  return source.consoleLink(port)
+}
+
+export function startQuery(source: Pick<AdminSource, 'query'>, request: QueryRequest, signal: AbortSignal): unknown {
+  if (source.query === undefined) throw new AdminError('not-found', 'this node answers no queries')
+  return source.query(request, signal)
+}
+
+export function searchLedgers(source: Pick<AdminSource, 'searchLedgers'>, search: LedgerSearch): unknown {
+  if (source.searchLedgers === undefined) throw new AdminError('not-found', 'this node does not search its ledgers')
+  return source.searchLedgers(search)
+}
+
+export function searchRequests(source: Pick<AdminSource, 'searchRequests'>, search: RequestSearch): unknown {
+  if (source.searchRequests === undefined) throw new AdminError('not-found', 'this node does not list requests')
+  return source.searchRequests(search)
+}
+
+export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
+  ['/v1/console', operation('Returns a link that signs one browser in to the console.', CONSOLE, linkToConsole)],
+  [
+    '/v1/wishes',
+    operation('Approves a change of the validators, a setting or the program.', APPROVAL, (source, request) =>
+      source.wish(request)
+    )
+  ],
+  [
+    '/v1/programs/describe',
+    operation(
+      'Describes the program with this hash, and asks peers if necessary. With `fetch`, the node also stores its files.',
+      PROGRAM,
+      (source, body, signal) => source.describeProgram(body.hash, signal, body.fetch)
+    )
+  ],
+  [
+    '/v1/invitations',
+    operation('Approves the holder of an invitation.', INVITATION, (source, request) =>
+      source.approveInvitation(request)
+    )
+  ],
+  [
+    '/v1/invitations/revoke',
+    operation('Withdraws the approvals of all open invitations.', v.strictObject({}), (source) =>
+      source.revokeInvitations()
+    )
+  ],
+  [
+    '/v1/peers/connect',
+    operation('Connects to the peer at this address.', CONNECT, (source, { address }) => source.connectPeer(address))
+  ],
+  [
+    '/v1/peers/ban',
+    operation('Disconnects a peer, and refuses its connections from then on.', BAN, (source, request) =>
+      source.banPeer(request)
+    )
+  ],
+  [
+    '/v1/peers/unban',
+    operation('Lets a banned peer connect again.', ONE_PEER, (source, request) => source.unbanPeer(request.peer))
+  ],
+  [
+    '/v1/peers/admit',
+    operation("Lets a node into the closed network as this validator's guest.", ONE_PEER, (source, request) =>
+      source.admitGuest(request.peer)
+    )
+  ],
+  [
+    '/v1/peers/expel',
+    operation('Shuts a guest of this validator out.', ONE_PEER, (source, request) => source.expelGuest(request.peer))
+  ],
+  [
+    '/v1/ping',
+    operation('Measures the round-trip time to a peer.', PING, (source, request) =>
+      source.ping(request.peer, request.count)
+    )
+  ],
+  [
+    '/v1/backup',
+    operation('Writes a backup of the ledgers and the state to an absolute path.', BACKUP, (source, request, signal) =>
+      source.backup(request, signal)
+    )
+  ],
+  [
+    '/v1/export',
+    operation('Writes ledgers with their proofs to an absolute path.', EXPORT, (source, request, signal) =>
+      source.exportLedgers(request, signal)
+    )
+  ],
+  [
+    '/v1/ledgers/search',
+    operation('Lists ledgers with inputs of a user, and says in `next` where to go on.', LEDGER_SEARCH, searchLedgers)
+  ],
+  [
+    '/v1/ledgers/requests',
+    operation(
+      "Lists users' requests with their answers, newest first. `next` is the `from` with which to go on.",
+      REQUEST_SEARCH,
+      searchRequests
+    )
+  ],
+  [
+    '/v1/state/query',
+    operation(
+      'Reads the agreed state, as `hp-p2p query` does. The answer is JSON lines: `seq` and `columns`, an array for each row, and then `isCut` or `error`.',
+      QUERY,
+      startQuery
+    )
+  ],
+  [
+    '/v1/state/diff',
+    operation("Compares this node's state with a peer's.", STATE_DIFF, (source, request) => source.stateDiff(request))
+  ]
+])
+
+export function isOperation(path: string): boolean {
+  return OPERATIONS.has(path)
+}
+
+/** Answers a POST request. Throws `AdminError` 'not-found', 'bad-request' or 'refused'. */
+export async function answerOperation(
+  source: AdminSource,
+  path: string,
+  body: unknown,
+  signal: AbortSignal
+): Promise<unknown> {
+  const found = OPERATIONS.get(path)
+  if (found === undefined) throw new AdminError('not-found', 'there is nothing to be done at this path')
+  return found.run(source, body, signal)
+}

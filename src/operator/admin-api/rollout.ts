@@ -1,0 +1,53 @@
+/**
+ * The admin API's types for bringing new programs and new nodes into a network: deploys, invitations, and the guests of
+ * a closed network.
+ */
+
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import type { Deployment, InvitationRequest, UndoneDeploy } from '../../governance/types.js'
+
+export type { Deployment, InvitationRequest, UndoneDeploy }
+
+/** A program's command, and the files of its bin/. */
+export interface ProgramView {
+  binary: string
+  args: string[]
+  /** What its contract.json asks for, as `key=value`. */
+  settings?: string[]
+  /** A link has the path that it leads to, and an empty hash. */
+  files: { path: string; bytes: number; executable: boolean; hash: Hash; link?: string }[]
+}
+
+export interface DeploymentsView {
+  /** Oldest first. The last is in force. */
+  deployments: Deployment[]
+  /** Why this network takes no deploy now, or null. */
+  refusal: string | null
+  /** The wire version in force. Older nodes do not send this field. */
+  wireVersion?: number
+  /** What the running node gives its contract, by the keys of hp.cfg. Older nodes do not send this field. */
+  grants?: Record<string, string | number | string[]>
+}
+
+/** A node that may enter a closed network because a validator vouches for it. */
+export interface GuestRow {
+  publicKey: PublicKey
+  /** That validator. */
+  host: PublicKey
+  /** When the invitation of a future validator expires. Null for an observer. */
+  untilMs: number | null
+  connected: boolean
+}
+
+/** Deploys and invitations. Each operation throws `AdminError` 'refused' with the reason. */
+export interface RolloutOperations {
+  deployments(): Promise<DeploymentsView>
+  /** Describes a program of this node or of its peers, which approves nothing. Only `fetch` gets its files. */
+  describeProgram(hash: Hash, signal: AbortSignal, fetch?: boolean): Promise<ProgramView>
+  /** Gives this validator's consent to the node that uses an invitation. A repeated call returns that node's key. */
+  approveInvitation(request: InvitationRequest): Promise<{ holder: PublicKey | null }>
+  revokeInvitations(): Promise<{ revoked: number }>
+  guests(): GuestRow[]
+  admitGuest(peer: string): Promise<{ publicKey: PublicKey }>
+  expelGuest(peer: string): Promise<{ publicKey: PublicKey }>
+}

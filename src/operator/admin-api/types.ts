@@ -1,0 +1,338 @@
+/**
+ * The JSON that the admin API returns about a node, and the interface through which its server queries the node. Times
+ * are ms since the epoch, and sizes are bytes. "Older nodes" matter because a newer command may talk to a node that has
+ * not been restarted since an update.
+ */
+
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import type { ProgramFault } from '../../base/model/program-fault.js'
+import type { ContentView, LedgerSummary, LedgerView } from '../../engine/ledger/views.js'
+import type { Agreement, DifferenceStatus } from '../../engine/replication/differences/types.js'
+import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
+import type { AdminOperations, BackupStatus, StateRootView } from './operations.js'
+import type { QueryRequest } from './query.js'
+import type { RequestSearch, RequestsFound } from './request-list.js'
+import type { UndoneDeploy } from './rollout.js'
+
+export type { Agreement, DifferenceStatus }
+
+export interface NodeId {
+  publicKey: PublicKey
+  peerId: string
+  /** Null before the first ledger is known. */
+  networkId: Hash | null
+  /** The id to publish, which names the present validators too. Nodes of release 0.3 do not send it. */
+  fullNetworkId?: string
+  contractId: string
+  /** Multiaddrs with the peer id, to hand to others. */
+  multiaddrs: string[]
+}
+
+export type NodeRole = 'validator' | 'observer'
+/**
+ * `synced`: the node has the newest ledger that it knows of. `catching-up`: it fetches or executes missed ledgers.
+ * `waiting-for-quorum`: no path leads to a quorum. `stalled`: a quorum is within reach, but no ledger closes.
+ * `diverged`: the node's results differ from the agreed results. `forked`: the validators have gone on with another
+ * chain, and the node serves no users.
+ */
+export type SyncState =
+  'starting' | 'synced' | 'catching-up' | 'waiting-for-quorum' | 'stalled' | 'diverged' | 'forked' | 'stopping'
+
+export interface QuorumStatus {
+  /** Votes that close a ledger. */
+  needed: number
+  /** The connected validators, including this node. */
+  present: number
+  validators: number
+  /** The validators that are not connected. */
+  missing: PublicKey[]
+}
+
+/** What the network withstands, judged from who reaches whom. */
+export interface Resilience {
+  /** Whether ledgers can close; null if that is not known. While it is false, nothing is predicted. */
+  closes: boolean | null
+  /** How many nodes may fail, whichever they are. The bounds differ where something is not known. */
+  survives: { least: number; most: number }
+  /** The loss of any of these halts the network. Without a `relay`, enough validators vote, but do not hear each other. */
+  needs: { publicKey: PublicKey; as: 'voter' | 'relay' }[]
+  /** The nodes for which that is not known. */
+  mayNeed: PublicKey[]
+  /** The validators whose removal halts the network. */
+  unremovable: PublicKey[]
+  /** The validators that have not told this node which of their links are relayed. */
+  unreported: PublicKey[]
+}
+
+/** What is wrong with a validator, as far as this node can tell. */
+export interface Finding {
+  publicKey: PublicKey
+  /** Completes a sentence that begins with the validator's name. */
+  found: string
+  remedy: string
+}
+
+/** A validator that does not vote. */
+export interface Absentee extends Finding {
+  /** Other validators reach an `unreachable` validator, and none reaches one that is `down`. A `frozen` one is connected. */
+  cause: 'down' | 'unreachable' | 'refused' | 'banned' | 'too-old' | 'frozen' | 'lagging' | 'silent'
+}
+
+export interface PaceStatus {
+  roundtimeMs: number
+  minRoundtimeMs: number
+  /** The duration of the last ledger's round, or null before the first ledger. */
+  lastLedgerMs: number | null
+  ledgersPerMinute: number
+}
+
+export interface ExecutionStatus {
+  seq: number
+  status: 'ok' | 'failed'
+  /** Why it failed, in words. */
+  reason: string | null
+  durationMs: number
+  /** What the next ledger has said about this result. It is absent until that ledger has closed, and on older nodes. */
+  agreement?: Agreement
+  /** Present if it succeeded although a job or `onLedger` failed, or the migrations do not fit the state. */
+  faults?: ProgramFault[]
+  /** When the next scheduled job is due after it, in ms since the epoch. Absent if the program has named none. */
+  nextJobMs?: number
+}
+
+export interface NodeStatus {
+  version: string
+  publicKey: PublicKey
+  peerId: string
+  networkId: Hash | null
+  /** The id to publish, which names the present validators too. Nodes of release 0.3 do not send it. */
+  fullNetworkId?: string
+  contractId: string
+  /** The node admits only validators and their guests. Nodes of release 0.3 do not send this field. */
+  isClosed?: boolean
+  role: NodeRole
+  /** Hash of the last closed ledger. */
+  lcl: Hash
+  seq: number
+  /** When the last ledger closed; null for genesis. */
+  lclTimeMs: number | null
+  /** How far agreed time is ahead of the clocks; 0 when it is not. */
+  timeAheadMs: number
+  sync: SyncState
+  /** Set while the network may have ledgers of which this node knows nothing. `ageMs` is the age of ledger `seq`. */
+  cutOff?: { seq: number; ageMs: number; reason: string }
+  quorum: QuorumStatus
+  /** Nodes up to release 0.7 do not send this field. */
+  resilience?: Resilience
+  /** The last connection error of each missing validator, by key. Older nodes do not send this field. */
+  whyMissing?: Record<PublicKey, string>
+  /** The validators that do not vote, which may include this node. Older nodes do not send this field. */
+  notVoting?: Absentee[]
+  /** The validators that ledgers do not wait for, which may include this node. Older nodes do not send this field. */
+  slow?: Finding[]
+  peers: number
+  /** Connections of users to this node. */
+  users: number
+  /** HTTP on the users' port. It is absent where that is off. */
+  http?: { connections: number; open: number; answeredByStatus: Record<string, number> }
+  pendingInputs: number
+  pace: PaceStatus
+  lastExecution: ExecutionStatus | null
+  /** Older nodes do not send this field. */
+  lastDifference?: DifferenceStatus | null
+  /** The last deploy, if the network has undone it. Older nodes do not send this field. */
+  undoneDeploy?: UndoneDeploy | null
+  /** The number of fast-forwarded ledgers, not executed here, whose outputs must still be fetched from peers. */
+  outputsAwaited: number
+  /** Changes of the config that are approved and not in force. */
+  pendingChanges: PendingChangeView[]
+  /** Older nodes do not send this field. */
+  backup?: BackupStatus
+  uptimeS: number
+  /** The WebSocket URLs on which the node listens for users. */
+  userUrls: string[]
+  /** Multiaddrs for peers. */
+  addresses: string[]
+  /** Whether peers can dial this node, and its addresses at all its relays. Nodes before release 0.7 omit it. */
+  reach?: { state: 'public' | 'private' | 'unknown'; relayed: string[] }
+  warnings: string[]
+}
+
+export interface PeerRow {
+  publicKey: PublicKey | null
+  peerId: string
+  role: NodeRole | 'unknown'
+  connected: boolean
+  /** Open connections. */
+  connections: number
+  /** The remote address, or the first address to dial if the peer is not connected. */
+  address: string | null
+  /** Every address known, the best first. */
+  addresses: string[]
+  /** All bytes go through a relay; null while not connected. */
+  relayed: boolean | null
+  /** The relay that carries the connection. */
+  relay: PublicKey | null
+  transport: string | null
+  direction: 'inbound' | 'outbound' | null
+  /** The round-trip time. */
+  latencyMs: number | null
+  /** The peer's clock minus ours. */
+  clockOffsetMs: number | null
+  agent: string | null
+  /** The last ledger that the peer has reported. */
+  seq: number | null
+  lcl: Hash | null
+  synced: boolean | null
+  /** True if the peer offers to relay for other nodes. */
+  offersRelay: boolean | null
+  /** The validators that the peer reports as unreachable. */
+  unreached: PublicKey[]
+  /** A good peer has 0. At -100 the peer is disconnected and banned. */
+  score: number
+  /** Gossip and requests, without what libp2p itself sends. */
+  bytesIn: number
+  bytesOut: number
+  connectedSinceMs: number | null
+  /** The reason why the peer is not connected. */
+  lastError: string | null
+  lastErrorAtMs: number | null
+  /** Set while the peer is not connected. Nodes before release 0.7 omit it. */
+  diagnosis?: PeerDiagnosis
+  /** Null when it is not banned. */
+  bannedUntilMs: number | null
+  banReason: string | null
+}
+
+/** Why a peer is not connected. */
+export interface PeerDiagnosis {
+  /** The last dial of each address. `outcome` is a word for programs, and `found` says the same for people. */
+  tried: { address: string; outcome: string; found: string; atMs: number }[]
+  remedy: string
+}
+
+/** The progress of the current state copy, or the outcome of the last copy. */
+export interface StateCopyView {
+  running: boolean
+  phase: string
+  /** The size of the whole copy, of which `doneBytes` have arrived. */
+  totalBytes: number
+  doneBytes: number
+  fetchedBytes: number
+  /** Bytes that were found on this node and needed no fetch. */
+  localBytes: number
+  totalFiles: number
+  sources: number
+  badSources: number
+  elapsedMs: number
+  /** The time of the last progress. */
+  atMs: number
+}
+
+/** The contract's state. */
+export interface StateView {
+  /** The last committed root. */
+  root: Hash
+  /** False when the snapshot does not hold a committed root. */
+  isIntact: boolean
+  /** Null until the first scan after a start. */
+  files: number | null
+  bytes: number | null
+  /** Null if no copy was needed since the start. */
+  copy: StateCopyView | null
+}
+
+/** A problem keeps the node from working. A warning does not, but needs attention. A note only informs. */
+export type CheckState = 'ok' | 'note' | 'warning' | 'problem'
+
+export interface DoctorCheck {
+  /** The subject of the check, in a word or two. */
+  name: string
+  state: CheckState
+  found: string
+  /** The remedy, or null if no action is needed. */
+  advice: string | null
+}
+
+export interface DoctorReport {
+  /** True if the running node answered, and false if only its directory was examined. */
+  running: boolean
+  checks: DoctorCheck[]
+}
+
+export type { ContentView, LedgerSummary, LedgerView }
+
+export interface VerifyResult {
+  ok: boolean
+  /** Ledgers that were found sound. */
+  checked: number
+  /** The oldest ledger that is kept. */
+  firstSeq: number
+  /** Verified ledgers that changed the config, including pruned ledgers. */
+  milestones: number
+  /** The recoveries among them; absent if there are none. */
+  recoveries?: { seq: number; hash: string }[]
+  /** The sound ledgers before gaps, which the other fields do not count; absent if there are none. */
+  earlier?: { first: number; last: number }[]
+  /** The first ledger at fault and what is wrong with it. */
+  problem: { seq: number; what: string } | null
+}
+
+export type LedgerRef = number | Hash | 'latest'
+
+/** What a running node shows. */
+export interface AdminReads {
+  id(): NodeId
+  status(): NodeStatus
+  peers(): PeerRow[]
+  unl(): UnlView
+  config(): ConfigView
+  state(): StateView
+  /** Looks for the newest ledger that agrees on a state. */
+  stateRoot(root: Hash): Promise<StateRootView>
+  /** Examines the node and its machine, which takes a few seconds at most. */
+  doctor(): Promise<DoctorReport>
+  ledger(ref: LedgerRef): Promise<LedgerView | null>
+  /** At most `count` ledgers from `from` upwards. */
+  ledgers(from: number, count: number): Promise<LedgerSummary[]>
+  /** Verifies the whole chain without blocking the node. This may take long. */
+  verify?(): Promise<VerifyResult>
+}
+
+/** A running node as its operator sees it; the composition root implements it. */
+export interface AdminSource extends AdminReads, AdminOperations {
+  /** Issues a link to the console. A node without `adminport` first opens `port`, or a free port, on the loopback. */
+  consoleLink?(port: number | undefined): Promise<ConsoleLink>
+  /** Starts a query on the agreed state, and returns the lines that query.ts describes. An abort stops it. */
+  query?(request: QueryRequest, signal: AbortSignal): AsyncIterable<Uint8Array>
+  searchLedgers?(search: LedgerSearch): Promise<LedgersFound>
+  searchRequests?(search: RequestSearch): Promise<RequestsFound>
+}
+
+/** Asks for the ledgers that hold inputs of one user. */
+export interface LedgerSearch {
+  /** The user's public key, or its first digits. */
+  user: string
+  /** The first ledger to examine. The default is the newest or the oldest, according to the direction. */
+  from?: number | undefined
+  /** The search goes from newer to older ledgers, unless this is set. */
+  upwards?: boolean | undefined
+  count?: number | undefined
+}
+
+export interface LedgersFound {
+  /** In the order of the search. */
+  ledgers: LedgerSummary[]
+  /** One answer examines a limited number of ledgers. This is the `from` with which to go on, or null at the end. */
+  next: number | null
+}
+
+/** The link signs one browser in as the operator. */
+export interface ConsoleLink {
+  url: string
+  validS: number
+}
+
+/** The most ledgers that one answer lists. */
+export const MAX_LEDGERS = 1000
+export const DEFAULT_LEDGERS = 20

@@ -1,0 +1,346 @@
+/**
+ * The container format that backups and ledger exports share: a sequence of typed frames with a checksum at its end.
+ * Both directions stream, so a file may be larger than memory. A file appears under its name only when it is complete,
+ * and a reader verifies the checksum before it returns any frame. See protocols/backup.md.
+ */
+
+import { randomBytes } from 'node:crypto'
+import { type FileHandle, open, rename, stat, unlink } from 'node:fs/promises'
+import { dirname, resolve } from 'node:path'
+import { constants, gunzipSync } from 'node:zlib'
+import { createHasher } from '../../base/crypto/index.js'
+import type { Hash } from '../../base/model/index.js'
+import { ReserveError, spareBytes } from '../../base/system/disk-reserve.js'
+import { syncDir } from '../../base/util/durable-file.js'
+import { exists, readPieces, readRange } from '../../base/util/files.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
+import { ArchiveError, toArchiveError } from './errors.js'
+
+/**
+ * A file of frames, written and read from its beginning to its end:
+ *
+ *     "hp-p2p <kind> <version>\n"
+ *     frames: type (1 byte), length of the payload (4 bytes, big-endian), payload
+ *     the last frame: type 255, 32 bytes, BLAKE3-256 of all bytes of the file before it
+ */
+export type ArchiveKind = 'ledgers' | 'backup'
+
+/** A file gets the lowest version that has all its frames, so that older releases can read it if possible. */
+export const VERSIONS = { plain: 1, privateFiles: 2 } as const
+const NEWEST: Record<ArchiveKind, number> = { ledgers: VERSIONS.plain, backup: VERSIONS.privateFiles }
+const END = 255
+const FRAME_HEAD_BYTES = 5
+const HASH_BYTES = 32
+const END_BYTES = FRAME_HEAD_BYTES + HASH_BYTES
+const FIRST_LINE = /^hp-p2p (ledgers|backup) ([1-9][0-9]{0,8})\n/
+const FIRST_LINE_MAX = 32
+/** Bytes that are written or read in one call. */
+const PIECE_BYTES = 1024 * 1024
+
+export interface Frame {
+  type: number
+  payload: Buffer
+}
+
+export interface Written {
+  path: string
+  bytes: number
+  /** The BLAKE3-256 digest of all bytes before the last frame, which stores it. */
+  digest: Hash
+}
+
+/** True for the first bytes of a backup or an export, also of one that gzip has packed. */
+export function beginsLikeArchive(head: Buffer): boolean {
+  try {
+    const text = head[0] === 0x1f ? gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }) : head
+    return FIRST_LINE.test(text.toString('latin1', 0, FIRST_LINE_MAX))
+  } catch {
+    return false
+  }
+}
+
+function frameHead(type: number, payloadBytes: number): Buffer {
+  const head = Buffer.alloc(FRAME_HEAD_BYTES)
+  head.writeUInt8(type)
+  head.writeUInt32BE(payloadBytes, 1)
+  return head
+}
+
+/**
+ * Writes an archive under a temporary name, and moves it into place when it is complete. Before a write would touch
+ * the disk's reserve, it gives its space back. It then only counts, so that its error can name the whole size.
+ */
+export class ArchiveWriter {
+  readonly #path: string
+  readonly #draft: string
+  readonly #nodeDir: string | undefined
+  readonly #file: FileHandle
+  readonly #hasher = createHasher()
+  #pending: Uint8Array[] = []
+  #pendingBytes = 0
+  #bytes = 0
+  #fits = true
+
+  private constructor(path: string, draft: string, file: FileHandle, nodeDir: string | undefined) {
+    this.#path = path
+    this.#draft = draft
+    this.#nodeDir = nodeDir
+    this.#file = file
+  }
+
+  /** Only the owner can read the new file. @throws ArchiveError 'exists' or 'io' */
+  static async create(
+    path: string,
+    kind: ArchiveKind,
+    nodeDir?: string,
+    version: number = VERSIONS.plain
+  ): Promise<ArchiveWriter> {
+    const place = resolve(path)
+    const draft = `${place}.${randomBytes(6).toString('hex')}.part`
+    try {
+      if (await exists(place)) {
+        throw new ArchiveError('exists', `${place} is there already: name another file or remove it`)
+      }
+      const writer = new ArchiveWriter(place, draft, await open(draft, 'wx', 0o600), nodeDir)
+      writer.#add(Buffer.from(`hp-p2p ${kind} ${version}\n`))
+      return writer
+    } catch (error) {
+      if (errorCodeOf(error) === 'ENOENT') {
+        throw new ArchiveError('io', `${place} cannot be made: there is no directory ${dirname(place)}`, {
+          cause: error
+        })
+      }
+      throw toArchiveError(error, `${place} cannot be made`)
+    }
+  }
+
+  /** @param type 1..254 */
+  async write(type: number, payload: Uint8Array): Promise<void> {
+    this.#add(frameHead(type, payload.length))
+    this.#add(payload)
+    if (this.#pendingBytes >= PIECE_BYTES) await this.#flush()
+  }
+
+  /** The file is in its place and on disk when this returns. @throws ArchiveError 'io', 'exists'; ReserveError */
+  async finish(): Promise<Written> {
+    const hash = this.#hasher.digest()
+    this.#push(Buffer.concat([frameHead(END, HASH_BYTES), hash]))
+    await this.#flush()
+    if (!this.#fits)
+      throw new ReserveError(dirname(this.#path), this.#bytes, {
+        what: 'the file',
+        nodeDir: this.#nodeDir,
+        otherwise: 'name a path on another disk'
+      })
+    try {
+      await this.#file.sync()
+      await this.#file.close()
+      if (await exists(this.#path)) {
+        throw new ArchiveError('exists', `${this.#path} was made by somebody else meanwhile: name another file`)
+      }
+      await rename(this.#draft, this.#path)
+      await syncDir(dirname(this.#path))
+    } catch (error) {
+      throw toArchiveError(error, `${this.#path} cannot be written`)
+    }
+    return { path: this.#path, bytes: this.#bytes, digest: hash.toString('hex') }
+  }
+
+  /** Removes the partial file. */
+  async abort(): Promise<void> {
+    await this.#file.close().catch(() => {})
+    await unlink(this.#draft).catch(() => {})
+  }
+
+  #add(bytes: Uint8Array): void {
+    this.#hasher.update(bytes)
+    this.#push(bytes)
+  }
+
+  #push(bytes: Uint8Array): void {
+    this.#pending.push(bytes)
+    this.#pendingBytes += bytes.length
+    this.#bytes += bytes.length
+  }
+
+  async #flush(): Promise<void> {
+    const bytes = Buffer.concat(this.#pending)
+    this.#pending = []
+    this.#pendingBytes = 0
+    if (!this.#fits) return
+    try {
+      this.#fits = spareBytes(dirname(this.#path), this.#nodeDir) >= bytes.length
+      if (!this.#fits) return await this.#file.truncate(0)
+      for (let done = 0; done < bytes.length; ) done += (await this.#file.write(bytes, done)).bytesWritten
+    } catch (error) {
+      throw toArchiveError(error, `${this.#path} cannot be written`)
+    }
+  }
+}
+
+/** Runs `write` and finishes the archive, or leaves nothing behind. */
+export async function writeArchive<T>(
+  path: string,
+  kind: ArchiveKind,
+  write: (archive: ArchiveWriter) => Promise<T>,
+  nodeDir?: string,
+  version?: number
+): Promise<Written & { result: T }> {
+  const archive = await ArchiveWriter.create(path, kind, nodeDir, version)
+  try {
+    const result = await write(archive)
+    return { ...(await archive.finish()), result }
+  } catch (error) {
+    await archive.abort()
+    throw error
+  }
+}
+
+/** Reads an archive in pieces. The digest of the whole file is verified before any frame is returned. */
+export class ArchiveReader {
+  private constructor(
+    readonly path: string,
+    private readonly file: FileHandle,
+    readonly bytes: number,
+    private readonly firstLineBytes: number,
+    private readonly digest: Buffer,
+    private readonly signal: AbortSignal | undefined
+  ) {}
+
+  /**
+   * @param signal aborts this call and all later reads
+   * @throws ArchiveError 'io', 'no-archive', 'newer-version' or 'damaged'
+   */
+  static async open(path: string, kind: ArchiveKind, signal?: AbortSignal): Promise<ArchiveReader> {
+    const place = resolve(path)
+    let file: FileHandle | null = null
+    try {
+      const found = await stat(place)
+      if (!found.isFile()) throw new ArchiveError('no-archive', `${place} is not a file`)
+      file = await open(place, 'r')
+      const { size } = await file.stat()
+      const firstBytes = await checkFirstLine(file, place, kind)
+      const hash = await checkWhole(file, place, size, firstBytes, signal)
+      return new ArchiveReader(place, file, size, firstBytes, hash, signal)
+    } catch (error) {
+      await file?.close()
+      throw toArchiveError(error, `${place} cannot be read`)
+    }
+  }
+
+  /**
+   * Yields the frames in order, without the digest at the end.
+   *
+   * @param maxBytes returns the payload limit of a frame type, or undefined for a forbidden type
+   * @throws ArchiveError 'damaged', also if the file has changed since it was opened
+   */
+  async *frames(maxBytes: (type: number) => number | undefined): AsyncGenerator<Frame> {
+    const end = this.bytes - END_BYTES
+    const input = new PieceReader(this.file, this.firstLineBytes, end)
+    const hasher = createHasher()
+    hasher.update(await readRange(this.file, 0, this.firstLineBytes))
+    while (input.at < end) {
+      this.signal?.throwIfAborted()
+      const head = await input.take(FRAME_HEAD_BYTES)
+      const type = head?.readUInt8() ?? 0
+      const length = head?.readUInt32BE(1) ?? 0
+      const most = maxBytes(type)
+      if (most === undefined) throw this.damaged(`it holds a part of type ${type}, which does not belong there`)
+      if (length > most) throw this.damaged(`it holds a part of ${length} bytes, at most ${most} are allowed there`)
+      const payload = await input.take(length)
+      if (head === null || payload === null) throw this.damaged('a part does not end within it')
+      hasher.update(head)
+      hasher.update(payload)
+      yield { type, payload }
+    }
+    if (!hasher.digest().equals(this.digest)) throw this.damaged('it was changed while it was read')
+  }
+
+  damaged(what: string): ArchiveError {
+    return new ArchiveError('damaged', `${this.path} is damaged: ${what}.`)
+  }
+
+  async close(): Promise<void> {
+    await this.file.close()
+  }
+}
+
+async function checkFirstLine(file: FileHandle, path: string, kind: ArchiveKind): Promise<number> {
+  const found = FIRST_LINE.exec((await readRange(file, 0, FIRST_LINE_MAX)).toString('latin1'))
+  const wanted = kind === 'ledgers' ? 'file of `hp-p2p ledger export`' : 'file of `hp-p2p backup`'
+  if (found === null) throw new ArchiveError('no-archive', `${path} is no ${wanted}`)
+  const [line, has, version] = found as unknown as [string, ArchiveKind, string]
+  if (has !== kind) {
+    const instead = has === 'backup' ? '`hp-p2p restore` reads it' : '`hp-p2p ledger import` reads it'
+    throw new ArchiveError('no-archive', `${path} is no ${wanted}: ${instead}`)
+  }
+  if (Number(version) > NEWEST[kind]) {
+    const message = `${path} has version ${version}, this program reads ${NEWEST[kind]}: use the newer hp-p2p that wrote it`
+    throw new ArchiveError('newer-version', message)
+  }
+  return line.length
+}
+
+/** The file must end with the digest of all preceding bytes. */
+async function checkWhole(
+  file: FileHandle,
+  path: string,
+  size: number,
+  firstBytes: number,
+  signal: AbortSignal | undefined
+): Promise<Buffer> {
+  const cut = new ArchiveError('damaged', `${path} is damaged: its end is missing, it was not copied or written whole.`)
+  const end = size - END_BYTES
+  if (end < firstBytes) throw cut
+  const last = await readRange(file, end, END_BYTES)
+  if (last.readUInt8() !== END || last.readUInt32BE(1) !== HASH_BYTES) throw cut
+  const hasher = createHasher()
+  for await (const piece of readPieces(file, end, PIECE_BYTES)) {
+    signal?.throwIfAborted()
+    hasher.update(piece)
+  }
+  const hash = last.subarray(FRAME_HEAD_BYTES)
+  if (!hasher.digest().equals(hash)) {
+    throw new ArchiveError('damaged', `${path} is damaged: its bytes were altered since it was written.`)
+  }
+  return hash
+}
+
+/** Reads a file from `at` up to `end` through one buffer. */
+class PieceReader {
+  at: number
+  readonly #file: FileHandle
+  readonly #end: number
+  readonly #buffer: Buffer
+  #piece: Buffer = Buffer.alloc(0)
+
+  constructor(file: FileHandle, at: number, end: number) {
+    this.#file = file
+    this.at = at
+    this.#end = end
+    this.#buffer = Buffer.allocUnsafe(Math.min(PIECE_BYTES, end - at))
+  }
+
+  /** Returns a copy of exactly `length` bytes, or null if fewer are left. */
+  async take(length: number): Promise<Buffer | null> {
+    if (length > this.#end - this.at) return null
+    const bytes = Buffer.allocUnsafe(length)
+    let done = 0
+    while (done < length) {
+      if (this.#piece.length === 0) await this.#fill()
+      if (this.#piece.length === 0) return null
+      const taken = this.#piece.copy(bytes, done)
+      this.#piece = this.#piece.subarray(taken)
+      this.at += taken
+      done += taken
+    }
+    return bytes
+  }
+
+  async #fill(): Promise<void> {
+    const length = Math.min(PIECE_BYTES, this.#end - this.at)
+    if (length <= 0) return
+    const { bytesRead } = await this.#file.read(this.#buffer, 0, length, this.at)
+    this.#piece = this.#buffer.subarray(0, bytesRead)
+  }
+}

@@ -1,0 +1,33 @@
+/** A backup as an operator orders it, of a running or a stopped node. */
+import { resolve } from 'node:path'
+import { contractPaths, isScratchPath, loadConfig, removeAbandonedScratch } from '../../engine/config/index.js'
+import type { BackupResult } from '../admin-api/index.js'
+import { checkBackupFolder } from './place.js'
+import { recordBackup } from './record.js'
+import { rotateBackups } from './rotation.js'
+import { type BackupOptions, type BackupParts, writeBackup } from './write-backup.js'
+
+export interface BackupOrder extends BackupOptions {
+  /** With this, the path is a folder, which keeps so many backups. */
+  keep?: number | undefined
+}
+
+/** @throws ArchiveError; ReserveError */
+export async function backUp(parts: BackupParts, path: string, order: BackupOrder): Promise<BackupResult> {
+  const { dir } = parts
+  const { keep, signal } = order
+  const write = (file: string) => writeBackup(parts, file, order)
+  await removeAbandonedScratch(dir)
+  // A command's temporary file protects nobody, so it is not recorded.
+  if (isScratchPath(path)) return await write(path)
+  const run = async (): Promise<BackupResult> => {
+    if (keep === undefined) return await write(path)
+    // The rotation makes the folder, and even an empty one would change the state.
+    if (order.keys !== false) await checkBackupFolder(dir, path)
+    const { publicKey } = (await loadConfig(dir, { checkFiles: false })).keys
+    return await rotateBackups({ folder: resolve(path), nodeDir: dir, keep, publicKey, signal }, write)
+  }
+  // The console's backups are lost with the node's directory, so they must not silence the alerts on the real ones.
+  if (resolve(path) === resolve(contractPaths(dir).backups)) return await run()
+  return await recordBackup(dir, run, signal)
+}

@@ -1,0 +1,40 @@
+import { errorCodeOf, isDiskFull, messageOf } from '../../base/util/thrown.js'
+import { explainNoRoom } from '../../engine/state/index.js'
+
+/**
+ * `io`: a disk operation failed. `exists`: the target path is taken. `no-archive`: the file is of another kind.
+ * `newer-version`: a newer version wrote the file. `damaged`: the file is truncated or altered. `not-proven`: its
+ * ledgers do not follow from its genesis. `other-network`: the local ledgers have another genesis. `no-fit`: its
+ * ledgers and the local ledgers do not form one chain. `missing`: the requested data is not kept. `busy`: another
+ * backup is being written.
+ */
+export type ArchiveErrorCode =
+  | 'io'
+  | 'exists'
+  | 'no-archive'
+  | 'newer-version'
+  | 'damaged'
+  | 'not-proven'
+  | 'other-network'
+  | 'no-fit'
+  | 'missing'
+  | 'busy'
+
+export class ArchiveError extends Error {
+  override readonly name = 'ArchiveError'
+  readonly code: ArchiveErrorCode
+
+  constructor(code: ArchiveErrorCode, message: string, options?: ErrorOptions) {
+    super(message, options)
+    this.code = code
+  }
+}
+
+/** Wraps a file system error in an ArchiveError 'io' that names the action. Other errors pass unchanged. */
+export function toArchiveError(error: unknown, doing: string): unknown {
+  if (!(error instanceof Error) || error instanceof ArchiveError) return error
+  const code = errorCodeOf(error)
+  if (code === undefined || !('syscall' in error)) return error
+  const why = isDiskFull(error) ? `${explainNoRoom(error)}, and try again (${code})` : messageOf(error)
+  return new ArchiveError('io', `${doing}: ${why}`, { cause: error })
+}

@@ -1,0 +1,242 @@
+/**
+ * Implements `hp-p2p ledger export`, `verify` and `import`, which move a range of ledgers between nodes as a file. The
+ * file carries the certificates that prove its ledgers from the genesis, so its source need not be trusted.
+ * ledger-frames.ts encodes and verifies them.
+ */
+import { genesisLedger, networkIdOf } from '../../base/codec/index.js'
+import type { Genesis, Hash, LedgerHeader } from '../../base/model/index.js'
+import { type AcceptedRecoveries, describeRanges, type LedgerStore, type Recovery } from '../../engine/ledger/index.js'
+import { ArchiveReader, type ArchiveWriter, type Written, writeArchive } from './archive.js'
+import { ArchiveError } from './errors.js'
+import {
+  FrameQueue,
+  LedgerFrames,
+  type LedgerProgress,
+  type LedgerRange,
+  ledgerFrameBytes,
+  type ReadLedger,
+  writeLedgerFrames
+} from './ledger-frames.js'
+
+/** An import syncs the store after this many ledgers. */
+const SYNC_EVERY = 256
+
+export interface ExportOptions extends LedgerProgress {
+  /** Default: the oldest ledger from which there is no gap up to `to`. */
+  from?: number | undefined
+  /** Default: the last ledger, or the last one before a gap that follows `from`. */
+  to?: number | undefined
+  /** The file leaves this node's reserve free. */
+  nodeDir?: string
+}
+
+export interface ExportResult extends Written, LedgerRange {
+  /** The kept ledgers that a gap separates from the exported ones; absent if there are none. */
+  apart?: LedgerRange[]
+}
+
+/**
+ * Writes ledgers and their proofs into a new file. The store may stay in use meanwhile.
+ *
+ * @throws ArchiveError 'exists', 'missing' or 'io'; LedgerStoreError 'damaged'
+ */
+export async function exportLedgers(
+  store: LedgerStore,
+  path: string,
+  options: ExportOptions = {}
+): Promise<ExportResult> {
+  const unpin = await store.pin()
+  try {
+    const range = await store.rangeOf(options.from ?? options.to ?? store.first())
+    const last = options.to ?? range.tip().seq
+    const first = options.from ?? Math.min(range.first(), last + 1)
+    const ranges = [...store.earlier(), { first: store.first(), last: store.tip().seq }]
+    const apart = ranges.filter((other) => other.first !== range.first() && other.first <= other.last)
+    if (apart.length > 0 && last <= store.tip().seq && (first < range.first() || last > range.tip().seq))
+      throw new ArchiveError(
+        'missing',
+        `a file holds ledgers without a gap, and ${describeRanges(ranges)} are kept here`
+      )
+    const write = (archive: ArchiveWriter) => writeLedgerFrames(archive, range, { first, last }, options)
+    const { result: _, ...written } = await writeArchive(path, 'ledgers', write, options.nodeDir)
+    return { ...written, first, last, ...(apart.length > 0 && { apart }) }
+  } finally {
+    unpin()
+  }
+}
+
+export interface ExportReport extends LedgerRange {
+  networkId: Hash
+  /** Also names the validators after the last ledger. */
+  fullNetworkId: string
+  bytes: number
+  /** The hash of the last ledger. */
+  lastHash: Hash
+  /** Executions whose outputs are in the file. */
+  outputs: number
+  /** Ledgers that changed the config, also those before the first. */
+  milestones: number
+  /** The recoveries among them; absent if there are none. */
+  recoveries?: Recovery[]
+}
+
+export interface ReadOptions extends LedgerProgress {
+  /** The recoveries that the operator has named. Default: none. */
+  recoveries?: AcceptedRecoveries
+}
+
+/**
+ * Verifies an export: the file's digest, and each ledger from the genesis on.
+ *
+ * @throws ArchiveError 'io', 'no-archive', 'newer-version', 'damaged' or 'not-proven'
+ */
+export async function verifyExport(path: string, options: ReadOptions = {}): Promise<ExportReport> {
+  return await readExportedLedgers(path, options, () => {})
+}
+
+/** Like `verifyExport`, and hands each ledger to `take`. What it got counts only once the whole file has verified. */
+export async function readExportedLedgers(
+  path: string,
+  options: ReadOptions,
+  take: (read: ReadLedger, genesis: Genesis) => void
+): Promise<ExportReport> {
+  return await readExport(path, options, async (frames, archive) => {
+    let outputs = 0
+    for await (const _ of frames.start());
+    for await (const read of frames.ledgers()) {
+      if (read.outputsBefore !== null) outputs += 1
+      take(read, frames.genesis)
+      options.onProgress?.(read.ledger.header.seq, null)
+    }
+    const { header, hash } = frames.link
+    const { milestones, first, recoveries } = frames
+    const networkId = networkIdOf(frames.genesis)
+    const ids = { networkId, fullNetworkId: frames.fullNetworkId }
+    const report = { ...ids, bytes: archive.bytes, first, last: header.seq, lastHash: hash, outputs, milestones }
+    return recoveries.length === 0 ? report : { ...report, recoveries }
+  })
+}
+
+async function readExport<T>(
+  path: string,
+  { signal, recoveries }: ReadOptions,
+  read: (frames: LedgerFrames, archive: ArchiveReader) => Promise<T>
+): Promise<T> {
+  const archive = await ArchiveReader.open(path, 'ledgers', signal)
+  const queue = new FrameQueue(archive.frames(ledgerFrameBytes))
+  try {
+    const result = await read(await LedgerFrames.open(archive, queue, recoveries), archive)
+    const left = await queue.peek()
+    if (left !== null) throw archive.damaged(`a part of type ${left.type} is out of its place`)
+    return result
+  } finally {
+    await queue.close()
+    await archive.close()
+  }
+}
+
+export interface ImportReport extends LedgerRange {
+  networkId: Hash
+  /** Ledgers that were not here before. */
+  added: number
+  /** The last ledger of the store now. */
+  tip: number
+}
+
+/**
+ * Imports a file into an empty store, or into a store whose chain the file continues. The whole file is verified first,
+ * and each ledger again as it is written. A crash leaves a valid, shorter chain, which the next import continues.
+ *
+ * @throws ArchiveError as `verifyExport`, also 'other-network' and 'no-fit'
+ */
+export async function importLedgers(
+  store: LedgerStore,
+  path: string,
+  options: LedgerProgress = {}
+): Promise<ImportReport> {
+  const reading = { signal: options.signal, recoveries: store.recoveries }
+  await verifyExport(path, reading)
+  return await readExport(path, reading, (frames) => importFrames(store, frames, path, options))
+}
+
+/**
+ * Like `importLedgers`, but for the frames within a backup.
+ *
+ * @param isWanted the first ledger that it refuses ends the import. The rest is still verified.
+ */
+export async function importFrames(
+  store: LedgerStore,
+  frames: LedgerFrames,
+  path: string,
+  { onProgress, signal, isBehindGap }: LedgerProgress & { isBehindGap?: boolean },
+  isWanted: (header: LedgerHeader) => boolean = () => true
+): Promise<ImportReport> {
+  await (isBehindGap ? skipGap : openChain)(store, frames, path)
+  const before = store.tip().seq
+  let added = 0
+  let hasEnded = false
+  for await (const { ledger, certificate, outputsBefore } of frames.ledgers()) {
+    signal?.throwIfAborted()
+    const { header, hash } = ledger
+    hasEnded ||= !isWanted(header)
+    if (header.seq <= before) await checkSame(store, header.seq, hash, path)
+    else if (!hasEnded) {
+      if (added === 0) await checkJoint(store, header.seq, header.prevHash, path)
+      added += 1
+      await store.append(ledger, certificate, { sync: added % SYNC_EVERY === 0 })
+      if (outputsBefore !== null) await store.putOutputs(header.seq - 1, outputsBefore)
+    }
+    onProgress?.(header.seq, null)
+  }
+  const last = frames.link.header.seq
+  await store.sync()
+  const networkId = networkIdOf(frames.genesis)
+  return { networkId, first: frames.first, last, added, tip: store.tip().seq }
+}
+
+/** Ensures that the store belongs to the file's network. An empty store starts where the file starts. */
+async function openChain(store: LedgerStore, frames: LedgerFrames, path: string): Promise<void> {
+  const { genesis, base } = frames
+  const stored: Genesis | null = store.getGenesis()
+  if (stored !== null && networkIdOf(stored) !== networkIdOf(genesis)) {
+    const message = `${path} is of network ${networkIdOf(genesis)}, the ledgers here are of ${networkIdOf(stored)}: import it into another directory`
+    throw new ArchiveError('other-network', message)
+  }
+  if (stored !== null && store.tip().seq > 0 && base !== null && frames.first - 1 > store.tip().seq) {
+    const message = `${path} begins with ledger ${frames.first}, the ledgers here end with ${store.tip().seq}: those between are missing; import them first, or import into a directory without ledgers`
+    throw new ArchiveError('no-fit', message)
+  }
+  if (base === null || (stored !== null && store.tip().seq > 0)) {
+    for await (const _ of frames.start());
+    if (stored === null) await store.putGenesis(genesis)
+    if (base !== null) await checkSame(store, frames.link.header.seq, frames.link.hash, path)
+    return
+  }
+  if (stored === null) await store.putGenesis(genesis)
+  await store.startFrom({ milestones: frames.start(), base })
+}
+
+/** Makes the store's ledgers an earlier range, and goes on where the frames start. */
+async function skipGap(store: LedgerStore, frames: LedgerFrames, path: string): Promise<void> {
+  const { base } = frames
+  if (base === null || frames.first <= store.tip().seq + 1)
+    throw new ArchiveError('damaged', `${path} is damaged: its ranges of ledgers are out of order`)
+  const milestones: Uint8Array[] = []
+  for await (const milestone of frames.start()) milestones.push(milestone)
+  await store.skipTo({ milestones, base })
+}
+
+/** The store and the file must agree on the ledgers that both contain. */
+async function checkSame(store: LedgerStore, seq: number, hash: Hash, path: string): Promise<void> {
+  const link = seq === 0 ? genesisLedger(store.getGenesis() as Genesis) : await store.link(seq)
+  if (link === null || link.hash === hash) return
+  const message = `ledger ${seq} of ${path} has hash ${hash}, here it has ${link.hash}: the network has forked, which its validators must never allow; ask their operators before you use either chain`
+  throw new ArchiveError('no-fit', message)
+}
+
+/** The first new ledger must follow the store's tip. */
+async function checkJoint(store: LedgerStore, seq: number, prevHash: Hash, path: string): Promise<void> {
+  const tip = store.tip()
+  if (tip.seq + 1 === seq && tip.hash === prevHash) return
+  throw new ArchiveError('no-fit', `ledger ${seq} of ${path} does not follow ledger ${tip.seq} here`)
+}

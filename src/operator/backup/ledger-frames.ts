@@ -1,0 +1,318 @@
+/**
+ * Writes a chain of ledgers into an archive, and verifies it while reading it back. Exports, backups and replays use
+ * it.
+ *
+ * An archive need not start at ledger 1. It then proves its starting point as a light client would, by the milestones,
+ * which are the ledgers that changed the config. These need only a link record: a ledger without its body.
+ */
+
+import {
+  CodecError,
+  decodeGenesis,
+  decodeLedgerRecord,
+  decodeOutputList,
+  EMPTY_OUTPUTS_ROOT,
+  encodeGenesis,
+  encodeOutputList,
+  genesisLedger,
+  LIMITS,
+  outputsRootOf
+} from '../../base/codec/index.js'
+import type { Certificate, ConsensusConfig, Genesis, Ledger, UserOutput } from '../../base/model/index.js'
+import { ConfigDates } from '../../engine/ledger/config-dates.js'
+import {
+  type AcceptedRecoveries,
+  checkClosedLedger,
+  decodeLinkRecord,
+  type KeptLedgers,
+  type LedgerEntry,
+  type LedgerLink,
+  LINK_RECORD_BYTES,
+  type Recovery,
+  TrustChain
+} from '../../engine/ledger/index.js'
+import type { ArchiveReader, ArchiveWriter, Frame } from './archive.js'
+import { ArchiveError } from './errors.js'
+
+/**
+ * The frames of a chain. The genesis comes first. If early ledgers are left out, link records follow for the base (the
+ * ledger before the first) and for all earlier milestones. Then come the ledger records, each followed by the previous
+ * ledger's outputs if they are kept. protocols/ledger.md defines the messages.
+ */
+export const LEDGER_FRAMES = { genesis: 1, base: 2, milestone: 3, ledger: 4, outputs: 5 } as const
+
+const MAX_BYTES = new Map<number, number>([
+  [LEDGER_FRAMES.genesis, LIMITS.genesisBytes],
+  [LEDGER_FRAMES.base, LINK_RECORD_BYTES],
+  [LEDGER_FRAMES.milestone, LINK_RECORD_BYTES],
+  [LEDGER_FRAMES.ledger, LIMITS.recordBytes],
+  [LEDGER_FRAMES.outputs, LIMITS.outputListBytes]
+])
+
+/** Returns the size limit of a chain's frame, or undefined for other frame types. */
+export const ledgerFrameBytes = (type: number): number | undefined => MAX_BYTES.get(type)
+
+export interface LedgerRange {
+  /** The first and the last ledger; first is last + 1 when there is none. */
+  first: number
+  last: number
+}
+
+export interface LedgerProgress {
+  /** Called after each ledger. */
+  onProgress?: ((seq: number, last: number | null) => void) | undefined
+  /** An abort rejects with the signal's reason. */
+  signal?: AbortSignal | undefined
+}
+
+/**
+ * Writes the ledgers first..last. The store may stay in use meanwhile.
+ *
+ * @throws ArchiveError 'missing' when they are not all kept
+ */
+export async function writeLedgerFrames(
+  archive: ArchiveWriter,
+  store: KeptLedgers,
+  { first, last }: LedgerRange,
+  { onProgress, signal }: LedgerProgress = {}
+): Promise<void> {
+  const unpin = await store.pin()
+  try {
+    checkRange(store, first, last)
+    await archive.write(LEDGER_FRAMES.genesis, encodeGenesis(store.getGenesis() as Genesis))
+    if (first > 1) await writeStart(archive, store, first - 1)
+    let seq = first
+    for await (const record of store.records(first, last, { maxBytes: Number.POSITIVE_INFINITY })) {
+      signal?.throwIfAborted()
+      await archive.write(LEDGER_FRAMES.ledger, record)
+      if (seq > first) await writeOutputs(archive, store, seq - 1)
+      onProgress?.(seq, last)
+      seq += 1
+    }
+    if (seq <= last) throw new ArchiveError('missing', `ledger ${seq} is missing here`)
+  } finally {
+    unpin()
+  }
+}
+
+function checkRange(store: KeptLedgers, first: number, last: number): void {
+  const kept = store.first()
+  const tip = store.tip().seq
+  if (first < kept) {
+    throw new ArchiveError('missing', `ledger ${first} is not kept here any more: the oldest one is ${kept}`)
+  }
+  if (last > tip) throw new ArchiveError('missing', `ledger ${last} is not closed here: the last one is ${tip}`)
+  if (first > last + 1) throw new ArchiveError('missing', `there is no ledger from ${first} to ${last}`)
+}
+
+async function writeStart(archive: ArchiveWriter, store: KeptLedgers, base: number): Promise<void> {
+  const record = await store.linkRecord(base)
+  if (record === null) throw new ArchiveError('missing', `ledger ${base} is missing here`)
+  await archive.write(LEDGER_FRAMES.base, record)
+  for await (const seq of store.milestoneSeqs()) {
+    if (seq >= base) break
+    const milestone = await store.linkRecord(seq)
+    if (milestone === null) throw new ArchiveError('missing', `ledger ${seq} is missing here`)
+    await archive.write(LEDGER_FRAMES.milestone, milestone)
+  }
+}
+
+/** Outputs of an execution are certain once the next ledger has agreed on them. */
+async function writeOutputs(archive: ArchiveWriter, store: KeptLedgers, seq: number): Promise<void> {
+  const agreed = (await store.header(seq + 1))?.result
+  const outputs = agreed?.status === 'ok' ? await store.getOutputs(seq) : null
+  if (outputs === null || outputsRootOf(outputs) === EMPTY_OUTPUTS_ROOT) return
+  await archive.write(LEDGER_FRAMES.outputs, encodeOutputList(outputs))
+}
+
+export interface ReadLedger {
+  ledger: Ledger
+  certificate: Certificate
+  /** The outputs of the previous ledger's execution, or null if the archive has none. */
+  outputsBefore: UserOutput[] | null
+}
+
+/** Reads a chain's frames. Hashes, links, configs and certificates are verified before a ledger is returned. */
+export class LedgerFrames {
+  readonly genesis: Genesis
+  /** The link record of the ledger before the first, or null if the archive begins with ledger 1. */
+  readonly base: Uint8Array | null
+  readonly #baseEntry: LedgerEntry | null
+  readonly #archive: ArchiveReader
+  readonly #frames: FrameQueue
+  readonly #trust: TrustChain
+  readonly #dates: ConfigDates
+  readonly #accepted: AcceptedRecoveries | undefined
+  #previous: LedgerLink
+
+  private constructor(
+    archive: ArchiveReader,
+    frames: FrameQueue,
+    genesis: Genesis,
+    base: Uint8Array | null,
+    accepted?: AcceptedRecoveries
+  ) {
+    this.#accepted = accepted
+    this.#archive = archive
+    this.#frames = frames
+    this.genesis = genesis
+    this.base = base
+    this.#trust = new TrustChain(genesis, accepted)
+    this.#dates = new ConfigDates(genesis.config)
+    this.#previous = genesisLedger(genesis)
+    this.#baseEntry =
+      base === null ? null : this.#decode('the ledger before the first one', () => decodeLinkRecord(base))
+    if (this.#baseEntry?.header.seq === 0) throw this.#refuse('the ledger before the first one', 'it is ledger 0')
+  }
+
+  /** Reads up to the milestones. Like all methods here, it throws ArchiveError 'damaged' or 'not-proven'. */
+  static async open(archive: ArchiveReader, frames: FrameQueue, accepted?: AcceptedRecoveries): Promise<LedgerFrames> {
+    const first = await frames.take(LEDGER_FRAMES.genesis)
+    if (first === null) throw archive.damaged('it does not say of which network it is')
+    let genesis: Genesis
+    try {
+      genesis = decodeGenesis(first.payload)
+    } catch (error) {
+      if (error instanceof CodecError) throw archive.damaged(error.message)
+      throw error
+    }
+    const base = await frames.take(LEDGER_FRAMES.base)
+    return new LedgerFrames(archive, frames, genesis, base?.payload ?? null, accepted)
+  }
+
+  /** The last ledger read, at first the genesis or the base. */
+  get link(): LedgerLink {
+    return this.#previous
+  }
+
+  /** The config that the last ledger read has put or left in force. */
+  get config(): ConsensusConfig {
+    return this.#trust.config
+  }
+
+  /** The network id that names the validators after the last ledger read. */
+  get fullNetworkId(): string {
+    return this.#dates.fullIdOf(this.#previous.header.networkId)
+  }
+
+  /** The number of the archive's first ledger. */
+  get first(): number {
+    return (this.#baseEntry?.header.seq ?? 0) + 1
+  }
+
+  /** The number of config changes that were read so far. */
+  get milestones(): number {
+    return this.#trust.milestones
+  }
+
+  /** The recoveries that were read so far. */
+  get recoveries(): Recovery[] {
+    return this.#trust.recoveries
+  }
+
+  /** Reads the link records of the config changes before the base, and then verifies the base. */
+  async *start(): AsyncGenerator<Uint8Array> {
+    const base = this.#baseEntry
+    for await (const payload of this.#frames.takeAll(LEDGER_FRAMES.milestone)) {
+      const name = `the change of the config after ledger ${this.#trust.seq}`
+      if (base === null) throw this.#refuse(name, 'there is no ledger after it')
+      const entry = this.#decode(name, () => decodeLinkRecord(payload))
+      this.#check(entry.header.seq, () => this.#trust.advance(entry))
+      this.#dates.note(entry.header, this.config)
+      yield payload
+    }
+    if (base === null) return
+    const { seq } = base.header
+    if (this.#trust.seq > seq) throw this.#refuse(`ledger ${this.#trust.seq}`, `it is behind the base, ledger ${seq}`)
+    this.#check(seq, () => this.#trust.acceptBase(base))
+    this.#previous = { header: base.header, hash: base.hash }
+  }
+
+  /** Yields the ledgers in order. Call `start` first. */
+  async *ledgers(): AsyncGenerator<ReadLedger> {
+    for await (const payload of this.#frames.takeAll(LEDGER_FRAMES.ledger)) {
+      const name = `ledger ${this.#previous.header.seq + 1}`
+      const { unl } = this.config
+      const { ledger, certificate } = this.#decode(name, () => decodeLedgerRecord(payload, unl))
+      this.#check(ledger.header.seq, () =>
+        checkClosedLedger(ledger, certificate, this.#previous, this.config, this.#accepted)
+      )
+      const outputsBefore = await this.#outputsBefore(ledger)
+      if (ledger.config !== null) this.#advance(ledger, certificate)
+      this.#previous = { header: ledger.header, hash: ledger.hash }
+      yield { ledger, certificate, outputsBefore }
+    }
+  }
+
+  #advance({ header, hash, config }: Ledger, certificate: Certificate): void {
+    this.#check(header.seq, () => this.#trust.advance({ header, hash, config, certificate: () => certificate }))
+    this.#dates.note(header, this.config)
+  }
+
+  async #outputsBefore({ header }: Ledger): Promise<UserOutput[] | null> {
+    const frame = await this.#frames.take(LEDGER_FRAMES.outputs)
+    if (frame === null) return null
+    const seq = header.seq - 1
+    const name = `outputs of ledger ${seq}`
+    const outputs = this.#decode(name, () => decodeOutputList(frame.payload))
+    const isAgreed = header.result.status === 'ok' && outputsRootOf(outputs) === header.result.outputsRoot
+    if (!isAgreed) throw this.#refuse(name, `they are not those that ledger ${header.seq} agreed on`)
+    if (seq < this.first) throw this.#refuse(name, 'the ledger is not there')
+    return outputs
+  }
+
+  #decode<T>(name: string, decode: () => T): T {
+    try {
+      return decode()
+    } catch (error) {
+      if (error instanceof CodecError) throw this.#refuse(name, error.message)
+      throw error
+    }
+  }
+
+  #check(seq: number, validate: () => string | null): void {
+    const name = `ledger ${seq}`
+    const problem = this.#decode(name, validate)
+    if (problem !== null) throw this.#refuse(name, problem)
+  }
+
+  #refuse(name: string, what: string): ArchiveError {
+    return new ArchiveError('not-proven', `${this.#archive.path} holds no proven chain: ${name}: ${what}.`)
+  }
+}
+
+/** Reads frames with a lookahead of one frame. */
+export class FrameQueue {
+  readonly #frames: AsyncGenerator<Frame>
+  #next: Frame | null = null
+
+  constructor(frames: AsyncGenerator<Frame>) {
+    this.#frames = frames
+  }
+
+  /** The next frame when it is of this type, else null. */
+  async take(type: number): Promise<Frame | null> {
+    const frame = await this.peek()
+    if (frame?.type !== type) return null
+    this.#next = null
+    return frame
+  }
+
+  /** Yields the payloads of the next frames, as long as they have this type. */
+  async *takeAll(type: number): AsyncGenerator<Buffer> {
+    for (let frame = await this.take(type); frame !== null; frame = await this.take(type)) yield frame.payload
+  }
+
+  /** Returns the next frame without consuming it, or null at the end. */
+  async peek(): Promise<Frame | null> {
+    if (this.#next === null) {
+      const { value, done } = await this.#frames.next()
+      this.#next = done === true ? null : value
+    }
+    return this.#next
+  }
+
+  async close(): Promise<void> {
+    await this.#frames.return(undefined)
+  }
+}

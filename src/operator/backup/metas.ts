@@ -1,0 +1,18 @@
+/** The small values of the ledger store that a backup carries: the operator's approvals, and the lists of guests. */
+import type { PublicKey } from '../../base/model/index.js'
+import { prefixOf } from '../../base/model/network-id.js'
+
+/** A restore only lists these. The operator may have withdrawn any of them since the backup. */
+export const APPROVALS_META = 'wishes'
+const OWN = [APPROVALS_META, 'guests', 'guests-pruned', 'inviter']
+const OF_VALIDATOR = /^guests\.[0-9a-f]{1,64}$/
+
+/** More than a node lets connect. */
+export const OBSERVERS_MAX = 512
+
+export const savedMetas = (unl: readonly PublicKey[]): string[] => [
+  ...OWN,
+  ...unl.map((key) => `guests.${prefixOf(key)}`)
+]
+
+export const isSavedMeta = (name: string): boolean => OWN.includes(name) || OF_VALIDATOR.test(name)

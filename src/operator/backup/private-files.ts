@@ -1,0 +1,265 @@
+/**
+ * The private files of a backup: all that lies in a node's directory and that no other part of the backup covers. They
+ * are what a contract keeps beside its state, such as a signing key, and what cfg/ holds beside hp.cfg, such as a
+ * certificate. No peer has a copy, so a file is saved unless there is a reason against it, and a note names what is not.
+ *
+ * No hash covers these files, and a running contract may change them at any moment. Therefore:
+ * - A file that vanishes, changes or cannot be read costs a note, and never the backup.
+ * - No link is followed, not even one that replaces a folder meanwhile. The contract would otherwise get files into
+ *   the backup that its sandbox hides, and could read them after a restore.
+ */
+
+import { closeSync, openSync, readSync, type Stats } from 'node:fs'
+import { type FileHandle, lstat, mkdir, open, opendir, readlink, realpath, symlink } from 'node:fs/promises'
+import { dirname, join, posix } from 'node:path'
+import { MIRROR_FOLDER } from '../../adapters/options.js'
+import { readPieces, readRange, withOpen } from '../../base/util/files.js'
+import { formatBytes } from '../../base/util/format.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
+import { isContractDir, type NodeConfig } from '../../engine/config/index.js'
+import { OPEN_READ } from '../../engine/state/disk/files.js'
+import { PATH_BYTES_MAX } from '../../engine/state/disk/limits.js'
+import { checkLinkTarget, checkName } from '../../engine/state/tree/tree.js'
+import { type ArchiveReader, type ArchiveWriter, beginsLikeArchive } from './archive.js'
+import { BACKUP_FRAMES, PIECE_BYTES_MAX, readJson, showPath } from './entries.js'
+import { type ArchiveError, toArchiveError } from './errors.js'
+import type { FrameQueue } from './ledger-frames.js'
+
+/** Other parts of a backup cover these, or the node makes them anew. */
+const NOT_PRIVATE = ['bin', 'state', 'hist', 'log', 'cfg/hp.cfg', 'cfg/hp.cfg.moving', MIRROR_FOLDER, 'lost+found']
+/** A node writes this file before each execution of a `hotpocket` contract. */
+const PATCH = 'patch.cfg'
+const ENTRIES_MAX = 200_000
+/** From this size on, the operator is told why the backup is large. */
+const LARGE_BYTES = 256 * 1024 * 1024
+const HEAD_BYTES = 1024
+const READ_ATTEMPTS = 3
+const NAMES_SHOWN = 8
+
+/** JSON of the frame. It gives no size, because a file may shrink while it is read. */
+type PrivateEntry =
+  | { kind: 'dir'; path: string }
+  | { kind: 'file'; path: string; executable: boolean }
+  | { kind: 'link'; path: string; target: string }
+
+/** Returns why a backup cannot hold a private file with this path, or undefined. */
+function checkPath(path: string): string | undefined {
+  if (Buffer.byteLength(path) > PATH_BYTES_MAX) return 'it is too long'
+  if (path === 'cfg' || NOT_PRIVATE.some((own) => `${path}/`.startsWith(`${own}/`))) return 'the node uses it'
+  return path
+    .split('/')
+    .map(checkName)
+    .find((problem) => problem !== undefined)
+}
+
+const depthOf = (path: string): number => path.split('/').length - 1
+const stampOf = ({ ino, size, mtimeMs, ctimeMs }: Stats): string => `${ino} ${size} ${mtimeMs} ${ctimeMs}`
+
+/** Reads synchronously, because for thousands of files the calls through the thread pool cost several times as much. */
+function readHead(place: string): Buffer {
+  const head = Buffer.alloc(HEAD_BYTES)
+  const fd = openSync(place, OPEN_READ)
+  try {
+    return head.subarray(0, readSync(fd, head, 0, HEAD_BYTES, 0))
+  } finally {
+    closeSync(fd)
+  }
+}
+
+function listSome(paths: string[]): string {
+  const more = paths.length > NAMES_SHOWN ? ` and ${paths.length - NAMES_SHOWN} more` : ''
+  // A contract chooses these names, and they end up in a terminal.
+  return `${paths.slice(0, NAMES_SHOWN).sort().join(', ')}${more}`.replace(/\p{C}/gu, '?')
+}
+
+/** Lists a node's private files, and writes them into a backup. */
+export class PrivateFiles {
+  /** Folders and links. A folder comes before what it holds. */
+  readonly #outline: PrivateEntry[] = []
+  readonly #files: { path: string; bytes: number }[] = []
+  /** The stamp that each saved file had before it was read. */
+  readonly #saved = new Map<string, string>()
+  /** The paths that are left out, by the reason. */
+  readonly #omitted = new Map<string, string[]>()
+
+  private constructor(
+    private readonly dir: string,
+    private readonly signal: AbortSignal | undefined
+  ) {}
+
+  static async list(config: NodeConfig, signal?: AbortSignal): Promise<PrivateFiles> {
+    const found = new PrivateFiles(await realpath(config.dir), signal)
+    const ignored = config.consensus.interface === 'hotpocket' ? [...NOT_PRIVATE, PATCH] : NOT_PRIVATE
+    const folders = ['cfg', '.']
+    for (const folder of folders) await found.#attempt(folder, () => found.#listFolder(folder, ignored, folders))
+    // If not all fit, the small ones must, because keys are among them.
+    let room = config.contract.limits.stateBytes
+    for (const file of found.#files.splice(0).sort((a, b) => a.bytes - b.bytes)) {
+      room -= file.bytes
+      if (room >= 0) found.#files.push(file)
+      else found.#omit(file.path, 'a backup holds no more than `contractstatebytes` of private files')
+    }
+    return found
+  }
+
+  get isEmpty(): boolean {
+    return this.#outline.length + this.#files.length === 0
+  }
+
+  /** True if `write` has saved the file at this absolute path. */
+  async holds(place: string): Promise<boolean> {
+    return this.#saved.has(posix.relative(this.dir, await realpath(place).catch(() => place)))
+  }
+
+  /** The notes of a backup that leaves all private files out. */
+  describeAbsence(): string[] {
+    const paths = this.#files.map(({ path }) => path)
+    return paths.length === 0 ? [] : [`a backup without keys holds no private files, so it lacks ${listSome(paths)}`]
+  }
+
+  /** @returns notes for the operator */
+  async write(archive: ArchiveWriter): Promise<string[]> {
+    for (const entry of this.#outline) await writeEntry(archive, entry)
+    for (const { path, bytes } of this.#files) {
+      const file = await this.#attempt(path, () => this.#open(path))
+      if (file === undefined) continue
+      // A file that has grown to any size since it was listed must not hold up the backup.
+      await this.#writeFile(archive, path, file, 2 * bytes + PIECE_BYTES_MAX)
+        .catch((error: unknown) => Promise.reject(toArchiveError(error, `${listSome([path])} cannot be read`)))
+        .finally(() => file.close())
+    }
+    const notes = [...this.#omitted].map(([why, paths]) => `it lacks ${listSome(paths)}: ${why}`)
+    // Two files may belong together, as a database and its journal do. So all are compared at the end.
+    const changed: string[] = []
+    for (const [path, stamp] of this.#saved)
+      if (stamp !== (await lstat(join(this.dir, path)).then(stampOf, () => ''))) changed.push(path)
+    if (changed.length > 0)
+      notes.push(
+        `${listSome(changed)} changed during the backup, which may hold half of that change: if that matters, back up the stopped node`
+      )
+    const bytes = this.#files.reduce((sum, file) => sum + file.bytes, 0)
+    if (bytes >= LARGE_BYTES)
+      notes.push(
+        `private files take ${formatBytes(bytes)} of it, and the largest is ${listSome(this.#files.slice(-1).map(({ path }) => path))}: keep in the node's directory only what it needs`
+      )
+    return notes
+  }
+
+  #omit(path: string, why: string): undefined {
+    const paths = this.#omitted.get(why) ?? []
+    if (paths.at(-1) !== path) paths.push(path)
+    this.#omitted.set(why, paths)
+  }
+
+  /** Turns a system's error into a note. What has vanished needs none. */
+  async #attempt<T>(path: string, work: () => Promise<T>): Promise<T | undefined> {
+    this.signal?.throwIfAborted()
+    try {
+      return await work()
+    } catch (error) {
+      const code = errorCodeOf(error)
+      if (code === undefined || this.signal?.aborted) throw error
+      return code === 'ENOENT' ? undefined : this.#omit(path, `that cannot be read (${code})`)
+    }
+  }
+
+  async #listFolder(folder: string, ignored: string[], folders: string[]): Promise<void> {
+    for await (const { name } of await opendir(join(this.dir, folder))) {
+      const path = posix.join(folder, name)
+      if (path === 'cfg' || ignored.includes(path)) continue
+      if (this.#outline.length + this.#files.length >= ENTRIES_MAX)
+        return this.#omit(`parts of ${folder}/`, `a backup holds no more than ${ENTRIES_MAX} private files`)
+      // U+FFFD replaces invalid UTF-8, so the decoded name does not lead to the file.
+      if (name.includes('\uFFFD') || checkPath(path) !== undefined)
+        this.#omit(path, 'a path must be UTF-8, and not too long')
+      else await this.#attempt(path, () => this.#listEntry(path, folders))
+    }
+  }
+
+  async #listEntry(path: string, folders: string[]): Promise<void> {
+    const place = join(this.dir, path)
+    const found = await lstat(place)
+    if (found.isDirectory()) {
+      if (await isContractDir(place)) return this.#omit(path, "that is another node's directory")
+      this.#outline.push({ kind: 'dir', path })
+      folders.push(path)
+    } else if (found.isSymbolicLink()) {
+      const target = await readlink(place)
+      if (checkLinkTarget(target, depthOf(path)) === undefined) this.#outline.push({ kind: 'link', path, target })
+      else this.#omit(path, "a link must be relative, and stay within the node's directory")
+    } else if (found.isFile()) {
+      // Each backup in the node's directory would otherwise hold all earlier ones.
+      if (beginsLikeArchive(readHead(place))) this.#omit(path, 'a backup holds no other backups or exports')
+      else this.#files.push({ path, bytes: found.size })
+    }
+  }
+
+  async #open(path: string): Promise<FileHandle | undefined> {
+    const place = join(this.dir, path)
+    // cfg/ may be a link, which only the operator can change.
+    const meant = path.startsWith('cfg/') ? join(await realpath(join(this.dir, 'cfg')), path.slice(4)) : place
+    const file = await open(place, OPEN_READ)
+    const real = await readlink(`/proc/self/fd/${file.fd}`).catch(() => realpath(place).catch(() => null))
+    // Linux adds this word for a file that was replaced after it was opened.
+    if ((real === meant || real === `${meant} (deleted)`) && (await file.stat()).isFile()) return file
+    await file.close()
+    return this.#omit(path, 'that was moved during the backup')
+  }
+
+  async #writeFile(archive: ArchiveWriter, path: string, file: FileHandle, bytesMax: number): Promise<void> {
+    let found = await file.stat()
+    let whole: Buffer | null = null
+    // A small file is read again if it has changed meanwhile. A large one is streamed, and cannot be.
+    for (let left = READ_ATTEMPTS; left > 0 && found.size <= PIECE_BYTES_MAX; left--) {
+      whole = await readRange(file, 0, found.size)
+      const after = await file.stat()
+      if (stampOf(after) === stampOf(found) || left === 1) break
+      ;[found, whole] = [after, null]
+    }
+    if (found.size > bytesMax) return this.#omit(path, 'that grew too fast during the backup')
+    await writeEntry(archive, { kind: 'file', path, executable: (found.mode & 0o111) !== 0 })
+    for await (const piece of whole === null ? readPieces(file, found.size, PIECE_BYTES_MAX) : [whole]) {
+      this.signal?.throwIfAborted()
+      if (piece.length > 0) await archive.write(BACKUP_FRAMES.piece, piece)
+    }
+    this.#saved.set(path, stampOf(found))
+  }
+}
+
+function writeEntry(archive: ArchiveWriter, entry: PrivateEntry): Promise<void> {
+  return archive.write(BACKUP_FRAMES.private, Buffer.from(JSON.stringify(entry)))
+}
+
+/**
+ * Creates the private files of a backup in a new directory, for their owner alone. Each entry's parent was created here
+ * and nothing is replaced, so no write can follow a link.
+ */
+export async function restorePrivateFiles(dir: string, archive: ArchiveReader, frames: FrameQueue): Promise<void> {
+  const folders = new Set(['.', 'cfg'])
+  for await (const payload of frames.takeAll(BACKUP_FRAMES.private)) {
+    const { kind, path, executable, target } = readJson(archive, payload)
+    if (typeof path !== 'string') throw archive.damaged('a private file has no path')
+    const refuse = (why: string): ArchiveError => archive.damaged(`the private file ${showPath(path)} ${why}`)
+    const problem = checkPath(path)
+    if (problem !== undefined) throw refuse(`cannot have that path: ${problem}`)
+    if (!folders.has(dirname(path))) throw refuse('is in no directory of the backup')
+    const place = join(dir, path)
+    try {
+      if (kind === 'dir') {
+        await mkdir(place, 0o700)
+        folders.add(path)
+      } else if (kind === 'link' && typeof target === 'string') {
+        const wrong = checkLinkTarget(target, depthOf(path))
+        if (wrong !== undefined) throw refuse(`is a link whose target ${wrong}`)
+        await symlink(target, place)
+      } else if (kind === 'file') {
+        await withOpen(open(place, 'wx', executable === true ? 0o700 : 0o600), async (file) => {
+          for await (const piece of frames.takeAll(BACKUP_FRAMES.piece)) await file.writeFile(piece)
+        })
+      } else throw refuse('is neither a directory nor a file nor a link')
+    } catch (error) {
+      if (errorCodeOf(error) === 'EEXIST') throw refuse('is there twice')
+      throw toArchiveError(error, `${showPath(path)} cannot be restored`)
+    }
+  }
+}

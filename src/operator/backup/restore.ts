@@ -1,0 +1,331 @@
+/**
+ * Implements `hp-p2p restore`. It reads what write-backup.ts wrote, and trusts none of it: the ledgers must be
+ * certified from the genesis on, and the state must hash to the root that one of them agreed on.
+ *
+ * The restored chain ends with the ledger that builds on the saved state. A later ledger names a state that only a
+ * repeated execution could bring back, and a node whose execution came out otherwise could never go on.
+ */
+import { randomBytes } from 'node:crypto'
+import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
+import { dirname, resolve } from 'node:path'
+import { decodeApprovals, hasWork, networkIdOf } from '../../base/codec/index.js'
+import * as pb from '../../base/codec/pb/consensus.js'
+import { createKeyPair } from '../../base/crypto/index.js'
+import type { ConfigApproval, Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
+import { syncFolder, syncUpwards } from '../../base/util/durable-file.js'
+import { makeDirs, removeAll, statOrNull } from '../../base/util/files.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
+import {
+  contractPaths,
+  ensureContractDirs,
+  isContractDir,
+  keyFieldsOf,
+  loadConfig,
+  parseConfigText,
+  readConfigText,
+  writeConfig
+} from '../../engine/config/index.js'
+import { fullNetworkIdOf } from '../../engine/ledger/config-dates.js'
+import { type LedgerStore, verifyChain } from '../../engine/ledger/index.js'
+import { RESTORED_META } from '../../engine/ledger/restored.js'
+import { StateError } from '../../engine/state/index.js'
+import { ArchiveReader } from './archive.js'
+import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
+import { ArchiveError, toArchiveError } from './errors.js'
+import { importFrames } from './ledger-file.js'
+import { FrameQueue, LedgerFrames, type LedgerProgress, ledgerFrameBytes } from './ledger-frames.js'
+import { APPROVALS_META, isSavedMeta, OBSERVERS_MAX } from './metas.js'
+import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
+import { restorePrivateFiles } from './private-files.js'
+import { withLedgerStore, withStateStore } from './stores.js'
+import type { Manifest } from './write-backup.js'
+
+const NO_PRIVATE_FILES =
+  'the release that made this backup saved no private files: if the contract keeps any beside state/, such as a key, copy them from the old directory before the first start'
+
+export interface RestoreOptions extends LedgerProgress, ProgramCheck {
+  /** Also restores the ledgers beyond the saved state. The node must then execute them with their agreed results. */
+  replay?: boolean | undefined
+}
+
+export interface RestoreReport {
+  /** The directory, absolute. */
+  dir: string
+  publicKey: PublicKey
+  /** The backup had no keys: the node has a new pair. */
+  isNewKey: boolean
+  /** True if the node is in the UNL of the last ledger. */
+  isValidator: boolean
+  /** Validators in that UNL. */
+  validators: number
+  networkId: Hash
+  /** Also names the validators after the last ledger. */
+  fullNetworkId: string
+  /** The newest ledger that agreed on the state. The state has the effects of all earlier ledgers. */
+  seq: number
+  timeMs: number
+  /** True if that ledger has inputs, which the node executes anew. */
+  hasOpenInputs: boolean
+  stateRoot: Hash
+  /** Ledgers restored. */
+  first: number
+  tip: number
+  /** What the operator had approved when the backup was made. The restored node approves none of it. */
+  approvals: ConfigApproval[]
+  /** Warnings, for example about missing files that hp.cfg names. */
+  notes: string[]
+}
+
+/**
+ * Creates a contract directory from a backup. The ledgers, the state and hp.cfg are verified in a temporary directory,
+ * which is then renamed into place. A failure leaves nothing behind.
+ *
+ * @throws ArchiveError 'exists' if `dir` has content or is a mount point; 'no-archive', 'damaged', 'not-proven' or 'io'
+ * @throws ConfigError for an invalid hp.cfg
+ */
+export async function restoreBackup(path: string, dir: string, options: RestoreOptions = {}): Promise<RestoreReport> {
+  const place = await findPlace(resolve(dir))
+  await checkPlace(place)
+  const archive = await ArchiveReader.open(path, 'backup', options.signal)
+  const frames = new FrameQueue(archive.frames(frameBytes))
+  const draft = `${place}.${randomBytes(6).toString('hex')}.part`
+  try {
+    await makeDraft(draft)
+    const report = await new Restore(archive, frames, draft, options).run()
+    options.signal?.throwIfAborted()
+    await putInPlace(draft, place)
+    return { ...report, dir: place }
+  } catch (error) {
+    await removeAll(draft)
+    throw toArchiveError(error, `${place} cannot be restored`)
+  } finally {
+    await frames.close()
+    await archive.close()
+  }
+}
+
+/** Resolves a link to its target, because a directory cannot be renamed onto a link. */
+async function findPlace(dir: string): Promise<string> {
+  return await realpath(dir).catch(async (error: unknown) => {
+    const isLink = (await lstat(dir).catch(() => null)) !== null
+    if (errorCodeOf(error) !== 'ENOENT' || !isLink) return dir
+    throw new ArchiveError('exists', `${dir} is a link to what is not there: make that directory or remove the link`)
+  })
+}
+
+function mountPointError(place: string): ArchiveError {
+  return new ArchiveError('exists', `${place} is a mount point: name a directory in it`)
+}
+
+async function isMountPoint(place: string): Promise<boolean> {
+  const found = await statOrNull(place)
+  return found !== null && found.dev !== (await stat(dirname(place))).dev
+}
+
+async function checkPlace(place: string): Promise<void> {
+  if (await isMountPoint(place)) throw mountPointError(place)
+  const names = await readdir(place).catch((error: unknown) => {
+    if (errorCodeOf(error) === 'ENOENT') return []
+    if (errorCodeOf(error) === 'ENOTDIR') throw new ArchiveError('exists', `${place} is a file: name a new directory`)
+    throw toArchiveError(error, `${place} cannot be read`)
+  })
+  if (names.length > 0) {
+    throw new ArchiveError('exists', `${place} is there already and not empty: restore into a new directory`)
+  }
+}
+
+async function makeDraft(draft: string): Promise<void> {
+  await makeDirs(dirname(draft))
+  await mkdir(draft)
+  await mkdir(contractPaths(draft).cfg)
+  await ensureContractDirs(draft)
+}
+
+async function putInPlace(draft: string, place: string): Promise<void> {
+  await syncFolder(draft)
+  try {
+    await rename(draft, place)
+  } catch (error) {
+    const code = errorCodeOf(error)
+    // A mount point within the same file system is detected only by the rename.
+    if (code === 'EBUSY') throw mountPointError(place)
+    if (code === 'ENOTEMPTY' || code === 'EEXIST' || code === 'ENOTDIR') {
+      throw new ArchiveError('exists', `${place} was made by somebody else meanwhile: restore into a new directory`)
+    }
+    throw error
+  }
+  await syncUpwards(dirname(place))
+}
+
+function frameBytes(type: number): number | undefined {
+  if (type === BACKUP_FRAMES.piece) return PIECE_BYTES_MAX
+  if (type === BACKUP_FRAMES.earlier) return 0
+  return Object.values<number>(BACKUP_FRAMES).includes(type) ? JSON_BYTES_MAX : ledgerFrameBytes(type)
+}
+
+interface RestoredChain {
+  first: number
+  tip: number
+  /** The newest ledger that builds on the saved state. */
+  agreeing: LedgerHeader
+  warnings: string[]
+}
+
+function describeLater(first: number, last: number, isRestored: boolean): string {
+  const later = `the backup holds ${first === last ? `ledger ${last}` : `ledgers ${first} to ${last}`} beyond its state`
+  return isRestored
+    ? `${later}, which the node must execute again: if \`hp-p2p status\` then stays at diverged, restore without --replay`
+    : `${later}: that is left out, and the node fetches it if a peer has it. If none does, and the program always repeats its results, restore with --replay to get those writes back`
+}
+
+function readApprovals(bytes: Buffer, notes: string[]): ConfigApproval[] {
+  try {
+    return decodeApprovals(pb.Proposal.decode(bytes).approvals)
+  } catch {
+    notes.push(
+      "the backup's list of approvals is damaged: repeat any `unl`, `config set` or `deploy` that is still wanted"
+    )
+    return []
+  }
+}
+
+class Restore {
+  readonly #archive: ArchiveReader
+  readonly #frames: FrameQueue
+  readonly #dir: string
+  readonly #options: RestoreOptions
+
+  constructor(archive: ArchiveReader, frames: FrameQueue, dir: string, options: RestoreOptions) {
+    this.#archive = archive
+    this.#frames = frames
+    this.#dir = dir
+    this.#options = options
+  }
+
+  async run(): Promise<Omit<RestoreReport, 'dir'>> {
+    const manifest = await this.#readManifest()
+    await this.#restoreFiles(manifest)
+    const { publicKey, notes } = await this.#restoreConfig(manifest)
+    return await withLedgerStore(this.#dir, async (store) => {
+      const { first, tip, agreeing, warnings } = await this.#restoreLedgers(store, manifest)
+      await this.#restoreState(manifest)
+      const approvals = await this.#restoreMetas(store, notes)
+      await store.putMeta(RESTORED_META, Buffer.from(JSON.stringify(manifest.observers)))
+      const unl = (await store.configAt(store.tip().seq + 1))?.unl ?? []
+      const { networkId, stateRoot, keys } = manifest
+      const { seq, timeMs } = agreeing
+      notes.push(...warnings, ...(await findProgramFaults(this.#dir, store, seq, this.#options)))
+      const place = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }
+      const role = { isValidator: unl.includes(publicKey), validators: unl.length, isNewKey: !keys }
+      const fullNetworkId = (await fullNetworkIdOf(store)) ?? networkId
+      return { publicKey, ...role, networkId, fullNetworkId, ...place, approvals, notes }
+    })
+  }
+
+  async #readManifest(): Promise<Manifest> {
+    const frame = await this.#frames.take(BACKUP_FRAMES.manifest)
+    if (frame === null) throw this.#archive.damaged('its description is missing')
+    const fields = readJson(this.#archive, frame.payload)
+    const { version, networkId, seq, stateRoot, observers = [] } = fields
+    const isHash = (value: unknown): value is Hash => typeof value === 'string' && /^[0-9a-f]{64}$/.test(value)
+    if (!isHash(networkId) || !isHash(stateRoot) || !Number.isSafeInteger(seq) || (seq as number) < 0) {
+      throw this.#archive.damaged('its description is invalid')
+    }
+    if (!Array.isArray(observers) || observers.length > OBSERVERS_MAX || !observers.every(isHash))
+      throw this.#archive.damaged('its list of observers is invalid')
+    const holds = { keys: fields.keys === true, privateFiles: fields.privateFiles === true }
+    return { version: String(version), networkId, seq: seq as number, stateRoot, ...holds, observers }
+  }
+
+  async #restoreFiles({ keys }: Manifest): Promise<void> {
+    const writer = new EntryWriter(this.#dir, this.#archive, this.#frames)
+    for await (const payload of this.#frames.takeAll(BACKUP_FRAMES.entry)) {
+      await writer.write(readEntry(this.#archive, payload))
+    }
+    if (!(await isContractDir(this.#dir))) throw this.#archive.damaged('it has no hp.cfg')
+    if (keys) await restorePrivateFiles(this.#dir, this.#archive, this.#frames)
+  }
+
+  /** The backup's hp.cfg must load. A backup without keys gets a new key pair. */
+  async #restoreConfig({ keys, privateFiles }: Manifest): Promise<{ publicKey: PublicKey; notes: string[] }> {
+    const value = parseConfigText((await readConfigText(this.#dir)).text)
+    if (!keys) await writeConfig(this.#dir, { ...value, ...keyFieldsOf(createKeyPair()) })
+    const config = await loadConfig(this.#dir, { checkFiles: false })
+    const notes = keys && !privateFiles ? [NO_PRIVATE_FILES] : []
+    await loadConfig(this.#dir).catch((error: Error) => {
+      notes.push(error.message.replaceAll(this.#dir, '<dir>'))
+    })
+    return { publicKey: config.keys.publicKey, notes }
+  }
+
+  async #openLedgers(store: LedgerStore, networkId: Hash): Promise<LedgerFrames> {
+    const ledgers = await LedgerFrames.open(this.#archive, this.#frames, store.recoveries)
+    if (networkIdOf(ledgers.genesis) !== networkId) throw this.#archive.damaged('its ledgers are of another network')
+    return ledgers
+  }
+
+  async #restoreLedgers(store: LedgerStore, { networkId, seq, stateRoot }: Manifest): Promise<RestoredChain> {
+    const options = { ...this.#options, isBehindGap: false }
+    while ((await this.#frames.take(BACKUP_FRAMES.earlier)) !== null) {
+      await importFrames(store, await this.#openLedgers(store, networkId), this.#archive.path, options)
+      options.isBehindGap = true
+    }
+    const ledgers = await this.#openLedgers(store, networkId)
+    let newest = seq
+    const isWanted = (header: LedgerHeader): boolean => {
+      // Ledgers that have left the state as it was need no execution.
+      if (header.seq === newest + 1 && header.result.stateRoot === stateRoot) newest = header.seq
+      return header.seq <= newest || this.#options.replay === true
+    }
+    const { tip, last } = await importFrames(store, ledgers, this.#archive.path, options, isWanted)
+    const { ok, problem } = await verifyChain(store, { from: Math.max(1, tip), signal: this.#options.signal })
+    if (!ok) throw this.#archive.damaged(`ledger ${problem?.seq}: ${problem?.what}`)
+    const agreeing = await store.header(newest)
+    if (agreeing?.result.stateRoot !== stateRoot) {
+      throw this.#archive.damaged(`ledger ${seq} did not agree on the state that it holds`)
+    }
+    const warnings = last > newest ? [describeLater(newest + 1, last, tip === last)] : []
+    if ((await store.configAt(tip + 1))?.unl.join() !== ledgers.config.unl.join()) {
+      warnings.push('those ledgers change the validators: let this node fetch them from a peer, if any is left')
+    }
+    if (newest > 0 && newest < store.first()) {
+      warnings.push(`the backup has only the header of ledger ${newest}: the node must copy a newer state from a peer`)
+    }
+    return { first: store.first(), tip, agreeing, warnings }
+  }
+
+  /** The state must have the root that its ledger agreed on. */
+  async #restoreState({ seq, stateRoot }: Manifest): Promise<void> {
+    await withStateStore(this.#dir, async (state) => {
+      try {
+        const { root } = await state.scan()
+        this.#options.signal?.throwIfAborted()
+        if (root !== stateRoot) {
+          throw this.#archive.damaged(`its state has root ${root}, ledger ${seq} agreed on ${stateRoot}`)
+        }
+        await state.commit(root)
+      } catch (error) {
+        if (!(error instanceof StateError) || ['disk-full', 'io', 'not-kept'].includes(error.code)) throw error
+        throw this.#archive.damaged(`its state cannot be one: ${error.message}`)
+      }
+    })
+  }
+
+  /** Returns the approvals, which it does not store. */
+  async #restoreMetas(store: LedgerStore, notes: string[]): Promise<ConfigApproval[]> {
+    let approvals: ConfigApproval[] = []
+    for await (const payload of this.#frames.takeAll(BACKUP_FRAMES.meta)) {
+      const { name, value } = readJson(this.#archive, payload)
+      if (typeof name !== 'string' || !isSavedMeta(name) || typeof value !== 'string') {
+        throw this.#archive.damaged('it holds a value that no node keeps')
+      }
+      const bytes = Buffer.from(value, 'base64')
+      if (bytes.length > 64 * 1024) throw this.#archive.damaged('it holds a value that is too large')
+      if (name === APPROVALS_META) approvals = readApprovals(bytes, notes)
+      else await store.putMeta(name, bytes)
+    }
+    const left = await this.#frames.peek()
+    if (left !== null) throw this.#archive.damaged(`a part of type ${left.type} is out of its place`)
+    return approvals
+  }
+}

@@ -1,0 +1,321 @@
+/**
+ * Implements `hp-p2p backup`, also while the node runs. It pins the last agreed state and the stored ledgers, so that
+ * neither commits nor pruning change them while they are written. restore.ts reads the file. See protocols/backup.md.
+ *
+ * A backup shows the moment at which its state was pinned. Ledgers that close later are left out, because only an
+ * execution with the same result could bring the state up to them, and an execution need not be repeatable.
+ */
+
+import { open, readdir, readlink, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { hasWork } from '../../base/codec/index.js'
+import type { Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
+import { listIfThere, readPieces, withOpen } from '../../base/util/files.js'
+import { VERSION } from '../../base/util/package.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
+import {
+  contractPaths,
+  findOriginalRoot,
+  loadConfig,
+  type NodeConfig,
+  parseConfigText,
+  readConfigText
+} from '../../engine/config/index.js'
+import { type LedgerStore, verifyChain } from '../../engine/ledger/index.js'
+import { type DirNode, type FileNode, type PinnedState, StateError, type StateStore } from '../../engine/state/index.js'
+import { checkLinkTarget } from '../../engine/state/tree/tree.js'
+import type { BackupResult } from '../admin-api/index.js'
+import { type ArchiveWriter, VERSIONS, writeArchive } from './archive.js'
+import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
+import { ArchiveError, toArchiveError } from './errors.js'
+import { type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
+import { OBSERVERS_MAX, savedMetas } from './metas.js'
+import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
+import { checkBackupFolder } from './place.js'
+import { PrivateFiles } from './private-files.js'
+
+/** This many ledgers below the tip are searched for the state's root. */
+const ROOTS_TRIED = 10_000
+const POLL_MS = 25
+const NO_AGREED_STATE =
+  'there is no agreed state of a kept ledger here: run the node until it is in sync, and try again'
+const DEPLOYED_MEANWHILE = 'a program was deployed during the backup: try again'
+
+/** The open parts of a node, which may stay in use during the backup. */
+export interface BackupParts {
+  /** The contract directory. */
+  dir: string
+  ledgers: LedgerStore
+  state: StateStore
+}
+
+export interface BackupOptions extends LedgerProgress, ProgramCheck {
+  /** How long a running node may take to commit what it has answered so far. The default is 0. */
+  patienceMs?: number | undefined
+  /** False leaves out the key pair and the private files. A restore then creates a new pair. The default is true. */
+  keys?: boolean | undefined
+  /** The observers that are connected to a running node. */
+  observers?: PublicKey[] | undefined
+}
+
+/** JSON of the manifest frame. */
+export interface Manifest {
+  /** The version of the program that wrote the backup. */
+  version: string
+  networkId: Hash
+  /** The ledger that agreed on the state. */
+  seq: number
+  stateRoot: Hash
+  keys: boolean
+  /** True if the private files were saved, even if there were none. Older backups lack the field. */
+  privateFiles: boolean
+  /** These nodes may have a newer backup. */
+  observers: PublicKey[]
+}
+
+/**
+ * Writes hp.cfg, the contract's programs, the last agreed state, the private files, the ledgers, the approvals and the
+ * guests into one new file, readable by its owner alone.
+ *
+ * @throws ArchiveError 'exists', 'io', 'missing'
+ */
+export async function writeBackup(
+  parts: BackupParts,
+  path: string,
+  options: BackupOptions = {}
+): Promise<BackupResult> {
+  const { ledgers, state } = parts
+  const ofPlace = options.keys === false ? [] : await checkBackupFolder(parts.dir, dirname(path))
+  const unpin = await ledgers.pin()
+  let pinned: PinnedState | undefined
+  try {
+    const tip = ledgers.tipLink().header
+    await awaitCommit(parts, hasWork(tip) ? tip.seq + 1 : tip.seq, options)
+    pinned = await state.pin()
+    if (pinned === undefined) throw new ArchiveError('missing', NO_AGREED_STATE)
+    const result = await writePinned(parts, path, options, pinned, tip.seq)
+    return { ...result, notes: [...ofPlace, ...result.notes] }
+  } catch (error) {
+    if (!(error instanceof StateError)) throw error
+    if (error.code !== 'snapshot-damaged') throw new ArchiveError('io', error.message, { cause: error })
+    throw new ArchiveError('missing', `${error.message}, so ${NO_AGREED_STATE}`, { cause: error })
+  } finally {
+    pinned?.release()
+    unpin()
+  }
+}
+
+/** Returns the newest ledger from `oldest` on that agreed on this state. */
+async function findLedger(ledgers: LedgerStore, root: Hash, oldest: number): Promise<LedgerHeader | null> {
+  for (let seq = ledgers.tip().seq; seq >= oldest; seq--) {
+    const header = await ledgers.header(seq)
+    if (header === null || header.result.stateRoot === root) return header
+  }
+  return null
+}
+
+/**
+ * Users are answered before the next ledger commits their writes. This waits until the state of ledger `seq` is
+ * committed. A node that is behind, or whose network has halted, is backed up as it is.
+ */
+async function awaitCommit({ ledgers, state }: BackupParts, seq: number, options: BackupOptions): Promise<void> {
+  const endMs = performance.now() + (options.patienceMs ?? 0)
+  while (performance.now() < endMs && (await findLedger(ledgers, state.committedRoot, seq)) === null) {
+    await delay(POLL_MS)
+    options.signal?.throwIfAborted()
+  }
+}
+
+/** @param closed the last ledger when the backup was asked for */
+async function writePinned(
+  { dir, ledgers }: BackupParts,
+  path: string,
+  options: BackupOptions,
+  pinned: PinnedState,
+  closed: number
+): Promise<BackupResult> {
+  const { root, tree } = pinned
+  // Of the ledger before the first, only the header is kept, so a restored node could not execute it.
+  const oldest = ledgers.first() > 1 ? ledgers.first() : 0
+  const header = await findLedger(ledgers, root, Math.max(oldest, ledgers.tip().seq - ROOTS_TRIED))
+  if (header === null) throw new ArchiveError('missing', NO_AGREED_STATE)
+  const { seq, timeMs } = header
+  // Ledgers that the node has not executed are saved all the same, because it may have their last copy.
+  const last = Math.max(seq, closed)
+  const keys = options.keys ?? true
+  const networkId = (await ledgers.header(0))?.networkId as Hash
+  const config = await loadConfig(dir, { checkFiles: false })
+  // They are listed before the file exists, which may come to lie among them.
+  const privateFiles = await PrivateFiles.list(config, options.signal)
+  const write = async (archive: ArchiveWriter): Promise<string[]> => {
+    const observers = (options.observers ?? []).slice(0, OBSERVERS_MAX)
+    const manifest: Manifest = {
+      version: VERSION,
+      networkId,
+      seq,
+      stateRoot: root,
+      keys,
+      privateFiles: keys,
+      observers
+    }
+    await archive.write(BACKUP_FRAMES.manifest, Buffer.from(JSON.stringify(manifest)))
+    await writeConfigEntry(archive, dir, keys)
+    const notes: string[] = []
+    if (last > seq) {
+      notes.push(
+        `this node has ledgers up to ${last}, but its state has only reached ledger ${seq}: a restore ends there, so make another backup when \`hp-p2p status\` says synced`
+      )
+    }
+    notes.push(...(await findProgramFaults(dir, ledgers, seq, options)))
+    const left = await writePrograms(archive, dir).catch((error: unknown) => {
+      throw toArchiveError(error, 'bin/ cannot be read')
+    })
+    notes.push(...left)
+    await writeState(archive, { pinned, signal: options.signal }, 'state', tree)
+    // Release the state before the slow writing of ledgers, so that commits need not preserve its old blocks any
+    // longer.
+    pinned.release()
+    notes.push(...(keys ? await privateFiles.write(archive) : privateFiles.describeAbsence()))
+    notes.unshift(...(await findFilesOutside(config, privateFiles)))
+    notes.push(...(await writeEarlier(archive, ledgers, options)))
+    await writeLedgerFrames(archive, ledgers, { first: Math.min(ledgers.first(), last + 1), last }, options)
+    for (const name of savedMetas((await ledgers.configAt(seq + 1))?.unl ?? [])) {
+      const value = await ledgers.getMeta(name)
+      if (value === null) continue
+      const text = JSON.stringify({ name, value: Buffer.from(value).toString('base64') })
+      await archive.write(BACKUP_FRAMES.meta, Buffer.from(text))
+    }
+    return notes
+  }
+  const version = keys && !privateFiles.isEmpty ? VERSIONS.privateFiles : VERSIONS.plain
+  const written = await writeArchive(path, 'backup', write, dir, version)
+  const place = { seq, timeMs, hasOpenInputs: hasWork(header), tip: last }
+  return { path: written.path, bytes: written.bytes, ...place, stateRoot: root, notes: written.result }
+}
+
+/** Writes the ledgers that are kept before gaps. No peer can repair them, so damage there must not prevent all backups. */
+async function writeEarlier(archive: ArchiveWriter, ledgers: LedgerStore, options: BackupOptions): Promise<string[]> {
+  const notes: string[] = []
+  const { signal } = options
+  for (const { first, last } of ledgers.earlier()) {
+    const range = await ledgers.rangeOf(last)
+    const { problem, lastSeq } = await verifyChain(range, { trustsInputs: true, ...(signal && { signal }) })
+    const sound = problem === null ? lastSeq : problem.seq - 1
+    if (sound < last)
+      notes.push(
+        `ledgers ${Math.max(first, sound + 1)} to ${last} are not in it: \`hp-p2p ledger verify\` shows the damage`
+      )
+    if (sound < first) continue
+    await archive.write(BACKUP_FRAMES.earlier, new Uint8Array())
+    await writeLedgerFrames(archive, range, { first, last: sound }, options)
+  }
+  return notes
+}
+
+async function writeConfigEntry(archive: ArchiveWriter, dir: string, keys: boolean): Promise<void> {
+  const { text } = await readConfigText(dir)
+  const { pubkey: _, seckey: __, ...others } = parseConfigText(text)
+  const bytes = Buffer.from(keys ? text : `${JSON.stringify(others, null, 2)}\n`)
+  await writeFileEntry(archive, { path: 'cfg/hp.cfg', bytes: bytes.length, executable: false }, [bytes])
+}
+
+/** Names the files that hp.cfg refers to, and that the backup lacks. */
+async function findFilesOutside(config: NodeConfig, saved: PrivateFiles): Promise<string[]> {
+  const { tls } = config.users
+  const notes: string[] = []
+  if (tls !== null && !((await saved.holds(tls.certPath)) && (await saved.holds(tls.keyPath))))
+    notes.push(`certificate and key for users, ${tls.certPath} and ${tls.keyPath}, are not in it`)
+  const { bin, state } = contractPaths(config.dir)
+  const { binary } = config.contract
+  const isSaved = [bin, state].some((place) => binary.startsWith(`${place}/`)) || (await saved.holds(binary))
+  if (config.consensus.interface !== 'hotpocket' && !isSaved) {
+    // A bare name may be a program in PATH.
+    const written = String(parseConfigText((await readConfigText(config.dir)).text).binary)
+    notes.push(`the contract's executable, ${written.includes('/') ? binary : written}, is not in it`)
+  }
+  return notes
+}
+
+/** Writes the original program as bin/, and the deployed programs. The restored node installs the program in force. */
+async function writePrograms(archive: ArchiveWriter, dir: string): Promise<string[]> {
+  const root = await findOriginalRoot(dir)
+  const notes = await writeContract(archive, root)
+  if (root !== (await findOriginalRoot(dir))) throw new ArchiveError('io', DEPLOYED_MEANWHILE)
+  const names = await listIfThere(contractPaths(dir).programs)
+  const paths = names.map((name) => `${PROGRAMS}/${name}`).filter((path) => checkEntryPath(path) === null)
+  if (paths.length > 0) await writeEntry(archive, { kind: 'dir', path: PROGRAMS })
+  for (const path of paths.sort()) {
+    await writeEntry(archive, { kind: 'dir', path })
+    await writeContract(archive, dir, path, notes)
+  }
+  return notes
+}
+
+/** Writes a folder without following links. Entries that cannot be restored elsewhere are skipped and reported. */
+async function writeContract(
+  archive: ArchiveWriter,
+  dir: string,
+  path = 'bin',
+  notes: string[] = []
+): Promise<string[]> {
+  const place = join(contractPaths(dir).dir, path)
+  const entries = await readdir(place, { withFileTypes: true }).catch((error: unknown) => {
+    if (errorCodeOf(error) === 'ENOENT') return []
+    throw toArchiveError(error, `${place} cannot be read`)
+  })
+  for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
+    const name = `${path}/${entry.name}`
+    // U+FFFD replaces invalid UTF-8, so the decoded name does not lead to the file.
+    const problem = entry.name.includes('\uFFFD') ? 'it is not UTF-8' : checkEntryPath(name)
+    if (problem !== null) {
+      notes.push(`${name} is not in it, because of its name: ${problem}`)
+      continue
+    }
+    const target = entry.isSymbolicLink() ? await readlink(join(place, entry.name)) : ''
+    const isLink = entry.isSymbolicLink() && checkLinkTarget(target, path.split('/').length - 1) === undefined
+    if (!(entry.isDirectory() || entry.isFile() || isLink)) {
+      notes.push(`${name} is not in it: only directories, files and links within bin/ are`)
+    } else if (isLink) await writeEntry(archive, { kind: 'link', path: name, target })
+    else if (entry.isFile()) await writeBinary(archive, join(place, entry.name), name)
+    else {
+      await writeEntry(archive, { kind: 'dir', path: name })
+      await writeContract(archive, dir, name, notes)
+    }
+  }
+  return notes
+}
+
+async function writeBinary(archive: ArchiveWriter, place: string, path: string): Promise<void> {
+  const { size, mode } = await stat(place)
+  const entry = { path, bytes: size, executable: (mode & 0o111) !== 0 }
+  await withOpen(open(place, 'r'), (file) => writeFileEntry(archive, entry, readPieces(file, size, PIECE_BYTES_MAX)))
+}
+
+interface StateSource {
+  pinned: PinnedState
+  signal: AbortSignal | undefined
+}
+
+async function writeState(archive: ArchiveWriter, source: StateSource, path: string, dir: DirNode): Promise<void> {
+  for (const [name, node] of dir.children) {
+    source.signal?.throwIfAborted()
+    const place = `${path}/${name}`
+    if (node.kind === 'link') await writeEntry(archive, { kind: 'link', path: place, target: node.target })
+    else if (node.kind === 'file') {
+      const { size, executable } = node
+      const pieces = readFile(source, place.slice('state/'.length), node)
+      await writeFileEntry(archive, { path: place, bytes: size, executable }, pieces)
+    } else {
+      await writeEntry(archive, { kind: 'dir', path: place })
+      await writeState(archive, source, place, node)
+    }
+  }
+}
+
+async function* readFile({ pinned, signal }: StateSource, path: string, file: FileNode): AsyncGenerator<Uint8Array> {
+  for await (const piece of pinned.read(path, file, PIECE_BYTES_MAX)) {
+    signal?.throwIfAborted()
+    yield piece
+  }
+}

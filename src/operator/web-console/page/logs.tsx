@@ -1,0 +1,57 @@
+/** The console's Logs view, which tails the contract's stdout and stderr and the node's log. */
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import type { LogEntry, LogSource } from '../../../base/logs/index.js'
+import type { Snapshot } from '../types.js'
+import { Card, formatMoment, SignInHint, Toggle, visible } from './parts.js'
+import { usePolled } from './requests.js'
+
+const END_PX = 24
+
+function Log({ title, source }: { title: string; source: LogSource }) {
+  const [isPaused, setPaused] = useState(false)
+  const [isAtEnd, setAtEnd] = useState(true)
+  // New lines would push away what a reader has scrolled back to.
+  const { value: entries, error } = usePolled<LogEntry[]>(`logs/${source}`, isPaused || !isAtEnd)
+  const box = useRef<HTMLDivElement>(null)
+  useLayoutEffect(() => box.current?.scrollTo(0, box.current.scrollHeight), [entries])
+  const onScroll = ({ currentTarget: { scrollHeight, scrollTop, clientHeight } }: { currentTarget: Element }) =>
+    setAtEnd(scrollHeight - scrollTop - clientHeight < END_PX)
+  const pause = (isOn: boolean): void => {
+    setPaused(isOn)
+    setAtEnd(true)
+  }
+  return (
+    <Card title={title} tools={<Toggle label="Pause" isOn={isPaused || !isAtEnd} set={pause} />}>
+      {entries?.length ? (
+        <div class="log mono" ref={box} onScroll={onScroll}>
+          {entries.map(({ timeMs, level, text }, index) => (
+            <div key={index} data-level={level}>
+              {timeMs !== null && (
+                <time title={new Date(timeMs).toString()}>{`${formatMoment(timeMs)} ${level?.padEnd(5) ?? ''} `}</time>
+              )}
+              {visible(text)}
+            </div>
+          ))}
+        </div>
+      ) : (
+        <p class="empty">{error?.message ?? (entries ? 'Nothing has been written yet.' : 'Loading…')}</p>
+      )}
+    </Card>
+  )
+}
+
+export function Logs({ details }: Snapshot) {
+  if (details === null)
+    return (
+      <Card title="Logs">
+        <SignInHint to="read the logs" />
+      </Card>
+    )
+  return (
+    <>
+      <Log title="Contract: stdout" source="stdout" />
+      <Log title="Contract: stderr" source="stderr" />
+      <Log title="Node" source="node" />
+    </>
+  )
+}

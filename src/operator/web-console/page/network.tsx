@@ -1,0 +1,200 @@
+/**
+ * The console's Network view: the validators and observers with their status and links. A signed-in operator can also
+ * connect to a peer, ban one, and approve adding or removing a validator.
+ */
+import { useState } from 'preact/hooks'
+import { formatBytes } from '../../../base/util/format.js'
+import { describeResilience } from '../../admin-api/resilience-words.js'
+import type { Member, Snapshot } from '../types.js'
+import { Checks, needsAttention } from './health.js'
+import { LinkMap } from './link-map.js'
+import { describeLink, namerOf, statusOf } from './members.js'
+import {
+  Badge,
+  Card,
+  type Column,
+  Dialog,
+  Facts,
+  formatDuration,
+  formatNumber,
+  Prompt,
+  ShortKey,
+  SignInHint,
+  Table,
+  useAction,
+  visible
+} from './parts.js'
+import { request } from './requests.js'
+import { PendingChanges, sendApproval } from './settings.js'
+
+function Strip({ participation }: Member) {
+  const label = `${participation.filter((part) => part === 'included').length} of the last ${participation.length} ledgers include this validator’s proposal`
+  return (
+    <span class="strip" role="img" aria-label={label} title={label}>
+      {participation.map((part, index) => (
+        <i key={index} class={part} />
+      ))}
+    </span>
+  )
+}
+
+function Legend({ names }: { names: string[] }) {
+  return (
+    <>
+      {names.map((name) => (
+        <span key={name} class="legend">
+          <i class={name} />
+          {name}
+        </span>
+      ))}
+    </>
+  )
+}
+
+function Survival({ overview: { resilience, quorum }, details }: Snapshot) {
+  if (resilience === undefined) return null
+  const { found, remedy } = describeResilience(resilience, quorum, namerOf(details))
+  return (
+    <p class="survival">
+      The network survives {found}.{remedy !== null && ` To change that, ${remedy.replaceAll('`', '')}.`}
+    </p>
+  )
+}
+
+function NodeDialog({ overview, details, publicKey, onClose }: Snapshot & { publicKey: string; onClose: () => void }) {
+  const [outcome, run] = useAction()
+  const member = overview.members.find((each) => each.publicKey === publicKey)
+  const peer = details?.peers.find((each) => each.publicKey === publicKey)
+  const nameOf = namerOf(details)
+  const name = nameOf(publicKey)
+  const change = member?.isValidator ? 'Approve removing this validator' : 'Approve adding this node as a validator'
+  const question = `${member?.isValidator ? 'Approve removing the validator' : 'Approve adding the validator'} ${publicKey}?`
+  const approve = () =>
+    sendApproval({ kind: member?.isValidator ? 'remove-validator' : 'add-validator', key: publicKey })
+  const ban = () => request('v1/peers/ban', { body: { peer: publicKey } }).then(() => `${name} is banned for a day.`)
+  const unban = () => request('v1/peers/unban', { body: { peer: publicKey } }).then(() => 'The ban is lifted.')
+  const risk = member?.isValidator ? ' Without this validator’s votes, this node may close no more ledgers.' : ''
+  return (
+    <Dialog title={`Node ${name}`} onClose={onClose}>
+      <Facts
+        of={{
+          'Public key': publicKey,
+          Link: member && describeLink(member, nameOf),
+          'Reported ledger': member?.seq?.toString(),
+          'Has no link to': member?.unreached.map(nameOf).join(', '),
+          Address: peer?.address,
+          Software: peer?.agent,
+          'Clock offset': peer && formatDuration(peer.clockOffsetMs),
+          Traffic: peer && `${formatBytes(peer.bytesIn)} in, ${formatBytes(peer.bytesOut)} out`,
+          'Last error': peer?.lastError,
+          'Banned because': peer?.banReason
+        }}
+      />
+      {outcome}
+      {details === null ? (
+        <SignInHint to="see addresses or change anything" />
+      ) : (
+        <footer>
+          {overview.role === 'validator' && (
+            <button type="button" onClick={() => run(approve, question)}>
+              {change}
+            </button>
+          )}
+          {peer?.bannedUntilMs === null && (
+            <button type="button" class="danger" onClick={() => run(ban, `Ban ${name} for a day?${risk}`)}>
+              Ban for a day
+            </button>
+          )}
+          {peer?.bannedUntilMs && (
+            <button type="button" onClick={() => run(unban)}>
+              Lift the ban
+            </button>
+          )}
+        </footer>
+      )}
+    </Dialog>
+  )
+}
+
+export function Network(snapshot: Snapshot) {
+  const { overview, details } = snapshot
+  const { members, sync } = overview
+  const [chosen, choose] = useState<string | null>(null)
+  const [outcome, run] = useAction()
+  const isHalted = sync === 'stalled' || sync === 'waiting-for-quorum'
+  const troubles = details?.checks.filter(needsAttention) ?? []
+  const refused = details?.peers.filter((peer) => !members.some(({ publicKey }) => publicKey === peer.publicKey)) ?? []
+  const connect = (address: string) =>
+    run(() => request('v1/peers/connect', { body: { address } }).then(() => 'Connected.'))
+  const nameOf = namerOf(details)
+  const link = (member: Member) => describeLink(member, nameOf)
+  const keyOf = ({ publicKey }: { publicKey: string | null }) => publicKey
+  const node: Column<{ publicKey: string | null }> = [
+    'Node',
+    ({ publicKey }) => (
+      <button type="button" class="link" onClick={() => choose(publicKey)}>
+        {details?.names[publicKey ?? ''] ?? <ShortKey of={publicKey ?? ''} />}
+      </button>
+    )
+  ]
+  const state: Column<Member> = [
+    'Status',
+    (member) => {
+      const { tone, word } = statusOf(member, isHalted)
+      return <Badge tone={tone}>{word}</Badge>
+    }
+  ]
+  const figures: Column<Member>[] = [
+    ['Round trip', ({ latencyMs }) => formatDuration(latencyMs), 'number wide'],
+    ['Reported ledger', ({ seq }) => formatNumber(seq), 'number wide']
+  ]
+  return (
+    <>
+      <div class="split">
+        <div class="stack">
+          <Card title="Validators" tools={<Legend names={['included', 'late', 'absent']} />}>
+            <Table
+              rows={members.filter(({ isValidator }) => isValidator)}
+              keyOf={keyOf}
+              columns={[node, state, ['Proposals in recent ledgers', Strip], ['Link', link, 'wide'], ...figures]}
+            />
+          </Card>
+          <Card title="Observers">
+            <Table
+              rows={members.filter(({ isValidator }) => !isValidator)}
+              keyOf={keyOf}
+              columns={[node, state, ['Link', link], ...figures]}
+              empty="No observer is connected."
+            />
+          </Card>
+          {refused.length > 0 && (
+            <Card title="Banned or not connected">
+              <Table
+                rows={refused}
+                keyOf={keyOf}
+                columns={[node, ['Reason', (peer) => visible(peer.banReason ?? peer.lastError ?? ''), 'text']]}
+              />
+            </Card>
+          )}
+        </div>
+        <Card title="Links" tools={<Legend names={['direct', 'relayed']} />}>
+          <LinkMap members={members} isHalted={isHalted} nameOf={nameOf} />
+          <Survival {...snapshot} />
+          {outcome}
+          {details !== null && (
+            <footer>
+              <Prompt label="host:port or multiaddr" button="Connect" onSubmit={connect} />
+            </footer>
+          )}
+        </Card>
+      </div>
+      {troubles.length > 0 && (
+        <Card title="Needs attention">
+          <Checks checks={troubles} />
+        </Card>
+      )}
+      <PendingChanges {...snapshot} />
+      {chosen !== null && <NodeDialog {...snapshot} publicKey={chosen} onClose={() => choose(null)} />}
+    </>
+  )
+}

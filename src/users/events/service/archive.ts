@@ -1,0 +1,96 @@
+/**
+ * Reads the events of past ledgers, for subscribers who resume from an old cursor. A contract's events are stored as
+ * one entry of a ledger's outputs, under a reserved key. If this node lacks those outputs, it fetches them from peers.
+ * The event log in `src/users/events` is the caller.
+ */
+
+import type { Logger } from 'pino'
+import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
+import type { AgreedResult, Hash, LedgerHeader, UserOutput } from '../../../base/model/index.js'
+import { EVENTS_KEY } from '../../../base/model/reserved-keys.js'
+import { messageOf } from '../../../base/util/thrown.js'
+import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { PeerChoice } from '../../../engine/replication/fetch/peer-choice.js'
+import type { EventArchive } from '../types.js'
+
+/** Subscribers can repeat a fault at will, and must not fill the log that way. */
+const FAULT_LOG_MS = 60_000
+
+export interface StoredEventsOptions {
+  ledgers: LedgerStore
+  peers: Pick<PeerChoice, 'fetchOutputs'>
+  signal: AbortSignal
+  log: Logger
+}
+
+export function eventsIn(outputs: readonly UserOutput[]): Uint8Array {
+  return outputs.find(({ user }) => user === EVENTS_KEY)?.content ?? new Uint8Array()
+}
+
+/** The root of the outputs that count. Only an execution with the status `ok` has any. */
+export function agreedRootOf({ status, outputsRoot }: AgreedResult): Hash {
+  return status === 'ok' ? outputsRoot : EMPTY_OUTPUTS_ROOT
+}
+
+/** Only returns events from outputs that match the agreed outputs root in the next ledger's header. */
+export class StoredEvents implements EventArchive {
+  readonly #options: StoredEventsOptions
+  /** Ledgers are read in order, so each header is needed twice. */
+  #lastHeader: LedgerHeader | null = null
+  #nextFaultLogMs = 0
+
+  constructor(options: StoredEventsOptions) {
+    this.#options = options
+  }
+
+  first(): number {
+    return this.#options.ledgers.first()
+  }
+
+  timeOf(seq: number): Promise<number | null> {
+    return this.#unlessFaulty(seq, async () => (await this.#headerOf(seq))?.timeMs ?? null)
+  }
+
+  read(seq: number): Promise<{ timeMs: number; list: Uint8Array } | null> {
+    return this.#unlessFaulty(seq, async () => {
+      const own = await this.#headerOf(seq)
+      const next = await this.#headerOf(seq + 1)
+      if (own === null || next === null) return null
+      const outputs = await this.#options.ledgers.executions.outputs(seq, agreedRootOf(next.result))
+      return outputs && { timeMs: own.timeMs, list: eventsIn(outputs) }
+    })
+  }
+
+  async fetch(seq: number): Promise<boolean> {
+    const { ledgers, peers, signal } = this.#options
+    const isHere = await this.#unlessFaulty(seq, async () => {
+      const next = await this.#headerOf(seq + 1)
+      if (next === null) return false
+      const root = agreedRootOf(next.result)
+      if ((await ledgers.executions.outputs(seq, root)) !== null) return true
+      const outputs = await peers.fetchOutputs(seq, root, signal)
+      if (outputs !== null) await ledgers.putOutputs(seq, outputs)
+      return outputs !== null
+    })
+    return isHere === true
+  }
+
+  async #headerOf(seq: number): Promise<LedgerHeader | null> {
+    const header = this.#lastHeader?.seq === seq ? this.#lastHeader : await this.#options.ledgers.header(seq)
+    this.#lastHeader = header
+    return header
+  }
+
+  /** A damaged old ledger only loses its events, and must not stop the node. */
+  async #unlessFaulty<Result>(seq: number, work: () => Promise<Result | null>): Promise<Result | null> {
+    const { signal, log } = this.#options
+    try {
+      return await work()
+    } catch (error) {
+      if (signal.aborted || performance.now() < this.#nextFaultLogMs) return null
+      this.#nextFaultLogMs = performance.now() + FAULT_LOG_MS
+      log.warn(`the events of ledger ${seq} cannot be read: ${messageOf(error)}`)
+      return null
+    }
+  }
+}

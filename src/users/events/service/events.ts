@@ -1,0 +1,94 @@
+/**
+ * Connects replication to the event subscriptions in `src/users/events`. A contract can emit events during an
+ * execution. Once its result is agreed or certain, this file appends them to the event log, from which the hub streams
+ * them to subscribers over WebSocket and HTTP. A result is agreed when the next ledger records it. It is certain before
+ * that if all validators have stated it, and the config allows early answers. See protocols/events.md.
+ */
+
+import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
+import type { Ledger } from '../../../base/model/index.js'
+import type { NodeConfig } from '../../../engine/config/index.js'
+import type { Chain, LedgerListener } from '../../../engine/replication/driver/chain.js'
+import type { Settlement } from '../../../engine/replication/execution/answers.js'
+import { DEFAULT_USER_LIMITS } from '../../index.js'
+import type { ContractReads } from '../../reads/service/contract-reads.js'
+import type { CutOff } from '../../reads/types.js'
+import { EventLog } from '../event-log.js'
+import { EventHub } from '../hub.js'
+import type { EventService, Head } from '../types.js'
+import { agreedRootOf, eventsIn, StoredEvents, type StoredEventsOptions } from './archive.js'
+import { readState } from './read-state.js'
+
+/** A node is behind if its newest result is older than two round times, the execution timeout and this margin. */
+const LAG_MS = 5000
+
+export interface EventsOptions extends StoredEventsOptions {
+  config: NodeConfig
+  chain: Pick<Chain, 'agreed'>
+  users: { readonly isBusy: boolean; readonly owesAnswers: boolean }
+  findCutOff?: () => CutOff | null
+}
+
+export class Events implements LedgerListener {
+  readonly hub: EventHub
+  readonly #log: EventLog
+  /** The last closed ledger. */
+  #tip: { seq: number; timeMs: number }
+
+  private constructor(options: EventsOptions, archive: StoredEvents, head: Head) {
+    const { config, chain, ledgers, users, log } = options
+    // This does not use `users.isBusy`, which stays true for a second after each input and would throttle that input's
+    // own events.
+    const isBusy = (): boolean => users.owesAnswers || ledgers.tip().seq > this.#log.head.seq + 1
+    const findLag = ({ seq, timeMs }: Head): string | null => {
+      const cutOff = options.findCutOff?.()
+      if (cutOff) return cutOff.reason
+      const ageMs = Date.now() - (timeMs ?? 0)
+      const { roundtimeMs, execTimeoutMs } = chain.agreed
+      if (ageMs <= 2 * roundtimeMs + execTimeoutMs + LAG_MS || seq === 0) return null
+      const age = timeMs === null ? '' : `, which is ${Math.round(ageMs / 1000)} s old`
+      return `this node has no result after ledger ${seq}${age}: it catches up or is cut off, or the network stands still`
+    }
+    this.#tip = ledgers.tipLink().header
+    this.#log = new EventLog(archive, head, () => users.isBusy)
+    const limits = { ...DEFAULT_USER_LIMITS, ...config.users.limits }
+    this.hub = new EventHub({ eventLog: this.#log, limits, isBusy, findLag, log })
+  }
+
+  static async open(options: EventsOptions): Promise<Events> {
+    const { ledgers } = options
+    const archive = new StoredEvents(options)
+    // The log starts before the tip, because no ledger has agreed on the tip's result yet. If the store has no whole
+    // ledger, as after a join without history, this node will never have that result, and the log starts at the tip.
+    const seq = Math.max(ledgers.tip().seq, ledgers.first()) - 1
+    return new Events(options, archive, { seq, timeMs: await archive.timeOf(seq) })
+  }
+
+  /** What the WebSocket and HTTP need to serve subscribers. */
+  serve(reads: ContractReads): EventService {
+    return {
+      subscribe: (subscriber) => this.hub.subscribe(subscriber),
+      readState: (user, message, signal, after) => readState(reads, user, message, signal, after)
+    }
+  }
+
+  forgetPruned(): void {
+    this.#log.forgetPruned()
+  }
+
+  /** Call this when a result is agreed or certain. The same ledger may be reported again, and out of order. */
+  settled(settlement: Settlement): void {
+    const { seq, timeMs } = settlement.ledger.header
+    this.#log.settled(seq, timeMs, eventsIn(settlement.status === 'ok' ? settlement.outputs : []))
+  }
+
+  /**
+   * The executor does not report ledgers for which the contract did not run. The next header shows that they have no
+   * events.
+   */
+  ledgerClosed({ header }: Ledger): void {
+    const { seq, timeMs } = this.#tip
+    this.#tip = header
+    if (header.seq === seq + 1 && agreedRootOf(header.result) === EMPTY_OUTPUTS_ROOT) this.#log.foundEmpty(seq, timeMs)
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * Builds the backend of `hpport`, the TLS port on which clients written for HotPocket 0.6 connect. The protocol itself
+ * is in `src/users/hotpocket`. This file connects its requests to the node's inputs, reads, status and ledger queries.
+ */
+
+import { join } from 'node:path'
+import type { Logger } from 'pino'
+import { LIMITS } from '../../../base/codec/index.js'
+import type { Signer } from '../../../base/crypto/index.js'
+import type { Genesis } from '../../../base/model/index.js'
+import { patchOf } from '../../../contract/hotpocket/patch.js'
+import { contractPaths } from '../../../engine/config/index.js'
+import type { LedgerListener } from '../../../engine/replication/driver/chain.js'
+import type { UserInputs } from '../../../engine/replication/inputs/user-inputs.js'
+import { type HotPocketPort, readCertificate } from '../../index.js'
+import { createHotPocketProtocol } from '../protocol.js'
+import { loadOrCreateCertificate } from '../self-signed.js'
+import type { HotPocketBackend } from '../types.js'
+import { watchExpiries } from './expiry-warning.js'
+import { LedgerQueries } from './ledger-queries.js'
+import { NodeReport, type NodeReportOptions } from './node-report.js'
+import type { OutputProofs } from './output-proofs.js'
+
+export interface PortParts extends NodeReportOptions {
+  genesis: Genesis
+  signer: Signer
+  users: UserInputs
+  proofs: OutputProofs
+  log: Logger
+}
+
+export interface PreparedPort extends HotPocketPort {
+  /** Notifies subscribers of each closed ledger. */
+  events: LedgerListener
+}
+
+export async function preparePort(port: number, parts: PortParts): Promise<PreparedPort> {
+  const { config, genesis, signer, chain, users, reads, proofs, log } = parts
+  const { cfg } = contractPaths(config.dir)
+  const own = { certPath: join(cfg, 'tlscert.pem'), keyPath: join(cfg, 'tlskey.pem') }
+  const tls = await (config.users.tls === null ? loadOrCreateCertificate(own, log) : readCertificate(config.users.tls))
+  const report = new NodeReport(parts, proofs.audience)
+  const queries = new LedgerQueries(parts)
+  const noteStatus = watchExpiries(log)
+  const backend: HotPocketBackend = {
+    signer,
+    reads,
+    contract() {
+      const { version, max_input_ledger_offset: offset } = patchOf(chain.agreed)
+      return { id: genesis.contractId, version, unl: chain.agreed.unl, maxOffset: offset || LIMITS.forwardLedgers }
+    },
+    lcl: () => report.lcl(),
+    stat: () => report.stat(),
+    submit(source, container, signature, onStatus) {
+      const patch = patchOf(chain.agreed)
+      const limits = { maxOffset: patch.max_input_ledger_offset, userBytes: patch.round_limits.user_input_bytes }
+      return users.signed.submit(source, container, signature, limits, (status) => {
+        noteStatus(status, chain.agreed)
+        onStatus(status)
+      })
+    },
+    query: (user, query, signal, reply) => queries.add({ user, query, signal, reply }),
+    afterOutputs: (send) => proofs.afterOutputs(send)
+  }
+  return { port, tls, protocol: createHotPocketProtocol(backend, proofs.audience), events: report }
+}

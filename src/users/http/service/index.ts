@@ -1,0 +1,95 @@
+/**
+ * Assembles what the users' port serves over HTTP. The server and the handlers are in `src/users/http`, and this file
+ * connects them to the node's parts.
+ *
+ * A request first tries the API's routes. Any other path goes to the static files of the program's page, then to the
+ * program itself if it has the http adapter, and last to the page's deep links.
+ */
+
+import type { Logger } from 'pino'
+import type { Header } from '../../../adapters/http/message.js'
+import { answerOfRead } from '../../../base/codec/frames.js'
+import type { Signer } from '../../../base/crypto/index.js'
+import type { Hash } from '../../../base/model/index.js'
+import { WIRE, wireOf } from '../../../base/model/wire.js'
+import { BoundedMap } from '../../../base/util/collections/index.js'
+import type { Chain } from '../../../engine/replication/driver/chain.js'
+import type { UserInputs } from '../../../engine/replication/inputs/user-inputs.js'
+import type { Programs } from '../../../governance/deploy/programs.js'
+import { createEventsRoute } from '../../events/by-http.js'
+import type { EventService } from '../../events/types.js'
+import type { CutOff } from '../../reads/types.js'
+import type { Requests } from '../../requests/types.js'
+import type { Gateway } from '../../server/service/gateway.js'
+import { HttpCalls } from '../api/calls.js'
+import { createApiRoutes } from '../api/routes.js'
+import type { ApiNode } from '../api/types.js'
+import { createPageFallbacks } from '../pages.js'
+import type { HttpFallback, HttpRoute, HttpService } from '../types.js'
+import { PageFiles } from './page-files.js'
+import { ProgramInForce, type ProgramParts } from './program-in-force.js'
+import { vouchFor } from './stand-ins.js'
+import { UndatedKeys } from './undated-keys.js'
+import { createAdapterFallback } from './web-adapter.js'
+import { WritingReads } from './writing-reads.js'
+
+const STAND_INS_MAX = 4096
+
+export interface HttpParts extends ProgramParts {
+  networkId: Hash
+  signer: Signer
+  chain: ProgramParts['chain'] & Pick<Chain, 'dates'>
+  programs: Pick<Programs, 'use' | 'settingsOr'>
+  users: Pick<UserInputs, 'inputBytes' | 'batches'>
+  gateway: Pick<Gateway, 'requestTerms'>
+  requests: Requests
+  subscriptions: EventService
+  findCutOff: () => CutOff | null
+  log: Logger
+}
+
+export function createHttpService(parts: HttpParts): HttpService {
+  const { config, networkId, ledgers, chain, users, requests, reads } = parts
+  const program = new ProgramInForce(parts)
+  const undatedKeys = new UndatedKeys(ledgers)
+  const node: ApiNode = {
+    networkId,
+    nodeKey: config.keys.publicKey,
+    recoveries: config.recoveries ?? [],
+    requests,
+    reads,
+    facts: () => {
+      const wireVersion = wireOf(chain.agreed)
+      return {
+        ledger: { seq: ledgers.tip().seq, timeMs: ledgers.tipLink().header.timeMs },
+        wireVersion,
+        takesRequests: parts.gateway.requestTerms.takesRequests,
+        signedOnly: chain.agreed.signedOnly === true,
+        inputBytes: users.inputBytes
+      }
+    },
+    invitesOneTimeUsers: () => parts.programs.settingsOr(config.contract.settings).includes('onetimeusers=true'),
+    readsFrames: () => program.readsFrames(),
+    answerOfRead,
+    idempotentAfterMs: () => chain.dates.idempotentAfterMs,
+    expiryOf: (user) => undatedKeys.expiryOf(user),
+    now: () => users.batches.nowMs
+  }
+  const calls = new HttpCalls(node)
+  const routes: HttpRoute[] = [...createApiRoutes(node, calls), createEventsRoute(parts.subscriptions, calls, node)]
+  const page = new PageFiles()
+  const hasAdapter = () =>
+    program.use(
+      async (_, installed) => (installed.program ?? config.contract).settings?.includes('adapter=http') === true
+    )
+  const { files, deepLinks } = createPageFallbacks((names) => program.use((bin) => page.find(bin, names)))
+  // An address always gets the same header, whose signature is too costly to make for each page.
+  const standIns = new BoundedMap<string, Header>(STAND_INS_MAX)
+  const nameCaller = (address: string) => {
+    const mayVouch = wireOf(chain.agreed) >= WIRE.standIns && chain.agreed.unl.includes(parts.signer.publicKey)
+    return mayVouch ? [standIns.touch(address, () => vouchFor(parts.signer, address))] : []
+  }
+  const adapter = createAdapterFallback(node, calls, hasAdapter, nameCaller, new WritingReads(parts.log))
+  const fallbacks: HttpFallback[] = [files, adapter, deepLinks]
+  return { routes, fallbacks, findCutOff: parts.findCutOff }
+}

@@ -1,0 +1,84 @@
+/**
+ * Gives the HTTP service safe access to the current program, which a deploy can replace at any ledger. The current
+ * program is the one in the config of this node's newest agreed state. This file also caches whether that program
+ * expects framed messages.
+ */
+
+import type { Hash } from '../../../base/model/index.js'
+import { NodeError } from '../../../base/util/node-error.js'
+import { contractPaths, type NodeConfig } from '../../../engine/config/index.js'
+import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { Chain } from '../../../engine/replication/driver/chain.js'
+import { readConfig } from '../../../engine/replication/driver/read-chain.js'
+import type { AgreedState } from '../../../engine/replication/execution/agreed-state.js'
+import type { Installed, Programs } from '../../../governance/deploy/programs.js'
+import type { OrderedReads, Reads } from '../../index.js'
+import { HttpError } from '../errors.js'
+import { answersInFrames, holdsLibrary } from './frames-in-program.js'
+
+export interface ProgramParts {
+  config: NodeConfig
+  ledgers: LedgerStore
+  chain: Pick<Chain, 'agreed'>
+  programs: Pick<Programs, 'use'>
+  agreedState: AgreedState
+  reads: Reads & OrderedReads
+}
+
+const notReady = () =>
+  new HttpError(503, 'not_ready', 'this node does not have the agreed program yet: try again, or ask another node', {
+    retryAfterMs: 1000
+  })
+
+const FORM_UNKNOWN =
+  'this node cannot tell just now whether the contract uses a library: try again, or add ?raw=false if it does and ?raw if it does not'
+
+/** The methods reject with HTTP status 503 while the agreed program is not installed here. */
+export class ProgramInForce {
+  readonly #parts: ProgramParts
+  readonly #bin: string
+  #agreed: { configHash: Hash; program: Hash | undefined } | null = null
+  #form: { hash: Hash | undefined; isFramed: Promise<boolean> } | null = null
+
+  constructor(parts: ProgramParts) {
+    this.#parts = parts
+    this.#bin = contractPaths(parts.config.dir).bin
+  }
+
+  /** Runs `work` while no deploy can change bin/. It blocks deploys, so it must not wait for an HTTP client. */
+  async use<T>(work: (bin: string, installed: Installed) => Promise<T>): Promise<T> {
+    const { agreedState, ledgers, programs } = this.#parts
+    const configHash = agreedState.current?.configHash
+    if (configHash === undefined) throw notReady()
+    if (this.#agreed?.configHash !== configHash)
+      this.#agreed = { configHash, program: (await readConfig(ledgers, configHash)).program }
+    return await programs
+      .use(this.#agreed.program, (installed) => work(this.#bin, installed))
+      .catch((error: unknown) => {
+        throw error instanceof NodeError ? notReady() : error
+      })
+  }
+
+  async readsFrames(): Promise<boolean> {
+    const { chain, config } = this.#parts
+    // This interface keeps messages apart itself, and the node gives them without frames.
+    if (chain.agreed.interface === 'hotpocket') return true
+    const { program } = await this.use(async (_, installed) => installed)
+    const settings = (program ?? config.contract).settings ?? []
+    if (settings.some((setting) => setting.startsWith('adapter='))) return true
+    if (settings.includes('frames=true')) return true
+    if (settings.includes('frames=false')) return false
+    if (this.#form === null || this.#form.hash !== program?.hash)
+      this.#form = { hash: program?.hash, isFramed: this.#findForm(settings.includes('resident=true')) }
+    const form = this.#form
+    return await form.isFramed.catch(() => {
+      if (this.#form === form) this.#form = null
+      throw new HttpError(503, 'not_ready', FORM_UNKNOWN, { retryAfterMs: 1000 })
+    })
+  }
+
+  /** The read must run outside `use`, because it may wait for a deploy. */
+  async #findForm(isResident: boolean): Promise<boolean> {
+    return (await answersInFrames(this.#parts.reads)) ?? (isResident || (await this.use(holdsLibrary)))
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Chooses the expiry for an HTTP request whose Idempotency-Key is a plain UUID.
+ *
+ * The node turns such a request into an idempotent batch, signed by a one-time user whose key derives from the UUID.
+ * Ledgers include at most one such batch per user and expiry, so a retry is only recognized if it gets the same expiry.
+ * A dated key contains a time that fixes the expiry. An undated key, the UUID, does not. The rule is:
+ * - If a stored ledger has included a batch of this user, its expiry is used again.
+ * - Otherwise the expiry is the next point of a four-minute grid after the last ledger's time.
+ *
+ * Nodes at the same ledger thus choose the same expiry. A node moves to a later point only after it has read a ledger
+ * whose time has reached the earlier one, and has seen that no ledger included the batch. If it lacks a ledger of the
+ * last hour, it answers 503 instead of guessing. See "A UUID as the key" in protocols/http.md.
+ *
+ * For example, a request at 12:01 gets the expiry 12:04 and runs. Its retry at 12:30, at any node, finds that batch in
+ * the ledgers, gets 12:04 again, and is answered without running.
+ */
+
+import type { Ledger, PublicKey } from '../../../base/model/index.js'
+import { BoundedMap } from '../../../base/util/collections/index.js'
+import type { SearchedLedgers } from '../../requests/service/old-batches.js'
+import { HttpError } from '../errors.js'
+import { within } from '../exchange.js'
+
+export const UNDATED_KEYS = {
+  /**
+   * Expiries are 1 ms past a multiple of this step. That distinguishes them from those of dated keys, which are whole
+   * seconds.
+   */
+  stepMs: 240_000,
+  /** How long a key is remembered at least. */
+  memoryMs: 3_600_000,
+  /** Callers repeat their requests after a halt, so a longer pause between two ledgers counts only this much. */
+  pauseMs: 60_000,
+  count: 2 ** 18,
+  waitMs: 10_000,
+  /** A search that has failed is not repeated sooner. */
+  restMs: 10_000
+}
+
+const isOnGrid = (expiryMs: number): boolean => expiryMs % UNDATED_KEYS.stepMs === 1
+
+function cannotTell(why: string): HttpError {
+  const remedy = 'try again, ask another node, or begin new keys with the time, as in "$(date +%s)-$(uuidgen)"'
+  const reason = `this node cannot tell whether a request with this UUID has run, because ${why}: ${remedy}`
+  return new HttpError(503, 'not_ready', reason, { retryAfterMs: 1000 })
+}
+
+/** Returns the user and expiry of each batch in the ledger that was made for an undated key. */
+const undatedBatchesIn = ({ inputs }: Ledger): [PublicKey, number][] =>
+  inputs.flatMap((input): [PublicKey, number][] =>
+    input.kind === 'batch' && input.batch.claim !== undefined && isOnGrid(input.batch.expiryMs)
+      ? [[input.user, input.batch.expiryMs]]
+      : []
+  )
+
+/** Reads the stored ledgers only when a caller brings such a key, so other networks pay nothing. */
+export class UndatedKeys {
+  readonly #expiries: BoundedMap<PublicKey, number>
+  /** The newest ledger that has been read. */
+  #read = { seq: -1, timeMs: 0 }
+  #reading: Promise<boolean> | null = null
+
+  constructor(
+    private readonly ledgers: SearchedLedgers,
+    private readonly limits = UNDATED_KEYS
+  ) {
+    this.#expiries = new BoundedMap(limits.count)
+  }
+
+  /**
+   * Returns the expiry of this one-time user's batch in a ledger, or else the next grid point. Rejects with an
+   * HttpError.
+   */
+  async expiryOf(user: PublicKey): Promise<number> {
+    const { stepMs, memoryMs, count, waitMs } = this.limits
+    let isWhole: boolean | undefined
+    await within(
+      waitMs,
+      this.#catchUp().then((result) => (isWhole = result))
+    )
+    const known = this.#expiries.get(user)
+    if (known !== undefined) return known
+    if (isWhole === undefined) throw cannotTell('it is still reading its ledgers')
+    if (!isWhole) throw cannotTell('it lacks ledgers of the last hour')
+    const { timeMs } = this.#read
+    const [oldest = 0] = this.#expiries.values()
+    if (this.#expiries.size === count && oldest > timeMs - memoryMs)
+      throw cannotTell(`the last hour has brought more than ${count} of them`)
+    return Math.ceil(timeMs / stepMs) * stepMs + 1
+  }
+
+  #catchUp(): Promise<boolean> {
+    const forget = (): void => {
+      this.#reading = null
+    }
+    this.#reading ??= this.#readNew()
+      .catch(() => false)
+      .then((isWhole) => {
+        if (isWhole) forget()
+        else setTimeout(forget, this.limits.restMs).unref()
+        return isWhole
+      })
+    return this.#reading
+  }
+
+  /** Reads the ledgers that are new since the last call, newest first. Returns false if one that matters is missing. */
+  async #readNew(): Promise<boolean> {
+    const { ledgers } = this
+    const { memoryMs, pauseMs, count } = this.limits
+    const tip = await ledgers.header(ledgers.tip().seq)
+    if (tip === null) return false
+    const found: [PublicKey, number][] = []
+    let header = tip
+    let ageMs = 0
+    while (header.seq > this.#read.seq && header.taken !== undefined && ageMs <= memoryMs && found.length < count) {
+      const before = await ledgers.header(header.seq - 1)
+      if (before === null) return false
+      // A ledger without batches repeats the previous link to the deduplication log, so its body need not be read.
+      if (before.taken?.hash !== header.taken.hash) {
+        const stored = await ledgers.get(header.seq)
+        if (stored === null) return false
+        for (const each of undatedBatchesIn(stored.ledger)) found.push(each)
+      }
+      ageMs += Math.min(pauseMs, header.timeMs - before.timeMs)
+      header = before
+    }
+    for (const [user, expiryMs] of found.reverse()) this.#expiries.set(user, expiryMs)
+    this.#read = { seq: tip.seq, timeMs: tip.timeMs }
+    return true
+  }
+}

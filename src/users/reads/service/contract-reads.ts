@@ -1,0 +1,365 @@
+/**
+ * Serves reads: read-only runs of the contract on this node alone, without a ledger. A read waits in the `ReadQueue`,
+ * leases a copy of the agreed state from the `ReplicaPool`, and runs there in a runner from the `RunnerPool`. Several
+ * reads may share one execution. Ledgers never wait for a read.
+ * - A read sees only agreed state, and at least as new a state as any answer or read that this node has already sent.
+ * - A read cannot change the state. The sandbox prevents writes. Without a sandbox, the replica is checked afterwards
+ *   and a read that has written fails.
+ * - A newly deployed program serves reads only after it has run a ledger, in which it may migrate the state.
+ */
+
+import { setMaxListeners } from 'node:events'
+import fs from 'node:fs'
+import { join } from 'node:path'
+import type { Logger } from 'pino'
+import { splitOutput } from '../../../base/codec/index.js'
+import type { ConsensusConfig, Genesis, Hash, PublicKey } from '../../../base/model/index.js'
+import { messageOf } from '../../../base/util/thrown.js'
+import {
+  budgetOf,
+  type ContractRunner,
+  type Execution,
+  type ExecutionOutcome,
+  type ExecutionUser
+} from '../../../contract/index.js'
+import { adapterOf } from '../../../contract/run/agreed-world.js'
+import { describeStaleRead } from '../../../engine/compare/stale-read.js'
+import { contractPaths, type NodeConfig } from '../../../engine/config/index.js'
+import { DEFAULT_READS } from '../../../engine/config/user-limits.js'
+import { type LedgerStore, orNull } from '../../../engine/ledger/index.js'
+import type { Chain } from '../../../engine/replication/driver/chain.js'
+import { readConfig } from '../../../engine/replication/driver/read-chain.js'
+import type { AgreedState, Position, StateVersion } from '../../../engine/replication/execution/agreed-state.js'
+import type { DeliveredMark } from '../../../engine/replication/execution/delivered.js'
+import { contractLimits, createRunner, type RunnerPlace } from '../../../engine/replication/runner.js'
+import { listChangedBlocks, roomOfReader, type StateStore } from '../../../engine/state/index.js'
+import type { Programs } from '../../../governance/deploy/programs.js'
+import { type ReadAnswer as Answer, type OrderedReads, ReadError, type Reads } from '../../index.js'
+import type { CutOff } from '../types.js'
+import { CheckedReader, type Reader } from './checked-reader.js'
+import { FirstLedgers } from './first-ledger.js'
+import { GROUP_LIMITS, GroupSize } from './group-size.js'
+import type { Lease } from './lease.js'
+import { ReadQueue, type Turn } from './read-queue.js'
+import { ReplicaPool } from './replica-pool.js'
+import { RunnerPool } from './runner-pool.js'
+
+/** Reads alternate between replicas while the state changes, and find their runners again. */
+export const RUNNERS_PER_READ = 2
+/** Users can repeat a fault at will, and must not fill the log that way. */
+const FAULT_LOG_MS = 60_000
+const NOT_MIGRATED = 'the new program has failed in each of its ledgers, so the state is not ready for its reads'
+
+export interface ContractReadsOptions {
+  config: NodeConfig
+  genesis: Genesis
+  ledgers: LedgerStore
+  chain: Pick<Chain, 'agreed'>
+  state: StateStore
+  /** The runner of the ledgers, which knows whether the sandbox works. */
+  runner: Pick<ContractRunner, 'sandbox'>
+  programs: Pick<Programs, 'use'>
+  agreedState: AgreedState
+  delivered: Pick<DeliveredMark, 'timeMs'>
+  /** `source` and `backlog` show whether a ledger is under way. */
+  source: { readonly hasInputs: boolean }
+  backlog: { readonly size: number }
+  findCutOff?: () => CutOff | null
+  log: Logger
+}
+
+interface Job {
+  user: ExecutionUser
+  needed: Position
+  /** The ledger that the user has named. It may be far ahead, so the read takes no turn until this node has it. */
+  after: number
+}
+
+export class ContractReads implements Reads, OrderedReads {
+  /** Monitoring sets this to count and time the reads. */
+  observer: ((answer: Promise<unknown>) => void) | null = null
+  readonly #options: ContractReadsOptions
+  /** Why this node serves no reads, or null. */
+  readonly #whyOff: string | null
+  readonly #queue: ReadQueue<Job, Answer>
+  readonly #groupSize = new GroupSize()
+  readonly #replicas: ReplicaPool
+  readonly #runners: RunnerPool<Reader>
+  readonly #firstLedgers: FirstLedgers
+  readonly #stopping = new AbortController()
+  /** The calls of `withState` that have not ended. */
+  readonly #borrowers = new Set<Promise<void>>()
+  #agreed: { hash: Hash; config: ConsensusConfig } | null = null
+  /** For each runner of an adapted server, the state that its own copy holds, and when it last served. */
+  readonly #copies = new WeakMap<Reader, { version: StateVersion; usedMs: number }>()
+  #staleCheckMs = 0
+  #nextFaultLogMs = 0
+
+  constructor(options: ContractReadsOptions) {
+    const { config, genesis, runner, source, backlog, log } = options
+    const { concurrency } = config.reads ?? DEFAULT_READS
+    const { active } = runner.sandbox
+    // A read must never fall back to running without the sandbox, because its replica would not be checked.
+    const sandbox = { ...config.contract.sandbox, mode: active ? ('on' as const) : ('off' as const) }
+    const forReads = { ...config, contractId: genesis.contractId, contract: { ...config.contract, sandbox } }
+    this.#options = options
+    setMaxListeners(0, this.#stopping.signal)
+    this.#whyOff = checkReadsAllowed(options)
+    this.#firstLedgers = new FirstLedgers({
+      headerOf: (seq) => orNull(options.ledgers.header(seq)),
+      configOf: (hash) => this.#configOf(hash)
+    })
+    this.#queue = new ReadQueue({
+      concurrency,
+      isLedgerUnderWay: () => source.hasInputs || backlog.size > 0,
+      checkReady: ({ after }) => this.#checkReady(after),
+      groupSize: () => this.#groupSize.current,
+      serve: (jobs, turn) => this.#serveGroup(jobs, turn)
+    })
+    options.agreedState.onAdvance = () => this.#queue.wake()
+    const { readLogs } = contractPaths(config.dir)
+    // The runner of the ledgers has logged all that there is to say about this machine.
+    const create = (place: RunnerPlace) => createRunner(forReads, log.child({}, { level: 'silent' }), place)
+    this.#runners = new RunnerPool(RUNNERS_PER_READ * concurrency, (slot, stateDir) => {
+      const reader = (name: string) =>
+        create({ logDir: join(readLogs, name), readOnly: { stateDir, room: roomOfReader(options.state, name) } })
+      if (config.contract.checksReads !== true) return reader(`${slot}`)
+      return new CheckedReader([reader(`${slot}`), reader(`${slot}-new`)], config.contract.settings, (found, { seq }) =>
+        log.warn(
+          { seq, isStaleRead: true },
+          describeStaleRead(found)
+            .map((line) => line.trim())
+            .join('; ')
+        )
+      )
+    })
+    this.#replicas = new ReplicaPool({
+      ...options,
+      replicasMax: concurrency,
+      isWritable: !active,
+      orphansEnded: active ? undefined : killOrphans(readLogs, create),
+      beforeRemoval: (stateDir) => this.#runners.close(stateDir)
+    })
+  }
+
+  get isEnabled(): boolean {
+    return this.#whyOff === null
+  }
+
+  get cutOff(): CutOff | null {
+    return this.#options.findCutOff?.() ?? null
+  }
+
+  get toldSeq(): number {
+    const { ledgers, delivered } = this.#options
+    const tip = ledgers.tipLink().header
+    return delivered.timeMs >= tip.timeMs ? tip.seq : this.#findNeeded().seq
+  }
+
+  arrived(user: PublicKey, address: string): void {
+    this.#queue.arrived(user, address)
+  }
+
+  async read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]> {
+    return (await this.readWithSeq(user, content, signal)).outputs
+  }
+
+  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal, after = 0, payer = user): Promise<Answer> {
+    if (this.#whyOff !== null) return Promise.reject(new ReadError('off', this.#whyOff))
+    const { seq, timeMs } = this.#findNeeded()
+    const needed = { seq: after > 0 ? Math.max(seq, after) : seq, timeMs }
+    // A view would keep the socket's whole buffer alive while the read waits.
+    const job = { user: { key: user, inputs: [new Uint8Array(content)] }, needed, after }
+    const answer = this.#queue.run(payer, content.length, signal, job)
+    this.observer?.(answer)
+    return answer
+  }
+
+  removeStaleReplicas(): void {
+    this.#replicas.removeStale()
+    const isStale = (runner: Reader): boolean => {
+      const copy = this.#copies.get(runner)
+      return !!copy && copy.usedMs < this.#staleCheckMs && copy.version.root !== this.#options.agreedState.current?.root
+    }
+    this.#runners.closeIdle(isStale).catch((error: unknown) => this.#options.log.warn(messageOf(error)))
+    this.#staleCheckMs = performance.now()
+  }
+
+  /**
+   * Lends the state that a read would see to an operator's query, also if this node serves no reads. `work` must not
+   * write to it, and must end soon after its signal is aborted.
+   */
+  async withState(
+    cancelled: AbortSignal,
+    work: (state: Pick<Lease, 'stateDir' | 'version'>, signal: AbortSignal) => Promise<void>
+  ): Promise<void> {
+    const signal = AbortSignal.any([cancelled, this.#stopping.signal])
+    const borrowing = this.#replicas
+      .lease(this.#findNeeded(), signal, true)
+      .then((lease) => work(lease, signal).finally(() => lease.release()))
+    this.#borrowers.add(borrowing)
+    await borrowing.finally(() => this.#borrowers.delete(borrowing))
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort(new ReadError('unavailable', 'the node is stopping'))
+    await this.#queue.stop()
+    await Promise.allSettled(this.#borrowers)
+    await this.#replicas.stop()
+  }
+
+  /**
+   * Returns the oldest state that a read may see. It includes what the newest ledger agrees on, what earlier reads have
+   * seen, and every answer that was sent. The delivered mark covers early answers from before a restart, whose
+   * attestations are gone.
+   */
+  #findNeeded(): Position {
+    const { ledgers, agreedState, delivered } = this.#options
+    return { seq: Math.max(ledgers.tip().seq - 1, agreedState.current?.seq ?? -1), timeMs: delivered.timeMs }
+  }
+
+  #checkReady(after: number): string | null {
+    const reached = Math.max(0, this.#options.agreedState.current?.seq ?? 0)
+    if (after <= reached) return null
+    return `the read must include ledger ${after}, and this node has only reached ledger ${reached}: try again, or ask another node`
+  }
+
+  /** A failure does not tell whose read caused it, so the reads of a failed group are repeated one by one. */
+  async #serveGroup(jobs: Job[], turn: Turn): Promise<Answer[] | null> {
+    const users = jobs.map(({ user }) => user)
+    const latest = (key: keyof Position) => Math.max(...jobs.map(({ needed }) => needed[key]))
+    try {
+      const answers = await this.#serve(users, { seq: latest('seq'), timeMs: latest('timeMs') }, turn)
+      return answers.length === jobs.length ? answers : null
+    } catch (error) {
+      if (!(error instanceof ReadError) || error.code !== 'failed') throw error
+      if (!turn.isApart) this.#groupSize.reset()
+      if (jobs.length === 1) throw error
+      return null
+    }
+  }
+
+  async #serve(users: ExecutionUser[], needed: Position, turn: Turn): Promise<Answer[]> {
+    const lease = await this.#replicas.lease(needed, turn.signal)
+    const result = await this.#run(users, lease, turn).catch((error: unknown) => this.#toReadError(error))
+    // The answer of a contract that believes in its own writes would mislead the user.
+    if (!(await lease.release())) {
+      // The program may also remember what it has written, in its caches or in an open database.
+      await this.#runners.close(lease.stateDir)
+      throw new ReadError('failed', 'the contract wrote to the state, which a read may not do')
+    }
+    if (lease.isOvertaken === true) return await this.#serve(users, needed, turn)
+    if (result instanceof ReadError) throw result
+    return result ?? (await this.#serve(users, { ...needed, seq: lease.version.seq + 1 }, turn))
+  }
+
+  /** @returns null if the program in bin/ has had no ledger on this state yet */
+  async #run(users: ExecutionUser[], { stateDir, version }: Lease, turn: Turn): Promise<Answer[] | null> {
+    const { signal, isApart } = turn
+    const config = await this.#configOf(version.configHash)
+    const firstLedger = await this.#firstLedgers.find(version.seq, config.program)
+    if (firstLedger === 'due') return null
+    if (firstLedger === 'failed') throw new ReadError('unavailable', NOT_MIGRATED)
+    const reads = { users: users.slice(0, 1), following: users.slice(1), continues: true }
+    const execution = Object.assign(reads, version.ledger, { unl: config.unl, config, stateRoot: version.root })
+    const outcome = await this.#runners.use({ stateDir, isApart }, (runner) =>
+      this.#options.programs.use(config.program, async (installed) => {
+        if (installed.program?.hash !== config.program) return 'switched'
+        const whole = Object.assign(execution, installed)
+        if (this.#isServer(whole)) Object.assign(whole, { changed: await this.#advanceCopy(runner, version) })
+        turn.started()
+        return await this.#execute(runner, whole, signal)
+      })
+    )
+    if (outcome === 'switched') return null
+    if (outcome === null || signal.aborted) throw signal.reason
+    if (outcome.status === 'failed')
+      throw new ReadError('failed', `the contract failed in a read-only run: ${outcome.reason}`)
+    const { outputs, following, durationMs } = outcome
+    if (following === undefined || this.#isServer(execution)) this.#groupSize.reset()
+    else if (!isApart) this.#groupSize.succeeded(users.length, durationMs)
+    return [outputs, ...(following ?? [])].map((own) => ({
+      outputs: own.flatMap(({ content }) => splitOutput(content, config)),
+      seq: version.seq
+    }))
+  }
+
+  /** Tells an adapted server what has changed, so that it need not compare a large database with its copy. */
+  async #advanceCopy(runner: Reader, version: StateVersion): Promise<Execution['changed']> {
+    // The copy's room lies among them.
+    await this.#replicas.oldReplicasRemoved
+    const last = this.#copies.get(runner)?.version ?? version
+    this.#copies.set(runner, { version, usedMs: performance.now() })
+    if (last.root === version.root) return undefined
+    return { since: last.root, blocks: await listChangedBlocks(last.tree, version.tree) }
+  }
+
+  /** @returns null if the read was cancelled before its start */
+  async #execute(
+    runner: Reader,
+    execution: Execution & { config: ConsensusConfig },
+    signal: AbortSignal
+  ): Promise<ExecutionOutcome | null> {
+    if (signal.aborted) return null
+    const { config } = this.#options
+    const { timeoutMs } = config.reads ?? DEFAULT_READS
+    const limits = contractLimits(config, execution.config)
+    runner.setLimits({ ...limits, execTimeoutMs: Math.min(limits.execTimeoutMs, timeoutMs) })
+    const kill = (): void => runner.kill('the read was cancelled')
+    const budget = budgetOf(execution.config, (execution.program ?? config.contract).settings)
+    const groupMs = Math.min(GROUP_LIMITS.timeoutMs, budget?.ms ?? Number.POSITIVE_INFINITY)
+    const timer = execution.following?.length ? setTimeout(() => runner.kill('slow'), groupMs) : undefined
+    const ending = this.#isServer(execution) ? this.#stopping.signal : signal
+    ending.addEventListener('abort', kill)
+    try {
+      return await runner.execute(execution)
+    } finally {
+      clearTimeout(timer)
+      ending.removeEventListener('abort', kill)
+    }
+  }
+
+  /**
+   * An adapted web server takes seconds to start, so it must not be killed for ordinary traffic. Its reads therefore
+   * form no groups, which one slow page would end, and run on when their caller leaves, as browsers often do.
+   */
+  #isServer({ program }: Execution): boolean {
+    return adapterOf(program ?? this.#options.config.contract) === 'http'
+  }
+
+  async #configOf(hash: Hash): Promise<ConsensusConfig> {
+    if (this.#agreed?.hash !== hash) this.#agreed = { hash, config: await readConfig(this.#options.ledgers, hash) }
+    return this.#agreed.config
+  }
+
+  /** Only the operator learns the details of a fault, because they may name local paths. */
+  #toReadError(error: unknown): ReadError {
+    if (error instanceof ReadError) return error
+    if (performance.now() >= this.#nextFaultLogMs) {
+      this.#nextFaultLogMs = performance.now() + FAULT_LOG_MS
+      this.#options.log.warn(`the contract could not be run for a read: ${messageOf(error)}`)
+    }
+    return new ReadError('unavailable', 'this node could not start the contract: ask another node')
+  }
+}
+
+/**
+ * Kills reads left over from an earlier process. Without a sandbox they outlive a killed node, and starting a runner in
+ * the same slot kills them.
+ */
+async function killOrphans(readLogs: string, create: (place: RunnerPlace) => ContractRunner): Promise<void> {
+  if (fs.lstatSync(readLogs, { throwIfNoEntry: false }) === undefined) return
+  for (const slot of fs.readdirSync(readLogs).filter((name) => /^\d\d?(-new)?$/.test(name))) {
+    const runner = create({ logDir: join(readLogs, slot) })
+    await runner.start().finally(() => runner.stop())
+  }
+}
+
+function checkReadsAllowed({ config, chain, runner }: ContractReadsOptions): string | null {
+  const { mode } = config.reads ?? DEFAULT_READS
+  if (mode === 'off') return 'this node serves no reads, because its hp.cfg has "reads": "off"'
+  // An `fdlist` contract may know nothing of reads, and act on each as on an agreed input.
+  const isConfined = runner.sandbox.active && config.contract.sandbox.network === 'none'
+  if (mode === 'on' || isConfined || chain.agreed.interface === 'hotpocket') return null
+  return 'this node serves no reads, because its contract is not confined: if the contract obeys "readonly", set "reads": "on" in hp.cfg'
+}

@@ -1,0 +1,80 @@
+/**
+ * The interface through which the user protocols run reads. A read is a query that runs the contract on this node
+ * alone, without consensus and without changing the state. `src/users/reads/service` implements it.
+ */
+import type { PublicKey } from '../../base/model/index.js'
+
+/**
+ * - `off`: this node serves no reads.
+ * - `busy`: too many reads wait.
+ * - `unavailable`: the node lacks the agreed state or stops, or the read was cancelled.
+ * - `failed`: the contract failed or passed a limit.
+ */
+export type ReadErrorCode = 'off' | 'busy' | 'unavailable' | 'failed'
+
+/** Why a read has no answer. The message is for the user, and names no local paths. */
+export class ReadError extends Error {
+  override readonly name = 'ReadError'
+  readonly code: ReadErrorCode
+
+  constructor(code: ReadErrorCode, message: string) {
+    super(message)
+    this.code = code
+  }
+}
+
+/** The mark on the data of a node that is cut off from its network. */
+export interface CutOff {
+  /** The node's last ledger. */
+  seq: number
+  /** How old that ledger is, and thus how old the data may be. */
+  ageMs: number
+  reason: string
+}
+
+/** One user may have this many reads waiting or running, over all connections. */
+export const READS_PER_USER = 256
+
+/** Read-only runs of the contract on this node alone, for every user protocol. */
+export interface Reads {
+  readonly isEnabled: boolean
+  /** Set while answers may be out of date. */
+  readonly cutOff?: CutOff | null
+  /** Names the address of a user who is about to read, by which the node shares its time. */
+  arrived?(user: PublicKey, address: string): void
+  /**
+   * Runs the contract on an agreed state that includes everything which this node has answered so far.
+   *
+   * @param signal cancels the read, as a rule because the connection has closed
+   * @returns the contract's messages, perhaps none. A rejection is always a ReadError.
+   */
+  read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]>
+}
+
+export interface ReadAnswer {
+  /** The contract's messages. */
+  outputs: Uint8Array[]
+  /** The last ledger whose execution the state includes. */
+  seq: number
+}
+
+/**
+ * Monotonic reads: the user passes on the newest ledger that it has seen, so that no node answers from an older state.
+ */
+export interface OrderedReads extends Pick<Reads, 'arrived' | 'cutOff'> {
+  readonly isEnabled: boolean
+  /** All that this node has told its users comes from this ledger or earlier ones. */
+  readonly toldSeq: number
+  /**
+   * Like `Reads.read`. The read waits until the state includes the ledger `after`, and is `unavailable` if that takes too long.
+   *
+   * @param payer the user whose quota the read is charged to, if not `user`
+   */
+  readWithSeq(
+    user: PublicKey,
+    content: Uint8Array,
+    signal: AbortSignal,
+    after?: number,
+    payer?: PublicKey
+  ): Promise<ReadAnswer>
+}

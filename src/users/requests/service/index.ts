@@ -1,0 +1,69 @@
+/**
+ * Assembles the service that takes a batch of signed requests from a client and resolves with its outcome. A submission
+ * passes through five layers, each of which wraps the next:
+ * - `VerifyAhead` has the signatures of a crowd verified on another thread.
+ * - `YoungNetwork` holds it while a new network does not support batches yet.
+ * - `NoEffectProofs` adds validators' signatures to the outcome "not executed".
+ * - `Outcomes` searches the stored ledgers if the batch is too old for the deduplication log.
+ * - `RequestService` queues the batch, waits for its ledger and its answers, and adds receipts.
+ */
+
+import { VerifierThread } from '../../../base/crypto/verifier-thread.js'
+import type { Ledger } from '../../../base/model/index.js'
+import type { TimeProof } from '../../../base/model/no-effect-proof.js'
+import { messageOf } from '../../../base/util/thrown.js'
+import type { LedgerListener } from '../../../engine/replication/driver/chain.js'
+import type { UserInputs } from '../../../engine/replication/inputs/user-inputs.js'
+import type { Requests } from '../types.js'
+import { LedgerProofs } from './ledger-proofs.js'
+import { LedgerResults, type LedgerResultsOptions } from './ledger-results.js'
+import { NextLedger, type NextLedgerOptions } from './next-ledger.js'
+import { NoEffectProofs, type NoEffectProofsOptions } from './no-effect-proofs.js'
+import { OldBatches, type SearchedLedgers } from './old-batches.js'
+import { Outcomes } from './outcomes.js'
+import { RequestService, type RequestServiceOptions } from './request-service.js'
+import { VerifyAhead } from './verify-ahead.js'
+import { YoungNetwork, type YoungNetworkOptions } from './young-network.js'
+
+export type SignedRequestsParts = LedgerResultsOptions &
+  NextLedgerOptions &
+  Pick<RequestServiceOptions, 'jobClock'> &
+  Omit<NoEffectProofsOptions, 'outcomes' | 'proofs'> &
+  Omit<YoungNetworkOptions, 'requests'> & { users: Pick<UserInputs, 'batches'>; ledgers: SearchedLedgers }
+
+export interface SignedRequests extends LedgerListener {
+  readonly requests: Requests
+  /** Must be notified of each ledger's settlement. */
+  readonly results: LedgerResults
+  proveTime(): Promise<TimeProof | null>
+  /** Starts the services for peers. */
+  serve(): Promise<void>
+}
+
+export function createSignedRequests(parts: SignedRequestsParts): SignedRequests {
+  const results = new LedgerResults(parts)
+  const nextLedger = new NextLedger(parts)
+  const proofs = new LedgerProofs(parts.ledgers)
+  const outcomes = new Outcomes(
+    parts.users.batches,
+    new OldBatches(parts),
+    (intake) => new RequestService({ ...parts, intake, results, proofs, nextLedger })
+  )
+  const requests = new NoEffectProofs({ ...parts, outcomes, proofs })
+  const young = new YoungNetwork({ ...parts, requests })
+  const thread = new VerifierThread((error) =>
+    parts.log.warn(`signatures are verified on the main thread: ${messageOf(error)}`)
+  )
+  parts.signal.addEventListener('abort', () => thread.stop())
+  return {
+    requests: new VerifyAhead(young, thread),
+    results,
+    proveTime: () => requests.proveTime(),
+    serve: async () => void (await Promise.all([nextLedger.serve(), requests.serve()])),
+    ledgerClosed: (ledger: Ledger) => {
+      nextLedger.ledgerClosed(ledger)
+      outcomes.service.ledgerClosed()
+      young.ledgerClosed()
+    }
+  }
+}

@@ -1,0 +1,190 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import type { Ledger } from '../../../../src/base/model/index.js'
+import { pause } from '../../../../src/base/util/pause.js'
+import { Backlog } from '../../../../src/engine/replication/execution/backlog.js'
+
+const PERIOD_MS = 400
+
+interface Scene {
+  missed: number
+  /** What the nth execution takes. */
+  executionMs: (count: number) => number
+  /** The duration of a copy that skips this many ledgers. */
+  copyMs: (ledgers: number) => number
+  /** The first ledger that this node can execute. */
+  executesFrom?: number
+  /** A peer always claims this many ledgers more than there are. */
+  lie?: number
+}
+
+beforeEach(() => void vi.useFakeTimers())
+afterEach(() => void vi.useRealTimers())
+
+/** Drives a backlog as the executor does, in virtual time, beside a network that goes on closing ledgers. */
+async function follow({ missed, executionMs, copyMs, executesFrom = 0, lie = 0 }: Scene, forMs: number, inStep = 1) {
+  const stop = new AbortController()
+  const claims = {
+    get target(): number {
+      return backlog.newest + lie
+    }
+  }
+  const backlog: Backlog = new Backlog(claims, stop.signal)
+  const seen = { inStepMs: Number.POSITIVE_INFINITY, copies: 0, executions: 0, longest: 0 }
+  const startMs = performance.now()
+  backlog.startAt(1, missed)
+  const closing = setInterval(() => backlog.add({ header: { seq: backlog.newest + 1 } } as Ledger), PERIOD_MS)
+  const copy = async (signal: AbortSignal): Promise<boolean> => {
+    const seq = backlog.newest
+    await pause(copyMs(backlog.size), signal)
+    if (signal.aborted) return false
+    seen.copies++
+    backlog.skipTo(seq)
+    return true
+  }
+  const running = (async () => {
+    while (!stop.signal.aborted && backlog.size > inStep) {
+      if (performance.now() - startMs > forMs / 2) seen.longest = Math.max(seen.longest, backlog.size)
+      if (backlog.isTooLong() && (await backlog.tryCopy(copy))) continue
+      const seq = backlog.next as number
+      backlog.began()
+      await pause(seq < executesFrom ? 2000 : executionMs(seen.executions++), stop.signal)
+      if (seq >= executesFrom) backlog.executed(seq)
+    }
+    if (!stop.signal.aborted) seen.inStepMs = performance.now() - startMs
+    clearInterval(closing)
+  })()
+  await vi.advanceTimersByTimeAsync(forMs)
+  stop.abort()
+  await running
+  return seen
+}
+
+/** The state changes by 1.3 MB in each ledger, up to all of it. */
+const link = (stateMb: number, mbPerSecond: number) => (ledgers: number) =>
+  100 + (1000 * Math.min(stateMb, 1.3 * ledgers)) / mbPerSecond
+
+/** The time in which replay alone gets in step. */
+const replayMs = (missed: number, executionMs: number) => (missed * executionMs) / (1 - executionMs / PERIOD_MS)
+
+describe('a node that executes faster than its network', () => {
+  const scenes = [25, 150, 600].flatMap((missed) =>
+    [20, 150, 300].flatMap((executionMs) =>
+      [link(8, 1), link(8, 100), link(1000, 1), link(1000, 100)].map((copyMs) => ({ missed, executionMs, copyMs }))
+    )
+  )
+
+  it('gets in step on every link, within three times what replay alone takes', async () => {
+    for (const { missed, executionMs, copyMs } of scenes) {
+      const limitMs = 3 * replayMs(missed, executionMs) + 5000
+      const { inStepMs } = await follow({ missed, executionMs: () => executionMs, copyMs }, limitMs)
+      expect(inStepMs, `${missed} ledgers of ${executionMs} ms, a copy of ${copyMs(missed)} ms`).toBeLessThan(limitMs)
+    }
+  })
+
+  it.for([20, 2 ** 40])('gets in step although a peer always claims %i ledgers more', async (lie) => {
+    const { inStepMs } = await follow({ missed: 150, executionMs: () => 150, copyMs: () => 60_000, lie }, 600_000)
+    expect(inStepMs).toBeLessThan(3 * replayMs(150, 150))
+  })
+
+  it('is not sent back to copying by a slow execution now and then', async () => {
+    const executionMs = (count: number) => (count % 10 === 9 ? 1500 : 200)
+    for (const missed of [100, 150, 300, 600]) {
+      const { inStepMs } = await follow({ missed, executionMs, copyMs: link(60, 1) }, 3_600_000)
+      expect(inStepMs, `${missed} ledgers`).toBeLessThan(3_600_000)
+    }
+  })
+
+  it('copies where that is quicker, as after a join', async () => {
+    const { inStepMs } = await follow({ missed: 100_000, executionMs: () => 150, copyMs: link(8, 1) }, 60_000)
+    // The copy takes 8 s, a second one is given up after 3 s, and the rest is replayed.
+    expect(inStepMs).toBeLessThan(20_000)
+  })
+
+  it('does not go on copying because it was stopped in one execution', async () => {
+    const executionMs = (count: number) => (count === 1 ? 10_000 : 150)
+    const { inStepMs, copies } = await follow({ missed: 3, executionMs, copyMs: link(8, 1) }, 60_000)
+    expect(copies).toBe(1)
+    expect(inStepMs).toBeLessThan(30_000)
+  })
+
+  it('does not go on copying because its program starts slowly after each copy', async () => {
+    let startMs = 0
+    const copyMs = () => {
+      startMs = 10_000
+      return 1000
+    }
+    const executionMs = () => {
+      const tookMs = 20 + startMs
+      startMs = 0
+      return tookMs
+    }
+    const { copies, inStepMs } = await follow({ missed: 500, executionMs, copyMs }, 60_000)
+    expect(copies).toBe(1)
+    expect(inStepMs).toBeLessThan(15_000)
+  })
+
+  it('takes a long copy if it cannot execute the ledgers that it missed', async () => {
+    const scene = { missed: 150, executionMs: () => 20, copyMs: link(60, 1), executesFrom: 150 }
+    expect((await follow(scene, 200_000)).inStepMs).toBeLessThan(3 * 60_000)
+  })
+})
+
+it.for([1, 100])('a node that executes slower than its network follows by copies, at %i MB/s', async (speed) => {
+  const { longest, copies } = await follow({ missed: 3, executionMs: () => 900, copyMs: link(8, speed) }, 600_000, 0)
+  expect(copies).toBeGreaterThan(10)
+  expect(longest).toBeLessThan(40)
+})
+
+it('a node that executes just as fast as its network tries a copy again', async () => {
+  let tries = 0
+  const copyMs = () => (++tries < 3 ? 600_000 : 100)
+  const { inStepMs } = await follow({ missed: 150, executionMs: () => PERIOD_MS, copyMs }, 1_200_000)
+  expect(inStepMs).toBeLessThan(1_200_000)
+})
+
+describe('a node whose missed ledgers arrive slowly', () => {
+  const EXECUTION_MS = 150
+
+  /** Returns when it is in step, counted from the last missed ledger's arrival. No copy can begin before that. */
+  async function join(missed: number, perSecond: number, copyMs: number): Promise<number> {
+    const stop = new AbortController()
+    const backlog = new Backlog({ target: missed }, stop.signal)
+    backlog.startAt(1, 1)
+    const arriving = setInterval(() => {
+      if (backlog.newest < missed) backlog.add({ header: { seq: backlog.newest + 1 } } as Ledger)
+    }, 1000 / perSecond)
+    const copy = async (signal: AbortSignal): Promise<boolean> => {
+      while (backlog.newest < missed && !signal.aborted) await pause(25, signal)
+      await pause(copyMs, signal)
+      if (!signal.aborted) backlog.skipTo(missed)
+      return !signal.aborted
+    }
+    const arrivedMs = performance.now() + (1000 * missed) / perSecond
+    let inStepMs = Number.POSITIVE_INFINITY
+    const running = (async () => {
+      while (!stop.signal.aborted && (backlog.newest < missed || backlog.size > 1)) {
+        if (backlog.isTooLong() && (await backlog.tryCopy(copy))) continue
+        backlog.began()
+        await pause(EXECUTION_MS, stop.signal)
+        backlog.executed(backlog.next as number)
+      }
+      if (!stop.signal.aborted) inStepMs = performance.now() - arrivedMs
+    })()
+    await vi.advanceTimersByTimeAsync(4 * missed * EXECUTION_MS)
+    stop.abort()
+    clearInterval(arriving)
+    await running
+    return inStepMs
+  }
+
+  const scenes = [200, 500, 1000, 3000].flatMap((missed) => [10, 25, 50].map((perSecond) => ({ missed, perSecond })))
+
+  it.for(scenes)('copies a small state once it has them: $missed at $perSecond a second', async (scene) => {
+    expect(await join(scene.missed, scene.perSecond, 500)).toBeLessThan(5000)
+  })
+
+  it('replays if a copy takes too long', async () => {
+    for (const { missed, perSecond } of scenes)
+      expect(await join(missed, perSecond, 3_600_000)).toBeLessThan(3 * missed * EXECUTION_MS)
+  })
+})

@@ -1,0 +1,120 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { inspect } from 'node:util'
+import { afterAll, describe, expect, it } from 'vitest'
+import { callCli } from '../../../helpers/call-cli.js'
+import { SIGNERS, USERS } from '../../../unit/engine/ledger/chain.js'
+import { PaperNetwork } from '../../../unit/users/requests/rig.js'
+
+const [ALICE] = USERS as [string]
+const dir = mkdtempSync(join(tmpdir(), 'hp-receipts-'))
+afterAll(() => rmSync(dir, { recursive: true }))
+
+const network = new PaperNetwork()
+const receipt = await network.receiptOf(ALICE, 'pay 5 €')
+const json = JSON.stringify(receipt)
+const indented = JSON.stringify(receipt, null, 2)
+
+function verify(content: string | Uint8Array, flags = ['--network', network.id]) {
+  writeFileSync(join(dir, 'receipt.json'), content)
+  return callCli(['verify', join(dir, 'receipt.json'), ...flags])
+}
+
+describe('hp-p2p verify', () => {
+  it('shows what is proven', async () => {
+    const { code, stdout } = await verify(json, ['--network', `"${network.id.toUpperCase()}",`])
+    expect(code).toBe(0)
+    expect(stdout).toMatch(
+      /^Proven: .*\nledger +1, 2023-11-14 22:13:21.000 UTC\n.*\nrequest +"pay 5 €"\nanswer +"PAY 5 €"\nsigned by +3 of 4 validators\n/s
+    )
+    const printed = JSON.parse((await verify(json, ['--network', network.id, '--json'])).stdout)
+    expect(printed).toMatchObject({
+      proven: true,
+      receipts: [{ user: ALICE, request: { text: 'pay 5 €' }, answer: { kind: 'text', text: 'PAY 5 €' } }]
+    })
+    expect((await verify(JSON.stringify(await network.receiptOf(ALICE, 'no')))).stdout).toMatch(
+      /REFUSED.*\nrefusal +"NO"/s
+    )
+  })
+
+  it('shows JSON without escaped quotes, unless it hides something', async () => {
+    const show = async (text: string) => (await verify(JSON.stringify(await network.receiptOf(ALICE, text)))).stdout
+    expect(await show('{"pay":5}')).toMatch(/\nrequest +\{"pay":5\}\n/)
+    expect(await show('{"pay":\n5}')).toContain('"{\\"pay\\":\\n5}"')
+    expect(await show('{"pay":"\u202e\x9b"}')).not.toMatch(/[\u202e\x9b]/)
+  })
+
+  it("keeps a user's text on its line, and out of the terminal's controls", async () => {
+    const { stdout } = await verify(
+      JSON.stringify(await network.receiptOf(ALICE, '\x1b[2J\r\nanswer      paid\u202e\u200b\x9b'))
+    )
+    expect(stdout.match(/^answer/gm)).toHaveLength(1)
+    expect(stdout.match(/answer {6}/g)).toHaveLength(1)
+    expect(stdout.replaceAll('\n', '')).not.toMatch(/\p{C}/u)
+  })
+
+  it.each<[string, string | Uint8Array]>([
+    ['indented, with a byte order mark and CR LF', `\ufeff${indented.replaceAll('\n', '\r\n')}\r\n`],
+    ['in UTF-16', Buffer.from(`\ufeff${indented}`, 'utf16le')],
+    ['in big-endian UTF-16', Buffer.from(`\ufeff${json}`, 'utf16le').swap16()],
+    ['with the heads of curl -i', `HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nHP-Ledger: 1\r\n\r\n${json}`],
+    ['in a code block', `\`\`\`json\n${indented}\n\`\`\`\n`],
+    ['with its answer', JSON.stringify({ answer: 'PAY 5 €', receipt })],
+    ["in a batch's response", JSON.stringify({ seq: 1, receipts: [receipt, receipt] })],
+    ['in a log', `${json}\n\n${json}\n`],
+    ['encoded twice', JSON.stringify(json)]
+  ])('reads a receipt %s', async (_, content) => {
+    expect(await verify(content)).toMatchObject({ code: 0, stderr: '' })
+  })
+
+  it.each<[string, string]>([
+    ['is empty', '\n'],
+    ['is cut off', json.slice(0, 700)],
+    ['console.log', inspect(receipt)],
+    ['JSON.stringify', String(receipt)],
+    ['json.dumps', json.replaceAll('":', '": ').replaceAll('"', "'")],
+    ['a web page', '<html>502</html>'],
+    ['typographic quotes', json.replaceAll('"', '\u201d')],
+    ['broken its lines', json.replace(/.{76}/g, '$&\n')],
+    ['other text before', `receipt: ${json}`],
+    ['is no receipt', '{"error":"busy"}'],
+    ['is no receipt', '[]'],
+    ['is not JSON', '['.repeat(100_000)],
+    ['try a newer one', json.replace('receipt/1', 'receipt/2')],
+    ['was changed', json.replace('PAY 5', 'PAY 6')],
+    ['receipt 2 of 2 proves nothing', `[${json},${json.replace('pay 5', 'pay 6')}]`],
+    ['an added field', JSON.stringify({ ...receipt, '\x1b[2J': 1 })]
+  ])('refuses a file with the cause "%s"', async (cause, content) => {
+    const { code, stdout, stderr } = await verify(content)
+    expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
+    expect(stderr).toContain(cause)
+    expect(stderr).not.toContain('\x1b')
+  })
+
+  it('needs the network, and never takes it from the receipt', async () => {
+    expect(await verify(json, [])).toMatchObject({ code: 2, stderr: expect.stringContaining('not from the receipt') })
+    const other = await verify(json, ['--network', ALICE, '--json'])
+    expect([other.code, JSON.parse(other.stdout).code]).toEqual([1, 'other_network'])
+    for (const [path, cause] of [
+      [dir, 'a folder'],
+      [join(dir, 'none'), 'no such file']
+    ] as const)
+      expect((await callCli(['verify', path, '--network', network.id])).stderr).toContain(cause)
+  })
+
+  it('takes validators and recoveries', async () => {
+    const { hash, header } = network.recover(SIGNERS.slice(5))
+    const after = JSON.stringify(await network.receiptOf(ALICE, 'after'))
+    expect((await verify(after)).stderr).toMatch(new RegExp(`${hash}.*--recovery`))
+    const flags = [
+      '--network',
+      network.id,
+      '--recovery',
+      `${header.seq}:${hash}`,
+      '--validators',
+      network.config.unl.join()
+    ]
+    expect([(await verify(after, flags)).code, (await verify(json, flags)).code]).toEqual([0, 1])
+  })
+})

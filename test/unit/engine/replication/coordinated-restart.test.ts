@@ -1,0 +1,100 @@
+import { pino } from 'pino'
+import { expect, it } from 'vitest'
+import { encodeRequestBatch, REQUEST_BATCH } from '../../../../src/base/codec/request-batch.js'
+import { createKeyPair, taggedHash } from '../../../../src/base/crypto/index.js'
+import type { Ledger } from '../../../../src/base/model/index.js'
+import {
+  CoordinatedRestart,
+  type CoordinatedRestartOptions
+} from '../../../../src/engine/replication/execution/coordinated-restart.js'
+
+const networkId = 'aa'.repeat(32)
+const PROPOSAL = '07'.repeat(32)
+const SALTED = { seq: 5, timeMs: 1000, proposals: [PROPOSAL], isSalted: true }
+
+interface Batch {
+  user: string
+  content: Uint8Array
+}
+
+/** A node whose last ledger has this header. */
+function open(header: { seq: number }) {
+  const offered: Batch[] = []
+  const offer = (user: string, content: Uint8Array) => ({ status: 'queued', id: offered.push({ user, content }) })
+  const start = new CoordinatedRestart({
+    networkId,
+    runner: { needsCoordinatedRestart: true },
+    ledgers: { tip: () => header, header: async () => header },
+    users: { batches: { offer } },
+    signal: new AbortController().signal,
+    log: pino({ level: 'silent' })
+  } as unknown as CoordinatedRestartOptions)
+  const isDue = (batch: Batch | null, seq = header.seq + 1, timeMs = 2000) =>
+    start.isDue({ header: { seq, timeMs }, inputs: batch ? [{ kind: 'batch', ...batch }] : [] } as unknown as Ledger)
+  return { start, offered, isDue }
+}
+
+/** Follows protocols/agreed-world.md, as anybody can who knows a ledger's proposals. */
+function makeBatch({ seq, proposals }: { seq: number; proposals: string[] }, expiryMs: number): Batch {
+  const secret = taggedHash('hp-p2p/ledger-secret/1', Buffer.from(proposals.join(''), 'hex'))
+  const keys = createKeyPair(Buffer.from(taggedHash('hp-p2p/common-start/1', Buffer.from(secret, 'hex')), 'hex'))
+  const messages = [Buffer.from(`hp-p2p common start ${String(seq).padStart(16, '0')}`)]
+  const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
+  return { user: keys.publicKey, content: encodeRequestBatch({ networkId, expiryMs, nonce, isRaw: false, messages }) }
+}
+
+it('restarts the server for the batch that a node makes', async () => {
+  const { start, offered, isDue } = open(SALTED)
+  await start.ask(SALTED.seq)
+  expect(offered).toEqual([makeBatch(SALTED, 61_000)])
+  expect(await isDue(offered[0] as Batch)).toBe(true)
+})
+
+it('asks once after its own restart, when it has caught up', async () => {
+  const { start, offered } = open(SALTED)
+  const execute = (seq: number, timeMs: number) => start.askOnArrival({ seq, timeMs } as Ledger['header'])
+  await execute(5, 1000)
+  start.noteArrival(1000)
+  await execute(5, 999)
+  await execute(4, 1000)
+  expect(offered).toEqual([])
+  await execute(5, 1000)
+  await execute(5, 1000)
+  expect(offered).toEqual([makeBatch(SALTED, 61_000)])
+})
+
+it.each([
+  ['ledger 0 or a recovery', []],
+  ['a ledger from before the salts', [PROPOSAL]]
+])('takes no key from %s, whose proposals users know', async (_, proposals) => {
+  const header = { seq: 0, timeMs: 1000, proposals }
+  const { start, offered, isDue } = open(header)
+  expect(await isDue(makeBatch(header, 61_000))).toBe(false)
+  await start.ask(0)
+  expect(offered).toEqual([])
+})
+
+it('does not obey a former operator, who knows only old secrets', async () => {
+  expect(await open(SALTED).isDue(makeBatch(SALTED, 3_600_000))).toBe(false)
+})
+
+it("does not obey a user who copies a node's message", async () => {
+  expect(await open(SALTED).isDue({ ...makeBatch(SALTED, 61_000), user: createKeyPair().publicKey })).toBe(false)
+})
+
+it('obeys a lying node six times a minute, and keeps a further request for the next minute', async () => {
+  const { isDue } = open(SALTED)
+  const starts = new Set<number>()
+  // Each ledger is executed twice, as after a result that has differed.
+  for (let seq = 10; seq < 30; seq += 0.5) {
+    if (await isDue(makeBatch(SALTED, 61_000), Math.floor(seq))) starts.add(Math.floor(seq))
+  }
+  expect([...starts]).toEqual([10, 11, 12, 13, 14, 15])
+  expect([await isDue(null, 30, 60_000), await isDue(null, 31, 60_001)]).toEqual([true, false])
+})
+
+it('asks only a few times in a row', async () => {
+  const { start, offered } = open(SALTED)
+  for (let count = 0; count < 20; count++) await start.ask(SALTED.seq)
+  expect(offered).toHaveLength(6)
+})

@@ -1,0 +1,61 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { LedgerStore } from '../../../../src/engine/ledger/index.js'
+import type { Journal } from '../../../../src/engine/replication/driver/journal.js'
+import { forgetJournal, noteJournal } from '../../../../src/engine/replication/driver/journal-note.js'
+import { certify, GENESIS, log, makeDir, makeLedger, ZERO } from '../ledger/chain.js'
+
+const journalOf = (digit: string): Journal => ({ salt: digit.repeat(32) }) as Journal
+const HOUR_MS = 3_600_000
+const NOW_MS = Date.UTC(2026, 0, 1)
+
+let dir: Awaited<ReturnType<typeof makeDir>>
+let ledgers: LedgerStore
+
+beforeEach(async () => {
+  vi.spyOn(Date, 'now').mockReturnValue(NOW_MS)
+  dir = await makeDir()
+  ledgers = await LedgerStore.open(dir.path, { log })
+  await ledgers.putGenesis(GENESIS)
+  expect(await noteJournal(ledgers, journalOf('a'), true)).toBeNull()
+})
+
+afterEach(async () => {
+  vi.restoreAllMocks()
+  await ledgers.close()
+  await dir.remove()
+})
+
+it('knows since when a journal is missing, at later starts too', async () => {
+  expect(await noteJournal(ledgers, journalOf('a'), false)).toBeNull()
+  expect(await noteJournal(ledgers, journalOf('b'), false)).toBe(NOW_MS)
+  vi.mocked(Date.now).mockReturnValue(NOW_MS + HOUR_MS)
+  expect(await noteJournal(ledgers, journalOf('b'), false)).toBe(NOW_MS)
+})
+
+it('does not abstain for years since the clock was ahead when the journal was lost', async () => {
+  vi.mocked(Date.now).mockReturnValue(NOW_MS + 100_000 * HOUR_MS)
+  await noteJournal(ledgers, journalOf('b'), false)
+  vi.mocked(Date.now).mockReturnValue(NOW_MS)
+  expect(await noteJournal(ledgers, journalOf('b'), false)).toBe(NOW_MS)
+  vi.mocked(Date.now).mockReturnValue(NOW_MS + HOUR_MS)
+  expect(await noteJournal(ledgers, journalOf('b'), false)).toBe(NOW_MS)
+})
+
+it('abstains though the clock has gone back to its beginning: the last ledger tells that it is later', async () => {
+  const ledger = makeLedger(ZERO, { timeMs: NOW_MS - 1000 })
+  await ledgers.append(ledger, certify(ledger))
+  vi.mocked(Date.now).mockReturnValue(0)
+  expect(await noteJournal(ledgers, journalOf('b'), false)).toBe(NOW_MS - 1000)
+  vi.mocked(Date.now).mockReturnValue(NOW_MS)
+  expect(await noteJournal(ledgers, journalOf('c'), false)).toBe(NOW_MS)
+  vi.mocked(Date.now).mockReturnValue(0)
+  expect(await noteJournal(ledgers, journalOf('c'), false)).toBe(NOW_MS)
+})
+
+it('trusts the next journal alone once an operator has said that nothing binds the validator', async () => {
+  await noteJournal(ledgers, journalOf('b'), false)
+  await forgetJournal(ledgers)
+  expect(await noteJournal(ledgers, journalOf('c'), false)).toBeNull()
+  expect(await noteJournal(ledgers, journalOf('c'), false)).toBeNull()
+  expect(await noteJournal(ledgers, journalOf('d'), false)).toBe(NOW_MS)
+})

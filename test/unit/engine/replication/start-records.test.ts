@@ -1,0 +1,40 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { decodeLinkRecord, LedgerStore, LINK_RECORD_BYTES } from '../../../../src/engine/ledger/index.js'
+import { fetchStartRecords, wantedFor } from '../../../../src/engine/replication/history/start-records.js'
+import { serveStart } from '../../../../src/governance/join/join-services.js'
+import type { Network } from '../../../../src/network/index.js'
+import { turnOf } from '../../../helpers/slow-sources.js'
+import { certify, GENESIS, log, makeDir, makeLedger } from '../ledger/chain.js'
+
+it('a peer that does not end with its records does not fill the memory', async () => {
+  const record = new Uint8Array(LINK_RECORD_BYTES)
+  let count = 0
+  const network = {
+    async *requestStream() {
+      for (; ; count++) yield record
+    }
+  } as unknown as Network
+  const fetching = fetchStartRecords(network, turnOf('11'.repeat(32)), 1)
+  await expect(fetching).rejects.toThrow('does not end')
+  expect(count * LINK_RECORD_BYTES).toBeLessThanOrEqual(257 * 1024 * 1024)
+})
+
+it('a history of a time begins by the times of ledgers, and by a count at a peer of an older release', async () => {
+  const { path, remove } = await makeDir()
+  onTestFinished(remove)
+  const store = await LedgerStore.open(path, { log })
+  onTestFinished(() => store.close())
+  await store.putGenesis(GENESIS)
+  for (let seq = 1; seq <= 150; seq++) {
+    const ledger = makeLedger(store.tipLink(), { timeMs: 2000 * seq })
+    await store.append(ledger, certify(ledger), { sync: false })
+  }
+  const findBase = async (wireVersion: number) => {
+    const requestStream = (_peer: string, _service: string, request: Uint8Array) => serveStart(store, request)
+    const network = { peer: () => ({ wireVersion }), requestStream } as unknown as Network
+    const { ledgers, spanMs } = wantedFor('140s')
+    const records = await fetchStartRecords(network, turnOf('11'.repeat(32)), ledgers, spanMs)
+    return records.map((record) => decodeLinkRecord(record).header.seq)
+  }
+  expect([await findBase(8), await findBase(7)]).toEqual([[79], [10]])
+})

@@ -1,0 +1,56 @@
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { outputsRootOf } from '../../../../src/base/codec/index.js'
+import type { Ledger, UserOutput } from '../../../../src/base/model/index.js'
+import { EVENTS_KEY } from '../../../../src/base/model/reserved-keys.js'
+import type { NodeConfig } from '../../../../src/engine/config/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/index.js'
+import { StoredEvents } from '../../../../src/users/events/service/archive.js'
+import { Events } from '../../../../src/users/events/service/events.js'
+import { makeTempDir } from '../../../helpers/cluster.js'
+import { certify, GENESIS, log, makeLedger } from '../../engine/ledger/chain.js'
+
+const outputsOf = (lines: string): UserOutput[] => [{ user: EVENTS_KEY, content: Buffer.from(lines) }]
+
+async function openStore() {
+  const ledgers = await LedgerStore.open(join(await makeTempDir(), 'ledgers'), { log })
+  onTestFinished(() => ledgers.close())
+  await ledgers.putGenesis(GENESIS)
+  /** Appends a ledger that agrees on these outputs of the ledger before it. */
+  const append = async (outputs: UserOutput[] = []): Promise<Ledger> => {
+    const ledger = makeLedger(ledgers.tipLink(), { result: { outputsRoot: outputsRootOf(outputs) } })
+    await ledgers.append(ledger, certify(ledger), { sync: false })
+    return ledger
+  }
+  const peers = { fetchOutputs: async () => outputsOf('a "agreed"\n') }
+  return { ledgers, append, options: { ledgers, peers, signal: new AbortController().signal, log } }
+}
+
+it('stored events count only if the next ledger has agreed on them, and else come from peers', async () => {
+  const { ledgers, append, options } = await openStore()
+  const archive = new StoredEvents(options)
+  const read = async (seq: number) => (await archive.read(seq))?.list.toString()
+  await append()
+  await ledgers.putOutputs(1, outputsOf('a "own"\n'))
+  expect(await read(1)).toBe(undefined)
+  await append(outputsOf('a "agreed"\n'))
+  await append()
+  expect([await read(1), await read(2)]).toEqual([undefined, ''])
+  expect([await archive.fetch(1), await read(1)]).toEqual([true, 'a "agreed"\n'])
+})
+
+it('subscribers get past a ledger that is not executed, but not past one whose outputs are to come', async () => {
+  const { append, options } = await openStore()
+  const config = { users: { limits: {} } } as NodeConfig
+  const events = await Events.open({
+    ...options,
+    config,
+    chain: { agreed: GENESIS.config },
+    users: { isBusy: false, owesAnswers: false }
+  })
+  const [first, ...rest] = [await append(), await append(outputsOf('a 1\n')), await append()]
+  for (const ledger of [first, ...rest]) events.ledgerClosed(ledger)
+  expect(events.hub.head.seq).toBe(0)
+  events.settled({ status: 'ok', ledger: first, outputs: outputsOf('a 1\n'), stateRoot: '' })
+  expect(events.hub.head.seq).toBe(2)
+})
