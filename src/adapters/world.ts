@@ -1,7 +1,7 @@
 /**
  * Gives the adapted program a deterministic clock and deterministic random bytes, which we call the agreed world.
  *
- * The node runs the adapter under a ptrace tracer (src/native/tracer), which answers the program's system calls for
+ * The node runs the adapter under a ptrace tracer (src/contract/native/tracer), which answers the program's system calls for
  * time and randomness. Before each request and each start of a server, this file sends the tracer a "moment": a time
  * and a seed, both derived from the ledger and therefore equal on all nodes. protocols/agreed-world.md is the
  * specification.
@@ -21,7 +21,7 @@ import { running } from '../sdk/node/ledger-secrets.js'
 import { hasOwnNetwork } from './machine.js'
 import { deriveSeed } from './secret.js'
 
-/** The tracer takes a write at this offset, plus one of `ORDERS`, as a command. See src/native/tracer/calls.h. */
+/** The tracer takes a write at this offset, plus one of `ORDERS`, as a command. See src/contract/native/tracer/calls.h. */
 const ORDER_OFFSET = 0x1f6870 * 2 ** 32
 const ORDERS = {
   beginMoment: 0,
@@ -34,7 +34,7 @@ const ORDERS = {
   holdWallClock: 8,
   tellLatest: 9
 }
-/** The revision that brought each rule, as in src/native/tracer/world.h. */
+/** The revision that brought each rule, as in src/contract/native/tracer/world.h. */
 const REVISION = { first: 1, logicalClock: 2, steadyClocks: 3 } as const
 type Revision = (typeof REVISION)[keyof typeof REVISION]
 /** Only the agreed world has process ids above this. */
@@ -59,7 +59,7 @@ const NO_CEILING_NS = 2n ** 63n - 1n
 const START_MS = 1000
 /** Validators' clocks differ by less than this, so an older ledger is being caught up with or replayed. */
 const PAST_MS = 60_000
-/** The tracer serves src/native/preload under this path. */
+/** The tracer serves src/contract/native/preload under this path. */
 const PRELOAD = '/proc/hp-preload.so'
 const VARIABLES = {
   TZ: 'UTC',
@@ -230,7 +230,7 @@ class TracedWorld {
     return { secret: facts.secret, timems: Math.max(facts.timems, this.#resumedMs) }
   }
 
-  /** The layout is that of `struct moment` in src/native/tracer/world.h. */
+  /** The layout is that of `struct moment` in src/contract/native/tracer/world.h. */
   #begin(isStart: boolean, isRequest: boolean): boolean {
     const ledger = this.#ledger()
     if (ledger === null) return false

@@ -17,7 +17,7 @@ const OTHER_BYTES_MAX = 1024 ** 3
 /** A file takes at least this much room. */
 const ENTRY_BYTES = 4096
 const TMPFS = 0x01021994
-/** A node stops when its disk is full, so all copies leave this much (src/system/disk-reserve.ts). */
+/** A node stops when its disk is full, so all copies leave this much (src/base/system/disk-reserve.ts). */
 const RESERVE_BYTES = 512 * 1024 ** 2
 /** A copy of this size needs no reserve. */
 const SMALL_COPY_BYTES = 32 * 1024 ** 2
