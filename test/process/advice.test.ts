@@ -34,7 +34,10 @@ describe('an operator', { timeout: 240_000 }, () => {
     expect(await deploy(good)).toMatchObject({ code: 0 })
     expect(await deploy(projectOf('bad', '[ ! -e state/ran ] && touch state/ran'))).toMatchObject({ code: 0 })
     const [, goodHash, badHash] = await listDeployed()
-    const advice = await cluster.waitUntil('the advice', async () => (await examine('contract'))?.advice, 120_000)
+    // The first failure is only a warning, which advises a replay.
+    const findAdvice = () =>
+      examine('contract').then((check) => (check?.state === 'problem' ? check.advice : undefined))
+    const advice = await cluster.waitUntil('the advice', findAdvice, 120_000)
     const [, ...words] = /go back with `(.*?)`/.exec(advice)?.[1]?.split(' ') ?? []
     expect(words).toEqual(['deploy', dir, goodHash])
     expect(await callCli([...words, '--wait', '120'])).toMatchObject({ code: 0 })
