@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { afterAll, beforeAll } from 'vitest'
 
-const MODULES = fileURLToPath(new URL('../../node_modules', import.meta.url))
+const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
 /**
  * Bundles a TypeScript program for the tests of one file: processes start much sooner from a bundle than through a loader.
@@ -17,7 +17,8 @@ export function useBundledScript(entry: URL): () => string {
   const path = (): string => join(dir, 'script.mjs')
   beforeAll(async () => {
     dir = mkdtempSync(join(tmpdir(), 'hp-script-'))
-    symlinkSync(MODULES, join(dir, 'node_modules'))
+    // The sources find the package's files by its manifest.
+    for (const name of ['node_modules', 'package.json']) symlinkSync(join(ROOT, name), join(dir, name))
     await build({
       entryPoints: [fileURLToPath(entry)],
       outfile: path(),
