@@ -2,16 +2,17 @@
  * Keeps a node's latest backups in a folder, for `backup --keep`. On a disk that is too small for all of them, a new
  * backup is worth more than an old one. The invariants:
  * - The newest backup that reads back whole is never deleted.
+ * - Nor is the newest such backup with the node's key, because one without it cannot bring the validator back.
  * - Before the new backup exists, old ones are deleted only if that makes it fit.
  * - Only files with this node's names are deleted, so a folder may hold other files, and other nodes' backups.
  */
-import { lstat, readdir, rm } from 'node:fs/promises'
+import { lstat, open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { PublicKey } from '../../base/model/index.js'
 import { ReserveError, spareBytes } from '../../base/system/disk-reserve.js'
 import { syncUpwards } from '../../base/util/durable-file.js'
-import { exists, makeDirs } from '../../base/util/files.js'
+import { exists, makeDirs, readRange, withOpen } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
 import type { BackupResult } from '../admin-api/index.js'
 import { ArchiveReader } from './archive.js'
@@ -35,6 +36,8 @@ interface Copy {
 const TIME = '\\d{8}T\\d{6}Z'
 /** A node grows between one attempt at a backup and the next. */
 const GROWTH = 1.1
+/** The manifest is a backup's first frame, and says within so many bytes whether the keys follow. */
+const HEAD_BYTES = 1024
 /** ZFS and Btrfs report the space of a deleted file as free only some seconds later. */
 const FREEING = { polls: 60, ms: 500 }
 
@@ -77,22 +80,27 @@ async function rotate(rotation: Rotation, write: Write): Promise<BackupResult> {
   }
   // The room for the next backup is freed now, because until then the node needs it to grow.
   const older = (await listCopies()).filter((copy) => copy.path !== path)
+  const withKey = (await holdsKey(path)) ? undefined : await findLastWithKey(older, signal)
+  const others = older.filter((copy) => copy !== withKey)
   const surplus = Math.max(
-    older.length + 1 - keep,
-    countToFree(older, GROWTH * result.bytes - spareBytes(folder, nodeDir))
+    older.filter((copy, index) => copy !== withKey && index < older.length + 1 - keep).length,
+    countToFree(others, GROWTH * result.bytes - spareBytes(folder, nodeDir))
   )
-  await remove(older.slice(0, surplus))
+  await remove(others.slice(0, surplus))
+  const notes = [...result.notes]
+  if (withKey !== undefined) notes.push(`${withKey.path} is kept, because it is the newest backup with the node's key`)
   const kept = older.length + 1 - surplus
-  if (kept >= Math.min(keep, before.length + 1)) return result
+  if (kept >= Math.min(keep, before.length + 1)) return { ...result, notes }
   const note = `the disk of ${folder} has room for only ${formatCount(kept, 'backup')} of ${keep}, so older ones are deleted`
-  return { ...result, notes: [...result.notes, note], roomFor: kept }
+  return { ...result, notes: [...notes, note], roomFor: kept }
 }
 
-/** Returns false, and deletes nothing, if the backup cannot fit beside the last good one. */
+/** Returns false, and deletes nothing, if the backup cannot fit beside the last good one and the last with the key. */
 async function makeRoom({ folder, nodeDir, signal }: Rotation, copies: Copy[], bytes: number): Promise<boolean> {
   let good: Copy | undefined
   for (const copy of copies.toReversed()) if (good === undefined && (await isWhole(copy.path, signal))) good = copy
-  const others = copies.filter((copy) => copy !== good)
+  const withKey = good && (await holdsKey(good.path)) ? good : await findLastWithKey(copies, signal)
+  const others = copies.filter((copy) => copy !== good && copy !== withKey)
   const spare = spareBytes(folder, nodeDir)
   if (others.reduce((sum, copy) => sum + copy.bytes, spare) < bytes) return false
   await remove(others.slice(0, countToFree(others, GROWTH * bytes - spare)))
@@ -120,6 +128,17 @@ async function isWhole(path: string, signal: AbortSignal | undefined): Promise<b
     if (error instanceof ArchiveError && (error.code === 'damaged' || error.code === 'no-archive')) return false
     throw error
   }
+}
+
+async function holdsKey(path: string): Promise<boolean> {
+  const head = await withOpen(open(path), (file) => readRange(file, 0, HEAD_BYTES))
+  return /"keys":(true|false)/.exec(head.toString('latin1'))?.[1] === 'true'
+}
+
+async function findLastWithKey(copies: Copy[], signal: AbortSignal | undefined): Promise<Copy | undefined> {
+  for (const copy of copies.toReversed())
+    if ((await holdsKey(copy.path)) && (await isWhole(copy.path, signal))) return copy
+  return undefined
 }
 
 async function newPath(rotation: Rotation): Promise<string> {

@@ -100,6 +100,21 @@ it("deletes its own old and unfinished backups, and nobody else's files", async 
   expect(health().state).toBe('ok')
 })
 
+it.each([100, 2.5])('keeps the last backup with the key beside keyless ones, with room for %d', async (copies) => {
+  room = copies
+  const withKey = await night(1)
+  for (let count = 0; count < 2; count++) {
+    vi.setSystemTime(Date.now() + 86_400_000)
+    const made = backUp(node, disk, { keep: 1, keys: false })
+    // The last good backup and the one with the key leave no room for a third.
+    if (copies < 3 && count === 1) await expect(made).rejects.toThrow(NO_ROOM)
+    else expect((await made).notes).toContainEqual(expect.stringContaining(`${withKey} is kept`))
+    expect(listed()).toEqual([withKey, expect.any(String)])
+  }
+  room = 100
+  expect([await night(1)]).toEqual(listed())
+})
+
 it('keeps the new backup although the clock has gone back', async () => {
   await night()
   vi.setSystemTime(0)
