@@ -103,7 +103,8 @@ async function adviceOf(report: RestoreReport): Promise<string[]> {
   if (report.isNewKey) {
     const { restrict } = parseConfigText((await readConfigText(report.dir)).text)
     return [
-      `It has a new key and follows as an observer; to make it a validator: hp-p2p unl add <dir> ${report.publicKey}`,
+      `It has a new key and follows as an observer. To make it a validator, a quorum of operators runs this, where <dir> is the directory of another, running validator: hp-p2p unl add <dir> ${report.publicKey}`,
+      'A backup without keys holds no private files. If the contract keeps any beside state/, such as a key, copy them from the old directory before the first start.',
       ...adviseOnEntry(restrict === true, report.publicKey)
     ]
   }

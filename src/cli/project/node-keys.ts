@@ -1,6 +1,12 @@
-/** Keeps the secret keys of nodes out of a program and a first state, which every peer can fetch. */
+/** Keeps the secret keys of nodes out of a program and a first state, which every peer can fetch, and finds backups there. */
+import { lstatSync } from 'node:fs'
+import { forEachFile, readPart } from '../../governance/programs/files.js'
 import { findSecretKeys, HOLDS_NODE_KEY, isNodeKey } from '../../governance/programs/secret-keys.js'
+import { beginsLikeArchive } from '../../operator/backup/archive.js'
 import { CliError } from '../errors.js'
+
+/** Enough for an archive's first line, also behind the header of gzip. */
+const HEAD_BYTES = 1024
 
 /**
  * Throws CliError if one of these files holds a node's key. Returns those that hold a user's, which a program may need.
@@ -21,4 +27,13 @@ export async function refuseNodeKeys(places: string[], known?: Uint8Array[]): Pr
   throw new CliError(
     `${first.place} ${HOLDS_NODE_KEY}${others}. Every peer could fetch that, and vote as the node: keep backups and copies of hp.cfg outside the program and its data`
   )
+}
+
+/** Lists the backups and ledger exports among these files, ascending. Even without a key, they hold the users' data. */
+export async function findArchives(places: string[]): Promise<string[]> {
+  const found: string[] = []
+  await forEachFile(places, async (place) => {
+    if (lstatSync(place).isFile() && beginsLikeArchive(await readPart(place, 0, HEAD_BYTES))) found.push(place)
+  })
+  return found.sort()
 }

@@ -47,7 +47,7 @@ import { refuseFetched } from './fetched.js'
 import { type FirstState, listFirstState, placeOf, writeFirstState } from './first-state.js'
 import { findFirstStateFaults, holdsStoreLibrary } from './first-state-faults.js'
 import { findIncluded, withIncludedFile } from './include.js'
-import { refuseNodeKeys } from './node-keys.js'
+import { findArchives, refuseNodeKeys } from './node-keys.js'
 import { adviseOnOldPage, withPage } from './public-folder.js'
 import {
   applyOptions,
@@ -110,8 +110,14 @@ export async function prepareProgram(named: string, options: PrepareOptions): Pr
   const { manifest, sourceOf, firstState, notes } = program
   const code = manifest.files.filter(({ link }) => link === undefined).map(({ path }) => sourceOf(path))
   const data = firstState === null ? [] : [...firstState.taken].map((path) => placeOf(firstState, path))
-  const risky = await refuseNodeKeys([...new Set(code), ...data], options.secretKeys)
+  const places = [...new Set(code), ...data]
+  const risky = await refuseNodeKeys(places, options.secretKeys)
   if (risky.length > 0) notes.push(`every peer can fetch the secret key in ${listSome(risky)}, and sign as its user`)
+  const archives = await findArchives(places)
+  if (archives.length > 0)
+    notes.push(
+      `warning: a backup or an export of ledgers, with all the data that it holds, is in ${listSome(archives)}. Every peer can fetch that, and in public/ anybody can: move it out of the program and its data`
+    )
   return program
 }
 

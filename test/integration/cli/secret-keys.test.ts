@@ -8,6 +8,9 @@ import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
 import { contractPaths, createContractDir, keyFieldsOf, loadConfig } from '../../../src/engine/config/index.js'
+import { LedgerStore } from '../../../src/engine/ledger/index.js'
+import { createGenesis } from '../../../src/engine/replication/genesis.js'
+import { StateStore } from '../../../src/engine/state/index.js'
 import { checkStateBeforeFirstStart } from '../../../src/governance/programs/first-start.js'
 import { PIECE_BYTES } from '../../../src/governance/programs/manifest.js'
 import { readManifest, readPiece } from '../../../src/governance/programs/published.js'
@@ -107,6 +110,29 @@ it('`new` refuses it as an argument of the program, and in a folder for HotPocke
 it("a user's key is taken, with a note", async () => {
   const { notes } = await prepareProgram(await projectOf({ 'bin/bot.json': userKey }), { workDir: await makeTempDir() })
   expect(notes).toEqual([expect.stringMatching(/secret key in .*bot.json/)])
+})
+
+it('a backup without keys is taken with a warning, and its restore says what it lacks', async () => {
+  const backup = join(await makeTempDir(), 'backup')
+  const { dir, config } = await makeNode()
+  const [paths, log] = [contractPaths(dir), pino({ level: 'silent' })]
+  const state = await StateStore.open({ stateDir: paths.state, metaDir: paths.snapshot, log })
+  await state.commit((await state.scan()).root)
+  const ledgers = await LedgerStore.open(paths.ledgers, { log })
+  await ledgers.putGenesis(createGenesis(config.contractId, config.consensus, state.committedRoot))
+  await Promise.all([state.close(), ledgers.close()])
+  expect(await callCli(['backup', dir, backup, '--no-keys'])).toMatchObject({ code: 0 })
+
+  const project = await projectOf({ 'public/index.html': 'hp-p2p backup is a command' })
+  writeFileSync(join(project, 'public/notes'), readFileSync(backup))
+  writeFileSync(join(project, 'bin/packed'), gzipSync(readFileSync(backup)))
+  const made = await callCli(['new', join(await makeTempDir(), 'node'), '--binary', project])
+  expect(made.code).toBe(0)
+  expect(made.stderr).toMatch(/^warning: a backup or an export .* \S*bin\/packed, \S*public\/notes\. /m)
+  expect(made.stderr).not.toContain('index.html')
+
+  const { stderr } = await callCli(['restore', backup, join(await makeTempDir(), 'restored')])
+  expect(stderr).toMatch(/where <dir> is the directory of another, running validator.*no private files/s)
 })
 
 it("a client's settings and a package's test data are no node's key, but a known key is one there too", async () => {
