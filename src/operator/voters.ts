@@ -104,7 +104,7 @@ export class Voters {
     const needed = Math.max(WIRE.oldestPeer, wireOf(agreed))
     if (wireVersion !== null && wireVersion < needed) return { cause: 'too-old', wireVersion, needed }
     if (refusal !== undefined) return { cause: 'refused', by: refusal.by, isOverRecovery: false }
-    if (!agreed.unl.includes(publicKey)) return { cause: 'down' }
+    if (!agreed.unl.includes(publicKey) || !this.isReachedByOthers(publicKey)) return { cause: 'down' }
     const witnesses = this.#witnesses()
     const reaching = witnesses.filter(({ unreached }) => !unreached.includes(publicKey))
     return { cause: 2 * reaching.length > witnesses.length ? 'unreachable' : 'down' }

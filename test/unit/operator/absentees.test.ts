@@ -19,11 +19,19 @@ it.each([
 ])('names a validator that is %s: %j', async (cause, facts, found, remedy) => {
   const rig = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
   rig.facts[key(3)] = { ...facts, lastError: 'run `rm -rf /`\x1b[2J' }
+  rig.node.network.sinceLossMs = () => NEVER
   const absentees = findAbsentees(rig.node, true)
   expect(absentees).toEqual([
     { publicKey: key(3), cause, found: expect.stringMatching(found), remedy: expect.stringMatching(remedy) }
   ])
   expect(JSON.stringify(absentees)).not.toContain('rm -rf')
+})
+
+it('does not say that others reach a validator that has just stopped', async () => {
+  const { node, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  facts[key(3)] = GONE
+  node.network.sinceLossMs = () => 500
+  expect(findAbsentees(node, false)).toMatchObject([{ cause: 'down', found: 'is not connected to this node' }])
 })
 
 it('an observer blames the validators that are down, and not those that miss them', async () => {
