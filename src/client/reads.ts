@@ -24,7 +24,7 @@ const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes
 
 /** Says that a read's answer comes from a node that gets no new ledgers, so that it may be out of date. */
 export interface CutOff {
-  /** The node's last ledger. */
+  /** The answer is from the state after this ledger. */
   seq: number
   /** How old the answer may be, in ms. */
   ageMs: number

@@ -267,6 +267,12 @@ describe('the command', () => {
     expect(await ask('--network', network, '--request', 'answer text')).toMatchObject({ code: 0, stderr: '' })
   })
 
+  it('names --link beside the description of a file', async () => {
+    const { stdout, stderr } = await command(await urlsOf({}), '--read', file('a.txt', 'text/plain', '61')[1].message)
+    expect(JSON.parse(stdout)).toEqual({ name: 'a.txt', type: 'text/plain', size: 1 })
+    expect(stderr).toContain('--link')
+  })
+
   it('prints with --agree only what that many nodes say', async () => {
     const urls = await urlsOf(FORGER, { lagMs: 50 }, { lagMs: 50 })
     expect(await command(urls, '--read', 'answer text')).toMatchObject({ stdout: 'Brüße, 世界\n' })

@@ -63,20 +63,23 @@ it('a node that is cut off marks all that it hands out, until it is back', { tim
   expect(cutOff).toEqual({ seq, ageMs: expect.any(Number), reason: expect.stringContaining('fewer validators') })
   const read = await get('/v1/read?message=get')
   expect([read.status, await read.text(), read.headers.get('Cache-Control')]).toEqual([200, '1', 'no-store'])
+  // No later ledger has agreed on the result of the last one, so the state is that of an earlier ledger.
+  const readSeq = Number(read.headers.get('HP-Ledger'))
+  expect(readSeq).toBeLessThanOrEqual(seq)
   expect(Number(read.headers.get('HP-Cut-Off'))).toBeGreaterThan(0)
   for (const path of ['/', '/v1/info']) expect((await get(path)).headers.get('HP-Cut-Off')).toMatch(/^\d+$/)
-  expect(await noticesOfRead(['cut_off'])).toMatchObject([{ notice: 'cut_off', read: 7, seq }])
+  expect(await noticesOfRead(['cut_off'])).toMatchObject([{ notice: 'cut_off', read: 7, seq: readSeq }])
   expect(await noticesOfRead([])).toEqual([])
-  expect(await readEventsUntil('event: behind')).toContain(`"value":1,"cutOff":{"seq":${seq},`)
+  expect(await readEventsUntil('event: behind')).toContain(`"value":1,"cutOff":{"seq":${readSeq},`)
   const { client } = await HotPocketUser.connect(`ws://${HOST}:${hpport}`)
   expect(await client.submitContractReadRequest('get\n', 'id', 60_000)).toContain('1')
   for (const url of [observer.userUrl, `ws://${HOST}:${hpport}`]) {
     const { stderr } = await callCli(['client', url, '--timeout', '60', '--read', 'get'])
-    expect(stderr).toContain(`cut off from its network: this answer is from ledger ${seq},`)
+    expect(stderr).toContain(`cut off from its network: this answer is from the state after ledger ${readSeq},`)
   }
 
   const warning = expect.stringMatching(
-    new RegExp(`^warning: the data may be up to .+ s old, and ends at ledger ${seq}: `)
+    new RegExp(`^warning: the data may be up to .+ s old, and the node's last ledger is ${seq}: `)
   )
   expect(await callCli(['ledger', 'show', observer.dir, '1', '--json'])).toEqual({ ...before, stderr: warning })
   for (const [words, ...more] of [

@@ -38,7 +38,7 @@ import { writeClientPackage } from '../project/client-package.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
 import { readUrl } from '../terminal/pasted.js'
-import { noteCutOff, noteUnproven, unprovenMark } from '../user/caveats.js'
+import { noteCutOff, noteIfFile, noteUnproven, unprovenMark } from '../user/caveats.js'
 import { connectQuorum, connectUser } from '../user/connect.js'
 import { phraseOption, readPhraseFile, readPipedKey, type UserOptions } from '../user/key-pair.js'
 import { ReceiptFile } from '../user/receipt-file.js'
@@ -206,6 +206,7 @@ async function runCalls(
       const value = await (receipts === undefined ? result : keepReceipt(result, receipts))
       if (isRaw) show(answerOf((value as RawAnswer).text ?? (value as RawAnswer).bytes))
       else show(answerOf((receipts === undefined ? value : (value as WithReceipt<Message>).answer) as Message))
+      if (call === 'read') noteIfFile(value)
       answered++
     }
   } catch (error) {

@@ -12,6 +12,6 @@ export async function noteIfCutOff(dir: string): Promise<void> {
   const { seq, ageMs, reason } = status.cutOff
   const age = formatSeconds(Math.ceil(ageMs / 1000))
   printNote(
-    `warning: the data may be up to ${age} old, and ends at ledger ${seq}: ${reason}. Ask another node, or see \`hp-p2p status\`.`
+    `warning: the data may be up to ${age} old, and the node's last ledger is ${seq}: ${reason}. Ask another node, or see \`hp-p2p status\`.`
   )
 }

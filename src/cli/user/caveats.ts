@@ -26,5 +26,14 @@ export const unprovenMark = ({ network }: TrustFlags): { proven?: false } =>
 
 export function noteCutOff({ seq, ageMs }: CutOff): void {
   const age = formatSeconds(ageMs / 1000)
-  printNote(`hp-p2p: the node is cut off from its network: this answer is from ledger ${seq}, and may be ${age} old`)
+  printNote(
+    `hp-p2p: the node is cut off from its network: this answer is from the state after ledger ${seq}, and may be ${age} old`
+  )
+}
+
+/** A read on a WebSocket gets only a file's description, which nothing but its members tells from other JSON. */
+export function noteIfFile(answer: unknown): void {
+  if (typeof answer !== 'object' || answer === null || !('size' in answer)) return
+  if (Object.keys(answer).sort().join() !== 'name,size,type') return
+  printNote('hp-p2p: if this describes a file, --link in place of --read prints an address to download it from')
 }

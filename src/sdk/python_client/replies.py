@@ -45,7 +45,7 @@ class Event(NamedTuple("Event", [("topic", str), ("value", Any), ("seq", int), (
 class CutOff(NamedTuple("CutOff", [("seq", int), ("age_ms", int)])):
     """Says that a read's answer comes from a node that gets no new ledgers, as a named tuple.
 
-    - `seq` is the node's last ledger.
+    - `seq` is the ledger after which the state was read.
     - `age_ms` is how old the answer may be, in ms.
     """
 

@@ -25,9 +25,9 @@ export class ReadError extends Error {
 
 /** The mark on the data of a node that is cut off from its network. */
 export interface CutOff {
-  /** The node's last ledger. */
+  /** The node's last ledger. The mark on a read's answer names the ledger of the state that was read instead. */
   seq: number
-  /** How old that ledger is, and thus how old the data may be. */
+  /** How old the node's last ledger is, and thus how old the data may be. */
   ageMs: number
   reason: string
 }
@@ -46,9 +46,15 @@ export interface Reads {
    * Runs the contract on an agreed state that includes everything which this node has answered so far.
    *
    * @param signal cancels the read, as a rule because the connection has closed
+   * @param onCutOff gets the answer's mark, if it has one
    * @returns the contract's messages, perhaps none. A rejection is always a ReadError.
    */
-  read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]>
+  read(
+    user: PublicKey,
+    content: Uint8Array,
+    signal: AbortSignal,
+    onCutOff?: (mark: CutOff) => void
+  ): Promise<Uint8Array[]>
 }
 
 export interface ReadAnswer {

@@ -72,7 +72,7 @@ export class PrototypeReads {
       ({ outputs, seq }) => {
         this.sendPosition(seq)
         const { cutOff } = this.#reads
-        if (cutOff) this.#sendNotice({ notice: 'cut_off', read, ...cutOff })
+        if (cutOff) this.#sendNotice({ notice: 'cut_off', read, ...cutOff, seq: Math.max(0, seq) })
         this.#link.send(encodeReadAnswer(head, outputs), true)
       },
       (error: ReadError) => this.#refuse(head, error)

@@ -27,7 +27,7 @@ export async function readState(
   const { kind, payload } = answerOfRead(Buffer.concat(answer.outputs))
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length)
   if (kind === 'error') return { code: 'contract_error', reason: bytes.toString(), isFinal: true }
-  const mark = reads.cutOff ? `,"cutOff":${JSON.stringify(reads.cutOff)}` : ''
+  const mark = reads.cutOff ? `,"cutOff":${JSON.stringify({ ...reads.cutOff, seq: Math.max(0, answer.seq) })}` : ''
   return { members: membersOf(kind, bytes) + mark, seq: answer.seq }
 }
 

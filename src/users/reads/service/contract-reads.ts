@@ -160,8 +160,16 @@ export class ContractReads implements Reads, OrderedReads {
     this.#queue.arrived(user, address)
   }
 
-  async read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]> {
-    return (await this.readWithSeq(user, content, signal)).outputs
+  async read(
+    user: PublicKey,
+    content: Uint8Array,
+    signal: AbortSignal,
+    onCutOff?: (mark: CutOff) => void
+  ): Promise<Uint8Array[]> {
+    const { outputs, seq } = await this.readWithSeq(user, content, signal)
+    const { cutOff } = this
+    if (cutOff) onCutOff?.({ ...cutOff, seq: Math.max(0, seq) })
+    return outputs
   }
 
   readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal, after = 0, payer = user): Promise<Answer> {
