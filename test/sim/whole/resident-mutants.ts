@@ -14,7 +14,7 @@ function mutant(
   override: Partial<WholeProfile>,
   file = 'executor.ts'
 ): WholeMutant {
-  const replacements = [{ file: `replication/execution/${file}`, from, to }]
+  const replacements = [{ file: `engine/replication/execution/${file}`, from, to }]
   return { name: `resident: ${name}`, replacements, expected: ['stale-memory'], override }
 }
 
