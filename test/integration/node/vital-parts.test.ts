@@ -83,7 +83,7 @@ it('an error of these parts stops the node also when their caller has dropped it
   expect(shutOut).toHaveBeenCalledWith(1)
 })
 
-const FOLDERS = ['consensus', 'replication/driver', 'ledger', 'state']
+const FOLDERS = ['consensus', 'engine/replication/driver', 'engine/ledger', 'engine/state']
 const STARTS_WORK = /^\s*void |\b(setTimeout|setInterval|setImmediate|queueMicrotask|nextTick)\((?!\))/gm
 
 /** The places that start work which no caller awaits, and why no error of that work goes astray. */
