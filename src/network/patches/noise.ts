@@ -1,6 +1,6 @@
 /**
  * Patches the encrypted stream of @libp2p/noise after its handshake. The keys and ciphers stay the library's, but the
- * reading and writing of records is replaced, to batch small writes and to bound the memory that a peer can occupy.
+ * reading of records is replaced and the sending is guarded, to bound the memory that a peer can occupy.
  */
 
 import type { MessageStream } from '@libp2p/interface'
@@ -15,9 +15,6 @@ import { createNoiseCrypto, TAG_BYTES } from '../wire/noise-crypto.js'
 import { type Framing, Splitter } from '../wire/splitter.js'
 
 const LENGTH_BYTES = 2
-const MAX_PLAINTEXT_BYTES = 0xffff - TAG_BYTES
-/** A batch of this size is written immediately, so that the sender learns of backpressure. */
-const BATCH_BYTES = 16 * 1024
 /** Streams pause under backpressure, so an honest peer has at most a few windows and control frames waiting. */
 const WAITING_MAX = { chunks: 16_384, bytes: 128 * 1024 * 1024 }
 
@@ -30,15 +27,12 @@ const RECORDS: Framing = {
 interface SecureStream extends AbstractMessageStream {
   /** The transport that carries the ciphertext. */
   stream: AbstractMessageStream
-  handshake: { encrypt(plaintext: Chunk): Chunk; decrypt(sealed: Chunk, plaintext: Uint8Array): Chunk }
+  handshake: { decrypt(sealed: Chunk, plaintext: Uint8Array): Chunk }
   decoder: { decode(chunk: Chunk): Iterable<Chunk> }
 }
 
 /**
- * Fault: @libp2p/noise makes a record of every `send`, and writes its length and content with separate system calls.
- * Repair: the data of one tick is one record and one write. This shortens the way from input to answer by over 5 %.
- *
- * Fault: its decoder keeps every piece of a record, so a record that comes byte by byte takes megabytes.
+ * Fault: the decoder of @libp2p/noise keeps every piece of a record, so a record that comes byte by byte takes megabytes.
  * Repair: `Splitter` gathers the pieces in one buffer.
  *
  * Fault: yamux answers pings and window updates regardless of backpressure, so a peer that never reads fills the memory.
@@ -64,7 +58,6 @@ export function repairedNoise(sodium = loadSodium()): ReturnType<typeof noise> {
 
 function repairStream(connection: MessageStream): void {
   const secure = internalsOf<SecureStream>('@libp2p/noise', connection, ['stream', 'handshake', 'decoder', 'onData'])
-  const transport = secure.stream
 
   // Part of a record may have arrived with the handshake.
   const { buffer } = internalsOf<{ buffer: Uint8ArrayList }>('@libp2p/utils', secure.decoder, ['buffer'])
@@ -77,15 +70,26 @@ function repairStream(connection: MessageStream): void {
     }
   }
 
-  const writer = new RecordWriter(secure)
+  guardSending(secure)
+}
+
+function guardSending(secure: SecureStream): void {
   const send = secure.send.bind(secure)
-  // The library's `send` throws the proper error for a closed stream.
-  secure.send = (chunk) => (secure.writeStatus === 'writable' ? writer.send(chunk) : send(chunk))
-  // libp2p closes the transport without telling the encrypted stream.
-  const close = transport.close.bind(transport)
-  transport.close = (options) => {
-    writer.flush()
-    return close(options)
+  let chunks = 0
+  secure.send = (chunk) => {
+    // The library's `send` throws the proper error for a closed stream.
+    if (secure.writeStatus !== 'writable') return send(chunk)
+    // libp2p closes the transport without telling the encrypted stream, whose senders expect no error yet.
+    if (secure.stream.writeStatus !== 'writable') return false
+    chunks = secure.writeBufferLength === 0 ? 1 : chunks + 1
+    try {
+      if (chunks > WAITING_MAX.chunks || secure.writeBufferLength > WAITING_MAX.bytes)
+        throw new Error('too much waits for the peer to read it')
+      return send(chunk)
+    } catch (error) {
+      secure.abort(toError(error))
+      return false
+    }
   }
 }
 
@@ -101,64 +105,6 @@ function createRecordReader(secure: SecureStream): (chunk: Chunk) => void {
       splitter.push(flatten(chunk))
     } catch (error) {
       secure.abort(toError(error))
-    }
-  }
-}
-
-class RecordWriter {
-  readonly #secure: SecureStream
-  #batch: Uint8Array[] = []
-  #bytes = 0
-  #chunks = 0
-
-  constructor(secure: SecureStream) {
-    this.#secure = secure
-    secure.stream.addEventListener('drain', () => process.nextTick(this.#flushUnlessFull))
-  }
-
-  /** Returns false if the sender should wait for 'drain'. */
-  send(chunk: Chunk): boolean {
-    if (this.#bytes === 0) process.nextTick(this.#flushUnlessFull)
-    if (++this.#chunks > WAITING_MAX.chunks || this.#bytes > WAITING_MAX.bytes) {
-      this.#takeBatch()
-      this.#secure.abort(new Error('too much waits for the peer to read it'))
-      return false
-    }
-    if (chunk instanceof Uint8Array) this.#batch.push(chunk)
-    else for (const piece of chunk) this.#batch.push(piece)
-    this.#bytes += chunk.byteLength
-    if (this.#bytes >= BATCH_BYTES) this.#flushUnlessFull()
-    return !this.#secure.stream.writableNeedsDrain
-  }
-
-  readonly #flushUnlessFull = (): void => {
-    if (!this.#secure.stream.writableNeedsDrain) this.flush()
-  }
-
-  #takeBatch(): Uint8Array[] {
-    const batch = this.#batch
-    this.#batch = []
-    this.#bytes = 0
-    this.#chunks = 0
-    return batch
-  }
-
-  flush(): void {
-    const { stream: transport, handshake } = this.#secure
-    if (this.#chunks === 0) return
-    const pieces = this.#takeBatch()
-    const batch = pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces)
-    try {
-      for (let at = 0; at < batch.byteLength && transport.writeStatus === 'writable'; at += MAX_PLAINTEXT_BYTES) {
-        const end = Math.min(at + MAX_PLAINTEXT_BYTES, batch.byteLength)
-        const sealed = flatten(handshake.encrypt(batch.subarray(at, end)))
-        const record = Buffer.allocUnsafe(LENGTH_BYTES + sealed.length)
-        record.writeUInt16BE(sealed.length)
-        record.set(sealed, LENGTH_BYTES)
-        transport.send(record)
-      }
-    } catch (error) {
-      this.#secure.abort(toError(error))
     }
   }
 }

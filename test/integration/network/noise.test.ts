@@ -74,21 +74,12 @@ it.each([
 it('shows neither the plaintext nor that two messages are equal', async () => {
   const { sender, out } = await connect()
   const secret = randomBytes(32)
-  for (const message of [secret, secret]) {
+  const records = [secret, secret].map((message) => {
     sender.send(Buffer.from(message))
-    await turn()
-  }
-  const records = out.writes.map((write) => Buffer.from(write))
+    return Buffer.concat(out.writes.splice(0))
+  })
   expect(records.map((record) => record.includes(secret))).toEqual([false, false])
   expect(records[0]).not.toEqual(records[1])
-})
-
-it('writes the messages of one tick, and their length, in one write', async () => {
-  const { sender, out, deliver } = await connect()
-  for (const text of ['a', 'b', 'c']) sender.send(Buffer.from(text))
-  await turn()
-  expect(out.writes.map(({ length }) => length)).toEqual([2 + 3 + 16])
-  expect(deliver().toString()).toBe('abc')
 })
 
 it('passes backpressure on, and sends the rest when the transport has drained', async () => {
@@ -111,6 +102,13 @@ it('loses nothing that was sent just before the transport is closed', async () =
   expect(deliver().toString()).toBe('last')
 })
 
+it('throws nothing at a sender who has not heard that the transport is closed', async () => {
+  const { sender, out } = await connect()
+  out.writeStatus = 'closing'
+  expect(sender.send(Buffer.from('late'))).toBe(false)
+  expect([sender.status, out.writes]).toEqual(['open', []])
+})
+
 it.each([
   ['altered', (record: Uint8Array) => record.map((byte, at) => (at === 2 ? byte ^ 1 : byte))],
   ['shorter than a tag', () => Uint8Array.of(0, 1, 7)]
@@ -118,7 +116,7 @@ it.each([
   const { sender, receiver, out, into, deliver } = await connect()
   sender.send(Buffer.from('vote'))
   await turn()
-  out.writes.unshift(damage(out.writes[0] as Uint8Array))
+  out.writes.unshift(damage(Buffer.concat(out.writes)))
   expect(deliver()).toHaveLength(0)
   expect([receiver.status, into.status]).toEqual(['aborted', 'aborted'])
 })
@@ -152,13 +150,6 @@ it('keeps no piece of a record that comes byte by byte', async () => {
 })
 
 describe('unpatched, @libp2p/noise', () => {
-  it('writes twice for each message', async () => {
-    const { sender, out } = await connect(noise())
-    for (const text of ['a', 'b', 'c']) sender.send(Buffer.from(text))
-    await turn()
-    expect(out.writes).toHaveLength(6)
-  })
-
   it('keeps every piece of a record that comes byte by byte', async () => {
     const ends = await connect(noise(), noise())
     await feedBytewise(ends)
