@@ -154,7 +154,8 @@ const layers = {
       http: "The HTTP API, the program's page, and the paths of an adapted server",
       requests: 'Gives each signed request its outcome, however late it is resent, and makes receipts',
       reads: 'Runs the contract for reads, on replicas of the agreed state',
-      events: 'Gives subscribers the events of settled and stored ledgers'
+      events: 'Gives subscribers the events of settled and stored ledgers',
+      integrations: 'Keeps the users for whom this node acts, with their tokens and webhooks'
     }
   }
 }

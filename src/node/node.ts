@@ -80,6 +80,7 @@ import { prepareHpPort } from '../users/hotpocket/service/index.js'
 import { OutputProofs } from '../users/hotpocket/service/output-proofs.js'
 import { createHttpService } from '../users/http/service/index.js'
 import { RequestCalls, TimeCalls } from '../users/index.js'
+import { IntegrationStore } from '../users/integrations/store.js'
 import { ContractReads } from '../users/reads/service/contract-reads.js'
 import { createSignedRequests } from '../users/requests/service/index.js'
 import type { Requests } from '../users/requests/types.js'
@@ -134,6 +135,7 @@ async function assemble(
   const { signal } = lifecycle
   const wire = new WireUpgrade(chain, signer.publicKey, log, disk.tip.seq)
   const users = new UserInputs({ config, networkId, chain, tip: { ...disk.tip, knownFrom }, log })
+  const integrations = await IntegrationStore.open(config.dir)
   const gateway = new Gateway({ config, networkId, chain, wire, users, log })
   const nonVotingReasons = new OwnNonVotingReasons()
   const lists = await GuestLists.open({ self: signer.publicKey, ledgers, chain })
@@ -366,6 +368,7 @@ async function assemble(
     nonVotingReasons,
     invitations,
     guests,
+    integrations,
     pool,
     reads,
     driver,

@@ -34,6 +34,7 @@ import type { Guests } from '../governance/guests.js'
 import type { Invitations } from '../governance/invitations.js'
 import type { WireUpgrade } from '../governance/wire-upgrade.js'
 import type { Network } from '../network/index.js'
+import type { IntegrationStore } from '../users/integrations/store.js'
 import type { ContractReads } from '../users/reads/service/contract-reads.js'
 import type { Gateway } from '../users/server/service/gateway.js'
 import type { QuorumStatus } from './admin-api/index.js'
@@ -54,6 +55,7 @@ export interface NodeView {
   readonly trials: Trials
   readonly invitations: Invitations
   readonly guests: Guests
+  readonly integrations: IntegrationStore
   readonly nonVotingReasons: OwnNonVotingReasons
   readonly wire: WireUpgrade
   readonly state: StateStore

@@ -1,0 +1,98 @@
+/**
+ * Checks an integration as the operator gives it, and as its file holds it. No error quotes a URL or a header's value,
+ * because either may be a secret.
+ */
+import { checkPatterns } from '../../base/codec/events/topics.js'
+import { createKeyPair } from '../../base/crypto/index.js'
+import { tryParseJson } from '../../base/util/json.js'
+import { type Integration, WEBHOOK_METHODS, type WebhookSettings } from './types.js'
+
+/** The operator's mistake. Its message says what to do. */
+export class IntegrationError extends Error {}
+
+const NAME = /^[a-z0-9][\w.-]{0,63}$/i
+const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]{1,100}$/
+const HEADER_VALUE = /^[\t\x20-\x7e]{1,8192}$/
+/** These frame the message or carry its signature. */
+const OWN_HEADERS =
+  /^(host|connection|content-length|content-encoding|transfer-encoding|keep-alive|upgrade|expect|te|trailer|webhook-(id|timestamp|signature))$/
+const HEADERS_MAX = 32
+const URL_LENGTH_MAX = 8192
+const HEX_32 = /^[0-9a-f]{64}$/
+
+const isObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+const matches = (value: unknown, form: RegExp): value is string => typeof value === 'string' && form.test(value)
+
+/** @throws IntegrationError */
+export function checkName(name: unknown): string {
+  if (matches(name, NAME)) return name
+  throw new IntegrationError(
+    "An integration's name has up to 64 letters, digits, dots, dashes and underscores, and begins with a letter or digit."
+  )
+}
+
+/** Fills in the defaults. @throws IntegrationError */
+export function parseWebhook(given: { [Key in keyof WebhookSettings]?: unknown }): WebhookSettings {
+  const { topics, method = 'POST', headers = {}, reply = false } = given
+  const url = parseUrl(given.url)
+  const problem = checkPatterns(topics)
+  if (problem !== null) throw new IntegrationError(`A webhook needs --topic, such as --topic 'orders/*': ${problem}.`)
+  const known = WEBHOOK_METHODS.find((each) => typeof method === 'string' && each === method.toUpperCase())
+  if (known === undefined) throw new IntegrationError(`--method must be one of ${WEBHOOK_METHODS.join(', ')}.`)
+  if (typeof reply !== 'boolean') throw new IntegrationError('"reply" must be true or false.')
+  return { url, topics: [...new Set(topics as string[])], method: known, headers: parseHeaders(headers), reply }
+}
+
+function parseUrl(text: unknown): string {
+  if (text === undefined) throw new IntegrationError('--topic, --method, --header and --reply need --webhook URL.')
+  const url = typeof text === 'string' && text.length <= URL_LENGTH_MAX && URL.canParse(text) ? new URL(text) : null
+  if (url === null || !['http:', 'https:'].includes(url.protocol))
+    throw new IntegrationError('--webhook must be a URL that begins with https:// or http://.')
+  if (url.username !== '' || url.password !== '')
+    throw new IntegrationError('--webhook must name no user or password: send them in a --header "Authorization".')
+  url.hash = ''
+  return url.href
+}
+
+function parseHeaders(headers: unknown): Record<string, string> {
+  if (!isObject(headers) || Object.keys(headers).length > HEADERS_MAX)
+    throw new IntegrationError(`A webhook may have up to ${HEADERS_MAX} headers.`)
+  const checked = Object.entries(headers).map(([given, value]) => {
+    const name = given.toLowerCase()
+    if (!HEADER_NAME.test(name)) throw new IntegrationError('A header must have the form "Name: value".')
+    if (OWN_HEADERS.test(name)) throw new IntegrationError(`The node sets the header ${name} itself: leave it out.`)
+    if (!matches(value, HEADER_VALUE))
+      throw new IntegrationError(`The header ${name} needs a value of 1 to 8,192 printable ASCII characters.`)
+    return [name, value] as const
+  })
+  return Object.fromEntries(checked)
+}
+
+/** Reads the store's file. @throws IntegrationError */
+export function parseRecords(text: string): Integration[] {
+  // The parser's error would quote the file.
+  const parsed = tryParseJson(text.replace(/^\uFEFF/, ''))
+  if (!isObject(parsed) || !Array.isArray(parsed.integrations))
+    throw new IntegrationError('it is not JSON with "integrations"')
+  const all = parsed.integrations.map(parseRecord)
+  for (const field of ['name', 'publicKey', 'tokenHash'] as const)
+    if (new Set(all.map((each) => each[field])).size < all.length)
+      throw new IntegrationError(`two integrations have the same "${field}"`)
+  return all
+}
+
+function parseRecord(record: unknown, index: number): Integration {
+  const damaged = new IntegrationError(`integration ${index + 1} is damaged`)
+  if (!isObject(record)) throw damaged
+  const { name, seed, tokenHash, addedMs, webhook } = record
+  if (!matches(seed, HEX_32) || !matches(tokenHash, HEX_32) || typeof addedMs !== 'number') throw damaged
+  const { publicKey } = createKeyPair(Buffer.from(seed, 'hex'))
+  if (publicKey !== record.publicKey) throw damaged
+  const user = { name: checkName(name), publicKey, seed, tokenHash, addedMs }
+  if (webhook === undefined) return user
+  if (!isObject(webhook)) throw damaged
+  const { secret, afterSeq } = webhook
+  if (!matches(secret, /^whsec_[A-Za-z0-9+/]{32,}={0,2}$/) || !Number.isSafeInteger(afterSeq)) throw damaged
+  return { ...user, webhook: { ...parseWebhook(webhook), secret, afterSeq: afterSeq as number } }
+}

@@ -1,0 +1,141 @@
+/**
+ * Keeps a node's integrations in cfg/integrations.json. The sandbox hides cfg/ from the contract, and a backup holds
+ * the file among its private files.
+ *
+ * Only the holder of the directory's lock may open the store: the node, or a command while the node is stopped. A
+ * change is on the disk before it takes effect, and before its token is shown.
+ */
+import { hash, randomBytes } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { createKeyPair } from '../../base/crypto/index.js'
+import { replaceFile } from '../../base/util/durable-file.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
+import { checkName, IntegrationError, parseRecords, parseWebhook } from './records.js'
+import type { Integration, Webhook, WebhookSettings } from './types.js'
+
+export const TOKEN_PREFIX = 'hpt_'
+const INTEGRATIONS_MAX = 1000
+
+/** A token has 256 random bits, so a fast hash protects it, and the time of a lookup by hash reveals nothing. */
+const hashOf = (token: string): string => hash('sha256', token)
+/** In hex, so that a double click selects all of it. */
+const createToken = (): string => `${TOKEN_PREFIX}${randomBytes(32).toString('hex')}`
+const createSecret = (): string => `whsec_${randomBytes(32).toString('base64')}`
+
+/** `before` is missing after `add`, and `after` after `remove`. */
+export type IntegrationListener = (change: { before?: Integration; after?: Integration }) => void
+
+export interface Issued {
+  integration: Integration
+  token: string
+}
+
+export class IntegrationStore {
+  #all: readonly Integration[] = []
+  #byTokenHash = new Map<string, Integration>()
+  readonly #listeners = new Set<IntegrationListener>()
+  #lastChange: Promise<unknown> = Promise.resolve()
+
+  private constructor(private readonly path: string) {}
+
+  /** @param dir the node's directory */
+  static async open(dir: string): Promise<IntegrationStore> {
+    const store = new IntegrationStore(resolve(dir, 'cfg', 'integrations.json'))
+    try {
+      store.#use(parseRecords(await readFile(store.path, 'utf8')))
+    } catch (error) {
+      if (errorCodeOf(error) === 'ENOENT') return store
+      const why = error instanceof IntegrationError ? error.message : errorCodeOf(error)
+      throw new NodeError(
+        `${store.path} cannot be read (${why}). Repair it, or take it from a backup. If you move it away, the node runs without its integrations.`
+      )
+    }
+    return store
+  }
+
+  list(): readonly Integration[] {
+    return this.#all
+  }
+
+  /** @throws IntegrationError */
+  get(name: string): Integration {
+    const found = this.#all.find((each) => each.name === name)
+    if (found !== undefined) return found
+    throw new IntegrationError(`This node has no integration "${checkName(name)}": see \`hp-p2p integration ls\`.`)
+  }
+
+  findByToken(token: string): Integration | undefined {
+    return this.#byTokenHash.get(hashOf(token))
+  }
+
+  /** The listener runs when a change has been stored, and must not throw. Returns a function that removes it. */
+  onChange(listener: IntegrationListener): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  /** @param seq the node's last ledger */
+  add(name: string, webhook: Partial<WebhookSettings> | undefined, seq: number): Promise<Issued> {
+    return this.#inTurn(async () => {
+      checkName(name)
+      if (this.#all.some((each) => each.name === name))
+        throw new IntegrationError(
+          `This node has an integration "${name}" already. \`hp-p2p integration renew ${name}\` gives it a new token.`
+        )
+      if (this.#all.length >= INTEGRATIONS_MAX)
+        throw new IntegrationError(`A node may have ${INTEGRATIONS_MAX} integrations: remove one first.`)
+      const seed = randomBytes(32)
+      const user = { name, publicKey: createKeyPair(seed).publicKey, seed: seed.toString('hex'), addedMs: Date.now() }
+      return await this.#issue(undefined, user, renewWebhook(undefined, webhook, seq))
+    })
+  }
+
+  /** Replaces the token and the webhook's secret, and those of the webhook's settings that are given. */
+  renew(name: string, changes: Partial<WebhookSettings> | undefined, seq: number): Promise<Issued> {
+    return this.#inTurn(async () => {
+      const before = this.get(name)
+      return await this.#issue(before, before, renewWebhook(before.webhook, changes, seq))
+    })
+  }
+
+  remove(name: string): Promise<Integration> {
+    return this.#inTurn(async () => {
+      const before = this.get(name)
+      const others = this.#all.filter((each) => each !== before)
+      await this.#save(others, { before })
+      return before
+    })
+  }
+
+  async #issue(before: Integration | undefined, user: Omit<Integration, 'tokenHash'>, webhook?: Webhook) {
+    const token = createToken()
+    const after: Integration = { ...user, tokenHash: hashOf(token), ...(webhook && { webhook }) }
+    const all = before === undefined ? [...this.#all, after] : this.#all.map((each) => (each === before ? after : each))
+    await this.#save(all, { after, ...(before && { before }) })
+    return { integration: after, token }
+  }
+
+  async #save(all: Integration[], change: Parameters<IntegrationListener>[0]): Promise<void> {
+    await replaceFile(this.path, `${JSON.stringify({ integrations: all }, null, 2)}\n`)
+    this.#use(all)
+    for (const listener of [...this.#listeners]) listener(change)
+  }
+
+  #use(all: Integration[]): void {
+    this.#all = all
+    this.#byTokenHash = new Map(all.map((each) => [each.tokenHash, each]))
+  }
+
+  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+    const result = this.#lastChange.then(change)
+    this.#lastChange = result.catch(() => {})
+    return result
+  }
+}
+
+function renewWebhook(old: Webhook | undefined, changes: Partial<WebhookSettings> | undefined, seq: number) {
+  if (old === undefined && changes === undefined) return undefined
+  return { ...parseWebhook({ ...old, ...changes }), secret: createSecret(), afterSeq: old?.afterSeq ?? seq }
+}

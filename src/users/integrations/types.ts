@@ -1,0 +1,63 @@
+/** An integration is a user for whom this node acts: the node holds the user's key. See protocols/integrations.md. */
+import type { PublicKey } from '../../base/model/index.js'
+import type { Signal } from '../../base/util/light-signal.js'
+import type { Outcome, Submission } from '../requests/types.js'
+
+export const WEBHOOK_METHODS = ['POST', 'PUT', 'PATCH', 'DELETE', 'GET'] as const
+
+/** What the operator chooses of a webhook. The URL's path and query, and the headers' values, may be secrets. */
+export interface WebhookSettings {
+  /** By http or https, without a user or password. */
+  url: string
+  topics: string[]
+  method: (typeof WEBHOOK_METHODS)[number]
+  /** Further headers, by their names in lower case. */
+  headers: Record<string, string>
+  /** The response becomes a request of the integration's user. */
+  reply: boolean
+}
+
+export interface Webhook extends WebhookSettings {
+  /** `whsec_` and the base64 of the signing key, as Standard Webhooks writes it. */
+  secret: string
+  /** The node's last ledger when the webhook was added. Delivery begins with the next. */
+  afterSeq: number
+}
+
+/** A record is never changed: the store replaces it. */
+export interface Integration {
+  readonly name: string
+  readonly publicKey: PublicKey
+  /** The seed of the user's key, 64 hex digits. */
+  readonly seed: string
+  /** SHA-256 of the token, in hex. The token itself is stored nowhere. */
+  readonly tokenHash: string
+  readonly addedMs: number
+  readonly webhook?: Readonly<Webhook>
+}
+
+export interface IntegrationRequest {
+  message: Uint8Array
+  /** The contract gets the message without a frame. */
+  isRaw: boolean
+  /**
+   * The idempotency key. `expiryMs` is the end of a dated key's life. With null, `text` may be any text, and the key is
+   * remembered for an hour of ledgers.
+   */
+  key: { text: string; expiryMs: number | null }
+  /** What a repetition must share with the first attempt, or it is refused as `key_reused`. Default: the message. */
+  fingerprint?: Uint8Array | undefined
+  wantsReceipts?: boolean
+  /** The caller's address. */
+  origin: string
+  /** Ends the wait, with the outcome `unknown`. */
+  signal: Signal
+}
+
+/** The outcome, with the batch that the node signed last. */
+export type IntegrationOutcome = Outcome & Pick<Submission, 'user' | 'content' | 'signature'>
+
+export interface IntegrationRequests {
+  /** Runs a message as the integration's user, at most once for each key. It never rejects. */
+  send(integration: Integration, request: IntegrationRequest): Promise<IntegrationOutcome>
+}
