@@ -6,7 +6,7 @@ import type { CliResult } from './cli.js'
 /** What stands for the words of a printed command. A list repeats the command's directory, as several operators would. */
 export type Words = Record<string, string | string[]>
 
-const PAGES = ['docs/operation.md', 'docs/recovery.md']
+const PAGES = ['docs/operation.md', 'docs/recovery.md', 'docs/reference/recovery.md']
 
 /** A section of the manual. A test takes its steps through this, so that it fails when the manual says something else. */
 export class Section {

@@ -190,7 +190,7 @@ describe("the manual's procedures under load, with four validators", { timeout: 
     const words = { mynode: d.dir, 'mynode.backup': `${d.dir}.backup`, restored: d.dir }
     await net.underLoad(async () => {
       await manual.run('hp-p2p backup mynode mynode.backup', words)
-      manual.says('users who reconnect to it may get those again')
+      new Section('After a restore').says('users who reconnect to it may get those again')
       net.expectRepeatedAnswers(d)
       await d.kill()
       await rm(d.dir, { recursive: true })

@@ -21,5 +21,5 @@ it('drawn servers answer and store under the adapter as they do alone', NEEDS, a
 
 it('the manual lists the same differences as the oracle allows', () => {
   const rows = ALLOWED.map(({ bare, adapted }) => `| ${bare} | ${adapted} |\n`)
-  expect(readFileSync('docs/adapters.md', 'utf8')).toContain(`|---|---|\n${rows.join('')}\n`)
+  expect(readFileSync('docs/reference/adapters.md', 'utf8')).toContain(`|---|---|\n${rows.join('')}\n`)
 })

@@ -10,7 +10,7 @@ export interface Dialect {
 
 export const PLAIN: Dialect = { hasJobs: true, spell: (message) => message, understand: (outcome) => outcome }
 
-/** The register's own statuses, and those of the table "When a request fails" of docs/adapters.md. */
+/** The register's own statuses, and those of the table "Failed requests" of docs/reference/adapters.md. */
 const KIND_OF_STATUS: Record<string, Outcome['kind']> = {
   // The adapter refuses a read that has written.
   405: 'refused',

@@ -1,5 +1,5 @@
 /**
- * How an adapted server may differ from the bare one. docs/adapters.md has the same table, and a test compares the two.
+ * How an adapted server may differ from the bare one. A test compares this with the table in docs/reference/adapters.md.
  * Whatever else differs is a fault, and so is any difference in the files.
  */
 import type { IncomingHttpHeaders } from 'node:http'
