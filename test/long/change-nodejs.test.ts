@@ -1,4 +1,4 @@
-/** Four validators follow "Change Node.js" of docs/updating.md, one after the other. */
+/** Four validators follow docs/change-nodejs.md, one after the other. */
 import { cpSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, expect, it } from 'vitest'

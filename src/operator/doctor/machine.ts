@@ -49,7 +49,7 @@ export function examineRuntime(version = process.version): DoctorCheck {
     return check('Node.js', 'problem', `${version} on ${process.platform}`, 'run nodes on Linux or macOS')
   const found = `${version} on ${system} ${process.arch}`
   if (major >= RECOMMENDED_NODE) return check('Node.js', 'ok', found)
-  const advice = `Node.js ${RECOMMENDED_NODE} or later is faster, but may change the program's results: follow "Change Node.js" in docs/updating.md`
+  const advice = `Node.js ${RECOMMENDED_NODE} or later is faster, but may change the program's results: follow docs/change-nodejs.md`
   return check('Node.js', 'note', found, advice)
 }
 
