@@ -16,6 +16,11 @@ const schedule = (name: string, at: number | null, every: number | null = null, 
   name,
   [at, every, thenRefuses]
 ]
+const skipping = (name: string, at: number | null, every: number | null, skipMissed: unknown = true) => [
+  'schedule',
+  name,
+  [at, every, false, skipMissed]
+]
 
 /** The number of a run or function, as protocols/jobs.md defines it. */
 const numberOf = (text: string) =>
@@ -106,6 +111,44 @@ for (const library of LIBRARIES) {
       const times = Array.from({ length: 1000 }, (_, index) => `a ${1400 + 100 * index}`)
       expect(backlog.filter((run) => run.startsWith('a '))).toEqual(times)
     })
+
+    // The Go library lacks this option.
+    if (library.language !== 'go')
+      describe('that skip missed runs', () => {
+        it('run once for the last of their times, until they are scheduled without the option', async () => {
+          const dir = await makeProject()
+          const { runAt } = start(library, dir)
+          await runAt(1000, skipping('ring/a', 30, 100), schedule('ring/b', 1250, 100), skipping('ring/last', 1010, 60))
+          expect(await runAt(1030)).toEqual(['last 1010', 'a 1030'])
+          expect(await runAt(1429)).toEqual(['a 1330', 'b 1250', 'b 1350'])
+          expect(await runAt(1430, ['unschedule', 'ring/b'])).toEqual(['a 1430'])
+          expect([await runAt(1_000_030), await runAt(1_000_129)]).toEqual([['a 1000030'], []])
+          expect(readFileSync(join(dir, 'state/hp-jobs/root'), 'utf8').match(/^(job|skip).*/gm)).toEqual([
+            'job/ring/a\t[1000130,100,1000130]',
+            'skip-missed/ring/a\ttrue'
+          ])
+          await runAt(1_000_129, skipping('ring/a', 30, 100, false))
+          expect(await runAt(1_000_230)).toEqual(['a 1000130', 'a 1000230'])
+        })
+
+        it('skip those that a failure has held up, and obey a stop from an earlier ledger', async () => {
+          const { contract, runAt } = start(library, await makeProject())
+          await runAt(1000, skipping('ring/a', null, 100))
+          contract.facts = { stopped: [stopOf(contract.user, JOB_INDEXES.run + RUN)] }
+          expect(await runAt(1250, ['set', 'broken', 'a'])).toEqual([])
+          contract.facts = {}
+          expect(await runAt(1850, ['set', 'broken', 'none'])).toEqual([])
+          expect([await runAt(1909), await runAt(1910), await runAt(2300)]).toEqual([[], ['a 1900'], ['a 2300']])
+        })
+
+        it('need an interval, and an option that is true or false', async () => {
+          const { contract } = start(library, await makeProject())
+          expect(await contract.run([skipping('ring', 2000, null), skipping('ring', null, 60, 'no')])).toEqual([
+            '! only a job with an interval can skip missed runs',
+            '! the option to skip missed runs must be true or false'
+          ])
+        })
+      })
 
     it('that fail are undone, reported by every ledger, and tried again a minute later', async () => {
       const dir = await makeProject()

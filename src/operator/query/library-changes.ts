@@ -103,7 +103,7 @@ function compareJobs(): ItemChanges[] {
   }
   function* notes(): Generator<FileChange> {
     for (const change of compareStores(SCHEDULE_FOLDER))
-      if (!names.has(/^(?:job|due\/\d+)\/(.*)/.exec(change.path)?.[1] ?? '')) yield change
+      if (!names.has(/^(?:job|skip-missed|due\/\d+)\/(.*)/.exec(change.path)?.[1] ?? '')) yield change
   }
   return [...tally('jobs', jobs()), ...tally('job runs', runs), ...tally('job notes', notes())]
 }

@@ -151,7 +151,7 @@ func (j *jobs) functionOf(name string) func(Job, *Ledger) error {
 func (j *jobs) remove(name string) {
 	var entry [3]int64
 	if isJobName(name) && j.store().Get("job/"+name, &entry) {
-		for _, key := range []string{"job/" + name, dueKeyOf(entry[2], name), "failed/" + name} {
+		for _, key := range []string{"job/" + name, dueKeyOf(entry[2], name), "failed/" + name, "skip-missed/" + name} {
 			j.store().Delete(key)
 		}
 	}

@@ -134,7 +134,7 @@ export interface Ledger {
   unschedule(name: string): void
 }
 
-/** When a job runs. Give either field, or both. */
+/** When a job runs. Give `at`, `every`, or both. */
 export interface Schedule {
   /** A time in whole seconds since 1970, like `ledger.time`. It is no delay. */
   at?: number
@@ -143,6 +143,8 @@ export interface Schedule {
    * `at` is then 0 by default, so 86,400 means midnight UTC.
    */
   every?: number
+  /** With `every`: if several runs are due, as after a halt, only the last of them happens. By default, all do. */
+  skipMissed?: boolean
 }
 
 /** One run of a scheduled job. */

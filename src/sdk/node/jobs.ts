@@ -11,6 +11,7 @@
  *
  * Invariants:
  * - Each `job/` key has exactly one `due/` key, and a `failed/` key only while its last try has failed.
+ * - `skipMissed` has a key of its own, because older libraries, which a deploy may bring back, cannot read a longer entry.
  * - Jobs run in the order of their `due/` keys, and no request runs while one of them is due. The jobs of a paused
  *   function (job-breaker.ts) do not count as due.
  * - Jobs cannot keep each other due for ever, so requests get their turn.
@@ -60,6 +61,7 @@ export interface ScheduledJob {
   every: number
   due: number
   status: number
+  skipMissed: boolean
 }
 
 type Functions = NonNullable<ServeOptions['jobs']>
@@ -86,9 +88,9 @@ const isSeconds = (value: number, least: number): boolean =>
 
 function checkKeys(when: unknown): Schedule {
   if (typeof when !== 'object' || when === null) throw new Refusal("give a job's time as { at }, { every } or both")
-  const unknown = Object.keys(when).find((key) => key !== 'at' && key !== 'every')
+  const unknown = Object.keys(when).find((key) => !['at', 'every', 'skipMissed'].includes(key))
   if (unknown !== undefined && !IS_BEFORE_EDITION_0_6)
-    throw new Refusal(`a job's schedule has no key "${unknown}": it takes "at" and "every"`)
+    throw new Refusal(`a job's schedule has no key "${unknown}": it takes "at", "every" and "skipMissed"`)
   return when
 }
 
@@ -120,17 +122,19 @@ export class Jobs {
     if (typeof name !== 'string' || !NAME.test(name))
       throw new Refusal("a job's name must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -")
     this.#functionOf(name)
-    const { at, every } = checkKeys(when)
+    const { at, every, skipMissed = false } = checkKeys(when)
     if (at === undefined ? every === undefined : !isSeconds(at, 0))
       throw new Refusal('a job needs an interval, or a time in whole seconds since 1970')
     if (every !== undefined && !isSeconds(every, MINUTE))
       throw new Refusal("a job's interval must be whole seconds, and at least 60")
+    if (typeof skipMissed !== 'boolean') throw new Refusal('the option to skip missed runs must be true or false')
+    if (skipMissed && every === undefined) throw new Refusal('only a job with an interval can skip missed runs')
     let time = at ?? 0
     const isDelay = every === undefined && time > 0 && time < DELAY_MAX && this.#now >= 2 * DELAY_MAX
     if (isDelay && !IS_BEFORE_EDITION_0_6)
       throw new Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it")
     if (every !== undefined && time <= this.#now) time += (Math.floor((this.#now - time) / every) + 1) * every
-    this.#put({ name, time, every: every ?? 0, ...this.#placeOf(name, time) })
+    this.#put({ name, time, every: every ?? 0, skipMissed, ...this.#placeOf(name, time) })
   }
 
   /**
@@ -150,7 +154,8 @@ export class Jobs {
   unschedule(name: string): void {
     const due = this.dueOf(name)
     if (due === undefined) return
-    for (const key of [`job/${name}`, dueKeyOf(due, name), `failed/${name}`]) this.#store.delete(key)
+    for (const key of [`job/${name}`, dueKeyOf(due, name), `failed/${name}`, `skip-missed/${name}`])
+      this.#store.delete(key)
   }
 
   /** Returns when the job runs next, or undefined if it is not scheduled. */
@@ -264,7 +269,9 @@ export class Jobs {
   }
 
   async #run(job: ScheduledJob, host: JobHost, pace: JobPace): Promise<void> {
-    const { name, time, every, due } = job
+    const { name, every, due } = job
+    // Marks and stops keep the stored time, so that a stop still fits when the ledger is repeated later.
+    const time = job.skipMissed ? this.#now - ((this.#now - job.time) % every) : job.time
     const kind = kindOf(name)
     pace.count(kind)
     // Stopped jobs come back together each minute, and a fault that shows only at the end would cost all their work.
@@ -275,7 +282,7 @@ export class Jobs {
     const refusal = await host.transact(name, async (ledger) => {
       // The schedule moves on first, so that the job can replace or remove itself.
       if (every === 0) this.unschedule(name)
-      else this.#put({ name, time: time + every, every, due: Math.max(time + every, due), status: STATUS.waiting })
+      else this.#put({ ...job, time: time + every, due: Math.max(time + every, due), status: STATUS.waiting })
       const result = await this.#functionOf(name)({ id: name.slice(kind.length + 1), time }, ledger)
       // A returned error fails, as it does from a handler.
       if (result instanceof Error) throw result
@@ -300,7 +307,7 @@ export class Jobs {
   #jobOf([dueKey, status]: [string, number]): ScheduledJob {
     const name = dueKey.slice(dueKeyOf(0, '').length)
     const [time, every, due] = this.#store.get<Entry>(`job/${name}`) as Entry
-    return { name, time, every, due, status }
+    return { name, time, every, due, status, skipMissed: every > 0 && this.#store.get(`skip-missed/${name}`, false) }
   }
 
   /** The library of release 0.5 has stored only the pause. */
@@ -341,11 +348,12 @@ export class Jobs {
     return this.#opened
   }
 
-  #put({ name, time, every, due, status }: ScheduledJob): void {
+  #put({ name, time, every, due, status, skipMissed }: ScheduledJob): void {
     const key = dueKeyOf(due, name)
     this.unschedule(name)
     this.#store.set(`job/${name}`, [time, every, due])
     this.#store.set(key, status)
+    if (skipMissed) this.#store.set(`skip-missed/${name}`, true)
     if (key < this.#from) this.#from = key
   }
 

@@ -31,8 +31,9 @@ class Job:
 class _Scheduled:
     """A job in the schedule. `time` is what the job is told, and `due` when it runs next. `every` is 0 for none."""
 
-    def __init__(self, name: str, time: int, every: int, due: int, status: int) -> None:
+    def __init__(self, name: str, time: int, every: int, due: int, status: int, skip_missed: bool) -> None:
         self.name, self.time, self.every, self.due, self.status = name, time, every, due, status
+        self.skip_missed = skip_missed
         self.kind = name.partition("/")[0]
 
 
@@ -71,7 +72,7 @@ class _Jobs:
         # Empty, or [until, due]: all jobs that are due before `due` are paused, at least until that time.
         self._skipped: list[int] = []
 
-    def schedule(self, name: str, at: int | None, every: int | None) -> None:
+    def schedule(self, name: str, at: int | None, every: int | None, skip_missed: bool) -> None:
         if not self._is_name(name):
             raise Refusal("a job's name must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -")
         self._function_of(name)
@@ -79,12 +80,16 @@ class _Jobs:
             raise Refusal("a job needs an interval, or a time in whole seconds since 1970")
         if every is not None and not self._is_seconds(every, self.MINUTE):
             raise Refusal("a job's interval must be whole seconds, and at least 60")
+        if not isinstance(skip_missed, bool):
+            raise Refusal("the option to skip missed runs must be true or false")
+        if skip_missed and every is None:
+            raise Refusal("only a job with an interval can skip missed runs")
         time, every = int(at or 0), int(every or 0)
         if not every and 0 < time < self.DELAY_MAX and self._now >= 2 * self.DELAY_MAX and not _IS_BEFORE_EDITION_0_6:
             raise Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it")
         if every and time <= self._now:
             time += ((self._now - time) // every + 1) * every
-        self._put(_Scheduled(name, time, every, *self._place_of(name, time)))
+        self._put(_Scheduled(name, time, every, *self._place_of(name, time), skip_missed))
 
     def _place_of(self, name: str, time: int) -> tuple[int, int]:
         """Returns when the job is due, and its status. Jobs must not keep each other due for ever."""
@@ -100,7 +105,7 @@ class _Jobs:
 
     def unschedule(self, name: str) -> None:
         if entry := self.entry_of(name):
-            for key in (f"job/{name}", self._due_key(entry[2], name), f"failed/{name}"):
+            for key in (f"job/{name}", self._due_key(entry[2], name), f"failed/{name}", f"skip-missed/{name}"):
                 self._store().delete(key)
 
     def entry_of(self, name: str) -> list[int]:
@@ -115,7 +120,8 @@ class _Jobs:
         for key, status in entries:
             name = key.split("/", 2)[2]
             time, every, due = self.entry_of(name)
-            return _Scheduled(name, time, every, due, status if isinstance(status, int) else self.WAITING)
+            skip_missed = every > 0 and self._store().get(f"skip-missed/{name}") is True
+            return _Scheduled(name, time, every, due, status if isinstance(status, int) else self.WAITING, skip_missed)
         return None
 
     def run_due(self, marks: _Marks, sender: int, ticks: bytes, has_requests: bool, has_on_ledger: bool, run: Callable, has_room: Callable[[], bool]) -> bool:
@@ -209,7 +215,9 @@ class _Jobs:
             pace.granted = 0
         self.ran.append(job.name)
         self._running = job
-        refusal = run(self._begin, job)
+        # Marks and stops keep the stored time, so that a stop still fits when the ledger is repeated later.
+        time = self._now - (self._now - job.time) % job.every if job.skip_missed else job.time
+        refusal = run(self._begin, _Scheduled(job.name, time, job.every, job.due, job.status, job.skip_missed))
         self._running = None
         if not refusal:
             return
@@ -236,13 +244,13 @@ class _Jobs:
         """Returns the job's function. The schedule moves on first, so that the job can replace or remove itself."""
         if job.every:
             time = job.time + job.every
-            self._put(_Scheduled(job.name, time, job.every, max(time, job.due), self.WAITING))
+            self._put(_Scheduled(job.name, time, job.every, max(time, job.due), self.WAITING, job.skip_missed))
         else:
             self.unschedule(job.name)
         return self._function_of(job.name)
 
     def _fail(self, job: _Scheduled, status: int, pause: int) -> None:
-        self._put(_Scheduled(job.name, job.time, job.every, self._now + pause, status))
+        self._put(_Scheduled(job.name, job.time, job.every, self._now + pause, status, job.skip_missed))
         self._store().set(f"failed/{job.name}", self.MINUTE if status == self.ERROR else self.STOPPED_PAUSE)
         self.end_request(True)
         self.has_failed = True
@@ -292,6 +300,8 @@ class _Jobs:
         self.unschedule(job.name)
         self._store().set(f"job/{job.name}", [job.time, job.every, job.due])
         self._store().set(key, job.status)
+        if job.skip_missed:
+            self._store().set(f"skip-missed/{job.name}", True)
         self._start = min(self._start, key)
 
     def _function_of(self, name: str) -> Callable:

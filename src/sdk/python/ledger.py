@@ -128,7 +128,7 @@ class Ledger:
         if readers := _encode_readers(users):
             self._add_event(_encode_event(topic, value, readers))
 
-    def schedule(self, name: str, *, at: int | None = None, every: int | None = None) -> None:
+    def schedule(self, name: str, *, at: int | None = None, every: int | None = None, skip_missed: bool = False) -> None:
         """Makes a job run at a time, or at an interval. A request that fails schedules nothing.
 
         The name, up to its first slash, chooses the function in the option `jobs`. It has the characters of a topic, and
@@ -136,9 +136,10 @@ class Ledger:
 
         `at` is a time in whole seconds since 1970, like `time`. With an interval `every` of at least 60 seconds, the job runs
         at each of `at`, `at + every` and so on that lies after `time`. `at` is then 0 by default, so 86400 means midnight UTC.
+        If several runs are due, as after a halt, all of them happen. With `skip_missed`, only the last one does.
         """
         self._check_in_time("ledger.schedule")
-        self._jobs.schedule(name, at, every)
+        self._jobs.schedule(name, at, every, skip_missed)
 
     def unschedule(self, name: str) -> None:
         """Removes a job, if it is scheduled."""
