@@ -13,7 +13,7 @@ it('the systemd unit has an exposure of at most 4', NEEDS_SYSTEMD, () => {
 
 it('the unit reads the optional file in which the manual puts the proxy', () => {
   const path = /^EnvironmentFile=-(.+)$/m.exec(readFileSync('cfg/hp-p2p@.service', 'utf8'))?.[1]
-  expect(readFileSync('docs/operation.md', 'utf8')).toContain(`sudoedit ${path}\n`)
+  expect(readFileSync('docs/reference/proxy.md', 'utf8')).toContain(`sudoedit ${path}\n`)
 })
 
 it("the image's build sees every source of the package", () => {
