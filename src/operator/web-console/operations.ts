@@ -1,6 +1,6 @@
 /**
- * Everything that a signed-in operator can do, as docs/monitoring.md promises it in "Who may see what". No path or body
- * is passed on to the admin API, so a route or an option that is added there does not appear here.
+ * Everything that a signed-in operator can do, as docs/reference/monitoring.md, "Rights in the console", says.
+ * No path or body is passed on to the admin API, so a route or an option that is added there does not appear here.
  */
 import * as v from 'valibot'
 import { LOG_FILES, type LogSource } from '../../base/logs/index.js'
