@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer as createHttpServer } from 'node:http'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { setImmediate as turn } from 'node:timers/promises'
+import { inspect } from 'node:util'
 import { type Libp2p, type MultiaddrConnection, stop, type Upgrader } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
 import { noise } from '@libp2p/noise'
@@ -87,7 +88,7 @@ function createBare(create: CreateTransport) {
 }
 
 /** A client of the transport's listener, and the listener's end of that connection. */
-async function accept(create: CreateTransport, upgrade = async (_: MultiaddrConnection) => {}) {
+async function accept(create: CreateTransport, upgrade = async (_: MultiaddrConnection) => {}, headers = {}) {
   const accepted: MultiaddrConnection[] = []
   const upgradeInbound = (connection: MultiaddrConnection) => {
     accepted.push(connection)
@@ -96,7 +97,7 @@ async function accept(create: CreateTransport, upgrade = async (_: MultiaddrConn
   const listener = createBare(create).transport.createListener({ upgrader: { upgradeInbound } as unknown as Upgrader })
   await listener.listen(addressOf(0))
   onTestFinished(() => listener.close())
-  const client = new WebSocket(`ws://127.0.0.1:${String(listener.getAddrs()[0]).split('/')[4]}`)
+  const client = new WebSocket(`ws://127.0.0.1:${String(listener.getAddrs()[0]).split('/')[4]}`, { headers })
   onTestFinished(() => client.terminate())
   await once(client, 'open')
   const connection = accepted[0] as MultiaddrConnection & { websocket: WebSocket }
@@ -104,6 +105,12 @@ async function accept(create: CreateTransport, upgrade = async (_: MultiaddrConn
 }
 
 describe('unpatched, @libp2p/websockets', () => {
+  it('shows nothing of a reverse proxy’s headers', async () => {
+    const { connection } = await accept(webSockets(), undefined, { 'X-Forwarded-For': '203.0.113.7' })
+    expect(String(connection.remoteAddr)).toMatch(/^\/ip4\/127\.0\.0\.1\//)
+    expect(inspect(connection, { depth: 3 })).not.toContain('203.0.113.7')
+  })
+
   it('cannot dial without a global WebSocket', async () => {
     vi.stubGlobal('WebSocket', undefined)
     await expect(createBare(webSockets()).dial(await findFreePort())).rejects.toThrow('WebSocket is not')
