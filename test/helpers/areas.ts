@@ -24,11 +24,14 @@ export const AREAS: Area[] = [
       'samples',
       'netns/tutorial',
       'netns/readme',
-      ...words('manual web-application caddy procedures-small installed-package')
+      ...words('manual without-libraries web-application caddy procedures-small installed-package')
     ]
   },
   { files: ['protocols/', '.github/', '.ci/', 'LICENSE', 'scripts/bench/'], tests: [] },
-  { files: ['templates/', 'examples/'], tests: words('templates examples market new-project web-application') },
+  {
+    files: ['templates/', 'examples/'],
+    tests: words('templates examples without-libraries market new-project web-application')
+  },
   {
     files: ['src/consensus/', 'test/sim/'],
     tests: ['sim/', 'consensus/', ...words('chaos crashes histories lost- rolling-update')]

@@ -1,4 +1,4 @@
-/** Follows docs/web-application.md as a reader would: it saves the page's files, and types its commands. */
+/** Follows docs/web-application.md, or a page like it, as a reader would: it saves the page's files, and types its commands. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -38,7 +38,7 @@ function readSteps(page: string): Step[] {
 }
 
 /** Does what the page says. The ports differ, because other tests run beside this one. */
-export async function startReader() {
+export async function startReader(page = PAGE) {
   const dir = await makeTempDir()
   const [base, webhook] = [await findFreeRow(40), await findFreePort()]
   const ports: Record<string, number> = { 8080: base, 8090: base + 10, 9000: webhook }
@@ -46,13 +46,15 @@ export async function startReader() {
   const flags: Record<string, string> = {
     'npm run admin-link -- North': `http://localhost:${base}`,
     'hp-p2p dev': `--base-port ${base}`,
+    'hp-p2p dev notes': `--base-port ${base}`,
+    'hp-p2p dev signers': `--base-port ${base}`,
     'hp-p2p new ../node --binary . --closed': `--pubport ${base} --peerport ${await findFreePort()}`
   }
   // Chromium finds every name below localhost on this machine.
   const firms = ['North', 'South', 'East', 'West']
   const origins = firms.map((firm, at) => `http://${firm.toLowerCase()}.orders.localhost:${base + 10 * at}`)
   const local = `orders.localhost ${firms.map((firm, at) => `${firm}=${origins[at]}`).join(' ')}`
-  const steps = readSteps(withPorts(PAGE).replace(`orders.example ${firms.join(' ')}`, local))
+  const steps = readSteps(withPorts(page).replace(`orders.example ${firms.join(' ')}`, local))
   /** What the reader puts in place of `<name>`. */
   const known: Record<string, string> = {}
   const fillIn = (text: string) => text.replace(/<([a-z ]+)>/g, (all, name) => known[name] ?? all)

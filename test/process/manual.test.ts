@@ -17,14 +17,14 @@ describe('the contracts of the manual, as printed', () => {
     })
   })
 
-  it('the contract with state counts lines', async () => {
-    const code = await readSample('docs/contracts.md', 'Without a library')
-    const manifest = '{"binary": "bin/count.py", "frames": false}'
-    const dir = writeTree(await makeTempDir(), { 'contract.json': manifest, 'bin/count.py': code })
-    await chmod(join(dir, 'bin/count.py'), 0o755)
+  it('the contract in shell numbers a user’s lines', async () => {
+    const code = await readSample('docs/without-libraries.md', 'A contract in shell', 'bash')
+    const manifest = '{"binary": "bin/notes.sh", "frames": false}'
+    const dir = writeTree(await makeTempDir(), { 'contract.json': manifest, 'bin/notes.sh': code })
+    await chmod(join(dir, 'bin/notes.sh'), 0o755)
     expect(await runCli(['dev', dir, '--once', '--nodes', '2'], undefined, 'a\nb\nc\n')).toMatchObject({
       code: 0,
-      stdout: '1\n2\n3\n'
+      stdout: 'note 1: a\nnote 2: b\nnote 3: c\n'
     })
   })
 })
