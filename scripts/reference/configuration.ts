@@ -26,6 +26,7 @@ export function describeConfiguration(): string {
   return `# hp.cfg
 
 A node's settings are in \`cfg/hp.cfg\` in its directory, a JSON file that \`new\` and \`join\` write. To change one, edit the file and [restart the node](../operation.md#restart-or-move-a-node).
+A node's own settings can also [come from the environment](../reference/environment.md), and its secret key from a file of its own.
 
 \`hp-p2p config ls mynode\` lists the values of a running node, and \`hp-p2p doctor mynode\` checks the file of a stopped one.
 [cfg/](../../cfg) has a JSON schema for your editor, and sample files, to which \`hp-p2p rekey\` adds a key pair.

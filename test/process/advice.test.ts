@@ -93,7 +93,7 @@ describe('an operator', { timeout: 240_000 }, () => {
       // These would be wrong after a restore, because they describe later votes, answers and backups.
       /^hist\/(journal[^/]*|delivered|last-backup)$/,
       // The node can do without these, or makes them again.
-      /^(log\/|hist\/(peers\/|checkpoints\/|node\.pid$|format$))/
+      /^(log\/|hist\/(peers\/|checkpoints\/|node\.pid$|format$|environment$))/
     ]
     const filesOf = (root: string) =>
       readdirSync(root, { recursive: true, encoding: 'utf8' })

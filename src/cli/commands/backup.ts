@@ -9,7 +9,7 @@ import type { Command } from 'commander'
 import { hasLeftRoot } from '../../base/system/credentials.js'
 import { withCommandLock } from '../../base/system/directory-lock.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { parseConfigText, readConfigText } from '../../engine/config/index.js'
+import { loadConfig, readSetting } from '../../engine/config/index.js'
 import { adminPost, type BackupResult } from '../../operator/admin-api/index.js'
 import type { RestoreReport } from '../../operator/backup/index.js'
 import { CliError, usageError } from '../errors.js'
@@ -101,11 +101,11 @@ async function runBackup(dir: string, file: string, options: BackupFlags): Promi
 /** What an operator must know before the restored node runs. */
 async function adviceOf(report: RestoreReport): Promise<string[]> {
   if (report.isNewKey) {
-    const { restrict } = parseConfigText((await readConfigText(report.dir)).text)
+    const { restrict } = (await loadConfig(report.dir, { checkFiles: false })).network
     return [
       `It has a new key and follows as an observer. To make it a validator, a quorum of operators runs this, where <dir> is the directory of another, running validator: hp-p2p unl add <dir> ${report.publicKey}`,
       'A backup without keys holds no private files. If the contract keeps any beside state/, such as a key, copy them from the old directory before the first start.',
-      ...adviseOnEntry(restrict === true, report.publicKey)
+      ...adviseOnEntry(restrict, report.publicKey)
     ]
   }
   const lines = [
@@ -135,7 +135,7 @@ function printNextStep(file: string, dir: string): void {
 }
 
 async function noteAnnounced(dir: string): Promise<void> {
-  const { announce } = parseConfigText((await readConfigText(dir)).text)
+  const announce = await readSetting(dir, 'announce')
   if (!Array.isArray(announce) || announce.length === 0) return
   const named = printable(announce.join(', '))
   printNote(`hp.cfg tells other nodes to dial ${named}. If that does not lead here, change \`announce\` in it.`)

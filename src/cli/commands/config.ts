@@ -15,12 +15,15 @@ import {
   CONFIG_KEYS,
   type ConfigKey,
   parseConfigText,
-  readConfigText
+  readConfigText,
+  readNotedVariables,
+  variableOf
 } from '../../engine/config/index.js'
 import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../engine/config/key-groups.js'
 import type { NodeNames } from '../../engine/config/names.js'
+import { applyVariables } from '../../engine/config/settings.js'
 import { adminRequest, type ConfigView } from '../../operator/admin-api/index.js'
-import { usageError } from '../errors.js'
+import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'
 import { readSetApproval } from '../operator/config-names.js'
 import { noteIfCutOff } from '../operator/data-age.js'
@@ -33,19 +36,23 @@ import { formatTable } from '../terminal/table.js'
 interface LocalSetting {
   name: ConfigKey
   value: unknown
-  /** True if hp.cfg does not set the key. */
-  isDefault: boolean
+  /** `hp.cfg`, `default`, or the name of a variable. */
+  source: string
 }
 
-/** Lists the local settings of hp.cfg, without the secret key. */
+/** Lists the local settings with the running node's variables, whichever this command has. The secret key stays hidden. */
 async function readLocal(dir: string): Promise<LocalSetting[]> {
   const written = parseConfigText((await readConfigText(dir)).text) as Record<string, unknown>
-  const names = CONFIG_KEY_NAMES.filter((name) => CONFIG_KEYS[name].scope === 'node' && name !== 'seckey')
-  return names.map((name) => ({
-    name,
-    value: written[name] ?? CONFIG_KEYS[name].fallback ?? null,
-    isDefault: written[name] === undefined
-  }))
+  const variables = await readNotedVariables(dir)
+  const values = applyVariables(written, variables)
+  return CONFIG_KEY_NAMES.filter((name) => CONFIG_KEYS[name].scope === 'node').flatMap((name): LocalSetting[] => {
+    const isVariable = variableOf(name) in variables
+    if (name === 'seckey') return isVariable ? [{ name, value: values.seckey, source: variableOf(name) }] : []
+    if (isVariable) return [{ name, value: CONFIG_KEYS[name].read(values[name]), source: variableOf(name) }]
+    if (values[name] !== undefined) return [{ name, value: values[name], source: 'hp.cfg' }]
+    if (name === 'pubkey') return []
+    return [{ name, value: CONFIG_KEYS[name].fallback ?? null, source: 'default' }]
+  })
 }
 
 interface AgreedRow {
@@ -86,7 +93,8 @@ function formatLocal(local: LocalSetting[], title: string): string {
     local.filter((row) => titleOf(row) === title),
     [
       { title, value: (row) => row.name },
-      { title: 'in hp.cfg', value: (row) => (row.isDefault ? '-' : formatValue(row.value)), wraps: true },
+      { title: 'value', value: (row) => (row.source === 'default' ? '-' : formatValue(row.value)), wraps: true },
+      { title: 'from', value: (row) => (row.source === 'default' ? '-' : row.source) },
       { title: 'default', value: (row) => formatDefault(row.name), wraps: true }
     ]
   )
@@ -131,7 +139,8 @@ async function runList(dir: string, options: JsonOption): Promise<void> {
       agreed: { unl: config.agreed.unl, ...agreed },
       wireVersion: wireOf(config.agreed),
       pending,
-      local: own
+      local: own,
+      sources: Object.fromEntries(local.map(({ name, source }) => [name, source]))
     })
   }
   printLine(formatConfig(config, local, await loadNames(dir)))
@@ -140,6 +149,12 @@ async function runList(dir: string, options: JsonOption): Promise<void> {
 async function runSet(words: string[], options: ApprovalOptions): Promise<void> {
   if (words.length < 3) throw usageError('missing argument: directory, name and value are needed: see --help')
   const [name, value] = words.slice(-2) as [string, string]
+  for (const dir of words.slice(0, -2)) {
+    if (variableOf(name) in (await readNotedVariables(dir)))
+      throw new CliError(
+        `${name} comes from ${variableOf(name)}, which overrides hp.cfg: change that variable and start the node again`
+      )
+  }
   await submitApproval(words.slice(0, -2), readSetApproval(name, value), options)
 }
 

@@ -81,7 +81,7 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   // Operators of an older release must be able to read the line, as long as they can be in the network.
   const { agreed } = await adminRequest(dirs[0] as string, '/v1/config')
   const validators = (wireOf(agreed) >= WIRE.fullInvitations && parseNetworkId(fullNetworkId)?.named) || undefined
-  const { history, network } = await loadConfig(dirs[0] as string, { checkFiles: false })
+  const { history, network } = await loadConfig(dirs[0] as string, { checkFiles: false, needsKey: false })
   const seed = randomBytes(SEED_BYTES)
   const invitation = { networkId, inviter, addresses, seed, expiresMs, validators, isForObserver }
   await approveOn(dirs, invitation, isForObserver ? 'observer' : status.isClosed ? 'validator' : undefined)

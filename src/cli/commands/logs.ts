@@ -74,7 +74,7 @@ async function chooseLogs(dir: string, { node, contract, reads }: LogsOptions): 
   const folders = contract || isDefault ? [log] : []
   if (reads) {
     // Each runner of reads creates its numbered folder only when it is first needed.
-    const { concurrency } = (await loadConfig(dir, { checkFiles: false })).reads ?? DEFAULT_READS
+    const { concurrency } = (await loadConfig(dir, { checkFiles: false, needsKey: false })).reads ?? DEFAULT_READS
     const { RUNNERS_PER_READ } = await import('../../users/reads/service/contract-reads.js')
     for (let slot = 1; slot <= RUNNERS_PER_READ * concurrency; slot++) folders.push(join(readLogs, String(slot)))
   }

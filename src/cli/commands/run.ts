@@ -15,7 +15,10 @@ import {
   ensureContractDirs,
   LOG_LEVELS,
   loadConfig,
-  type NodeConfig
+  type NodeConfig,
+  noteVariables,
+  ownVariables,
+  variableOf
 } from '../../engine/config/index.js'
 import type { RunningNode } from '../../node/index.js'
 import { CliError } from '../errors.js'
@@ -58,7 +61,7 @@ function catchStrayErrors(log: Logger): StrayErrors {
 }
 
 async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeConfig> {
-  const config = await loadConfig(dir)
+  const config = await loadConfig(dir, { variables: ownVariables() })
   // The lock comes first: the directory may belong to another user, or its running node may hold the ports.
   await (await acquireNodeLock(dir)).release()
   await ensureContractDirs(dir)
@@ -67,6 +70,8 @@ async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeCon
   if (!(await exists(ledgers))) await makeDurable(bin, cfg)
   // These errors name hp.cfg, so an address from the command line is left to the console's own error.
   await checkPorts(admin === undefined ? config : { ...config, admin: undefined })
+  const gone = await noteVariables(dir)
+  if (gone.length > 0) config.warnings.push(`this start lacks ${gone.join(', ')}, which the node had before`)
   return admin === undefined ? config : { ...config, admin }
 }
 
@@ -120,6 +125,7 @@ async function runUntilStopped(dir: string, options: RunOptions): Promise<void> 
   const strayErrors = catchStrayErrors(log)
   const fault = strayErrors.fatal
   for (const warning of config.warnings) log.warn(warning)
+  if (config.overridden) log.info(`settings from the environment: ${config.overridden.map(variableOf).join(', ')}`)
   if (process.getuid?.() === 0) log[config.contract.sandbox.mode === 'off' ? 'warn' : 'info'](RUNS_AS_ROOT)
   const { startProcessNode } = await loadNode()
   for (;;) {

@@ -28,7 +28,7 @@ async function runId(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const ask = () => adminRequest(dir, '/v1/id')
   const id = await orOffline(ask, async () => {
-    const config = await loadConfig(dir, { checkFiles: false })
+    const config = await loadConfig(dir, { checkFiles: false, needsKey: false })
     const fullNetworkId = await findNetworkId(config)
     return { ...identify(config), networkId: bareIdOf(fullNetworkId), fullNetworkId }
   })

@@ -5,10 +5,11 @@
 
 import type { PublicKey } from '../../base/model/index.js'
 import { writeConfig } from '../../engine/config/create.js'
-import { ConfigError } from '../../engine/config/index.js'
+import { ConfigError, readNodeNames, variableOf } from '../../engine/config/index.js'
 import { type NodeNames, namesKey } from '../../engine/config/names.js'
-import { parseConfigText, readConfigText, readNodeNames } from '../../engine/config/read.js'
+import { parseConfigText, readConfigText } from '../../engine/config/read.js'
 import { WrongValue } from '../../engine/config/specs.js'
+import { findVariables } from '../../engine/config/variables.js'
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
 
@@ -38,6 +39,8 @@ export async function resolveName(dir: string, peer: string): Promise<string> {
 
 /** @param name undefined removes the key's name */
 export async function saveName(dir: string, key: PublicKey, name: string | undefined): Promise<void> {
+  if (variableOf('names') in (await findVariables(dir)))
+    throw new CliError(`the names come from ${variableOf('names')}, which overrides hp.cfg: change them there`)
   const keys = await readKeys(dir)
   try {
     const { [key]: _, ...others } = namesKey.read(keys.names ?? {})

@@ -18,12 +18,13 @@ import {
   type NodeConfig,
   parseConfigText,
   readConfigText,
+  variableOf,
   writeConfig
 } from '../../engine/config/index.js'
 import { runDoctor } from '../commands/doctor.js'
 import { CliError } from '../errors.js'
 import { findNodeOwner } from '../sudo/owners.js'
-import { printLine } from '../terminal/output.js'
+import { printLine, printNote } from '../terminal/output.js'
 import { findDomain, planSite, proxyAddressOf, readDomain } from './caddy.js'
 import { isHalfMoved, moveNode, readPublicKey } from './move.js'
 import { ACCOUNT, NODES, type Service, serviceOf } from './places.js'
@@ -118,6 +119,10 @@ async function planArrival(node: OwnedFolder, service: Service): Promise<[NodeCo
     await requireMovable(node.path, service)
     return await loadConfig(node.path)
   })
+  if (config.overridden !== undefined)
+    printNote(
+      `warning: the service will lack ${config.overridden.map(variableOf).join(', ')}: put these settings into hp.cfg, or into the unit with \`systemctl edit\``
+    )
   await refuseSecondCopy(config)
   if (await exists(service.dir))
     throw new CliError(`${service.dir} is there already: rename ${node.path}, whose name becomes the service's`)
@@ -139,9 +144,11 @@ async function planTakeover({ path, owner }: OwnedFolder): Promise<[NodeConfig, 
   return [config, isOwn ? [] : [{ says: `give ${path} to ${ACCOUNT}`, run }]]
 }
 
-function planProxySetting({ dir }: Service, { users }: NodeConfig): Step[] {
+function planProxySetting({ dir }: Service, { users, overridden }: NodeConfig): Step[] {
   const address = proxyAddressOf(users)
   if (users.proxies?.includes(address)) return []
+  if (overridden?.includes('pubproxies'))
+    throw new CliError(`add ${address} to ${variableOf('pubproxies')}, which overrides hp.cfg, and restart the node`)
   const pubproxies = [...(users.proxies ?? []), address]
   const write = async () => writeConfig(dir, { ...(await readSettings(dir)), pubproxies })
   return [{ says: `add ${address} to "pubproxies" in hp.cfg`, run: async () => asUser(await requireAccount(), write) }]

@@ -20,7 +20,8 @@ export function findSharedPorts(config: NodeConfig, other: NodeConfig): string[]
 
 export async function refuseSharedPorts(config: NodeConfig, service: Service): Promise<void> {
   for (const dir of listServiceDirs().filter((each) => each !== service.dir)) {
-    const load = async () => asUser(await findOwner(NODES), () => loadConfig(dir, { checkFiles: false }))
+    const load = async () =>
+      asUser(await findOwner(NODES), () => loadConfig(dir, { checkFiles: false, needsKey: false }))
     // A service that cannot start anyway must not hold up the update of another.
     const other = await load().catch((error: unknown) =>
       printNote(printable(`note: the ports of ${dir} cannot be compared: ${messageOf(error)}`))

@@ -32,7 +32,7 @@ export async function examineSite(dir: string): Promise<DoctorCheck[]> {
     const service = serviceOf(dir)
     const site = await examineFile(sitePathOf(service))
     if (site.kind !== 'own') return []
-    return [compareSite(site.text, service, (await loadConfig(dir, { checkFiles: false })).users)]
+    return [compareSite(site.text, service, (await loadConfig(dir, { checkFiles: false, needsKey: false })).users)]
   } catch (error) {
     return [check('domain', 'note', `not checked: ${messageOf(error)}`)]
   }

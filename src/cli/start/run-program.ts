@@ -8,7 +8,7 @@ import { resolve } from 'node:path'
 import { type Command, CommanderError } from 'commander'
 import { DirectoryError } from '../../base/system/directory-error.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { ConfigError } from '../../engine/config/index.js'
+import { ConfigError, takeVariables, useVariables } from '../../engine/config/index.js'
 import { explainNoRoom, findFullPlace, pathOf } from '../../engine/state/snapshot/disk-space.js'
 import { AdminError } from '../../operator/admin-api/index.js'
 import { CliError, EXIT } from '../errors.js'
@@ -72,9 +72,14 @@ function explain(error: unknown, argv: string[]): string {
   return isPlanned ? messageOf(error) : `unexpected: ${error.message} (HP_DEBUG=1 shows where)`
 }
 
+/** These commands make nodes of their own, or leave the start to systemd. A node's variables do not apply to them. */
+const WITHOUT_VARIABLES = ['dev', 'devnet', 'service']
+
 /** Runs one command line and gives its exit code; never throws. */
 export async function runProgram(given: string[]): Promise<number> {
   let argv = given
+  const variables = takeVariables(process.env)
+  useVariables(WITHOUT_VARIABLES.includes(argv[0] as string) ? {} : variables)
   try {
     if (argv.some((word) => word.includes(INVITATION_PREFIX)) && ['join', 'unl'].includes(argv[0] as string))
       argv = (await import('../operator/invitation-line.js')).joinInvitation(argv)

@@ -11,11 +11,21 @@ import { isFile, listIfThere, makeDirs, removeAll } from '../../base/util/files.
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { crossCheck } from './cross-checks.js'
-import { ConfigProblems, configError } from './errors.js'
+import { ConfigProblems, configError, variableOf } from './errors.js'
 import { CONFIG_KEYS } from './keys.js'
 import { contractPaths } from './paths.js'
 import { checkConfigShape, parseConfigText, readConfigText } from './read.js'
+import {
+  applyVariables,
+  isKeyOutside,
+  keyFieldsOf,
+  keyFileOf,
+  readGivenKey,
+  readOutsideKey,
+  withKey
+} from './settings.js'
 import { NEW_MESSAGE_BYTES } from './user-limits.js'
+import { findVariables, keysOf, noteVariables, ownVariables, type Variables } from './variables.js'
 
 /** The keys of a new hp.cfg, as JSON values. Absent keys get their defaults. */
 export interface CreateOptions {
@@ -31,6 +41,8 @@ export interface CreateOptions {
   keys?: KeyPair
   /** Any other keys of hp.cfg. */
   extra?: Record<string, unknown>
+  /** The node's variables, by default those of this command. A key that they give is used, and stays out of hp.cfg. */
+  variables?: Variables
 }
 
 /** A new hp.cfg lists these keys with their defaults, so that operators find them. */
@@ -45,16 +57,14 @@ const SHOWN_KEYS = [
   'pubmaxcpm'
 ] as const
 
-/** Returns the keys of hp.cfg that hold a key pair. */
-export function keyFieldsOf({ publicKey, secretKey }: KeyPair): Record<string, string> {
-  return { pubkey: publicKey, seckey: Buffer.from(secretKey).toString('hex'), keytype: 'ed25519' }
-}
+/** The keys of hp.cfg for a key pair whose secret half is kept elsewhere. */
+const publicFieldsOf = ({ publicKey }: KeyPair) => ({ pubkey: publicKey, keytype: 'ed25519' })
 
-function newConfig(options: CreateOptions, keys: KeyPair): Record<string, unknown> {
+function newConfig(options: CreateOptions, keys: KeyPair, isOutside: boolean): Record<string, unknown> {
   const shown = Object.fromEntries(SHOWN_KEYS.map((name) => [name, CONFIG_KEYS[name].fallback]))
   return {
     hotpocket: '0.1',
-    ...keyFieldsOf(keys),
+    ...(isOutside ? publicFieldsOf(keys) : keyFieldsOf(keys)),
     contractid: CONFIG_KEYS.contractid.fallback,
     binary: options.binary ?? 'bin/contract',
     binargs: options.binargs ?? [],
@@ -71,16 +81,19 @@ function newConfig(options: CreateOptions, keys: KeyPair): Record<string, unknow
   }
 }
 
-/** Throws `ConfigError` if the configuration would not load. */
-function checkConfig(value: Record<string, unknown>): void {
-  const problems = new ConfigProblems()
-  crossCheck(checkConfigShape(value), problems.report)
+/** Throws `ConfigError` if the configuration would not load with these variables. A key from outside is not read. */
+function checkConfig(value: Record<string, unknown>, variables: Variables): void {
+  const overridden = keysOf(variables)
+  const applied = applyVariables(value, variables)
+  const whole = isKeyOutside(applied, variables) ? withKey(applied, createKeyPair()) : applied
+  const problems = new ConfigProblems(overridden)
+  crossCheck(checkConfigShape(whole, overridden), problems.report)
   problems.throwIfAny()
 }
 
 /** Writes <dir>/cfg/hp.cfg, and refuses a configuration that would not load. */
-export async function writeConfig(dir: string, value: Record<string, unknown>): Promise<void> {
-  checkConfig(value)
+export async function writeConfig(dir: string, value: Record<string, unknown>, variables?: Variables): Promise<void> {
+  checkConfig(value, variables ?? (await findVariables(dir)))
   await replaceFile(contractPaths(dir).config, `${JSON.stringify(value, null, 2)}\n`, { concurrent: true })
 }
 
@@ -102,9 +115,11 @@ export async function describeTaken(dir: string): Promise<string> {
  * `ConfigError`, and leaves nothing behind, if `dir` exists or an option is wrong.
  */
 export async function createContractDir(dir: string, options: CreateOptions = {}): Promise<{ publicKey: string }> {
-  const keys = options.keys ?? createKeyPair()
-  const value = newConfig(options, keys)
-  checkConfig(value)
+  const { variables = ownVariables() } = options
+  const given = await readGivenKey(dir, variables)
+  const keys = options.keys ?? given ?? createKeyPair()
+  const value = newConfig(options, keys, keys.publicKey === given?.publicKey)
+  checkConfig(value, variables)
   const paths = contractPaths(dir)
   try {
     await makeDirs(dirname(paths.dir))
@@ -117,7 +132,8 @@ export async function createContractDir(dir: string, options: CreateOptions = {}
   try {
     await mkdir(paths.cfg)
     await ensureContractDirs(dir)
-    await writeConfig(dir, value)
+    await writeConfig(dir, value, variables)
+    await noteVariables(dir, variables)
     await makeDurable(paths.dir)
   } catch (error) {
     await removeAll(paths.dir)
@@ -133,6 +149,8 @@ export interface RekeyResult {
   unl: unknown[]
   /** Names in hist/ that belonged to the old key and are gone. */
   dropped: string[]
+  /** The key was not made here, but comes from its own file or variable. It may thus have signed before. */
+  isGiven?: boolean
 }
 
 /**
@@ -141,23 +159,54 @@ export interface RekeyResult {
  * The new key joins the UNL. The old key's journal is dropped. The peer store stays with the ledgers and the state,
  * because no peer dials the new key, and `peers` may name nobody who still runs. In a single-node network that has never
  * run, the new key replaces the old key, which would never vote.
+ *
+ * If the key comes from outside hp.cfg, the operator puts the new one there first.
  */
 export async function replaceKey(dir: string): Promise<RekeyResult> {
   const { text } = await readConfigText(dir)
   const value = parseConfigText(text)
-  const keys = createKeyPair()
+  const variables = await findVariables(dir)
+  const applied = applyVariables(value, variables)
+  const given = await readOutsideKey(dir, applied, variables)
+  const keys = given ?? createKeyPair()
   const oldPublicKey = typeof value.pubkey === 'string' ? value.pubkey : null
+  if (given !== null && (oldPublicKey ?? given.publicKey).toLowerCase() === given.publicKey) {
+    const holder = keyFileOf(dir, applied) ?? variableOf('seckey')
+    const remedy = 'put the new key there, with the old one as pubkey in hp.cfg, and repeat this command'
+    throw configError('key-pair', 'seckey', `the node's key comes from ${holder}: ${remedy}`)
+  }
   const history = await listIfThere(contractPaths(dir).hist)
   const listed: unknown[] = Array.isArray(value.unl) ? value.unl : []
   const isAlone = listed.every((key) => key === oldPublicKey) && !history.includes('ledgers')
   const unl = isAlone ? [keys.publicKey] : [...listed, keys.publicKey]
-  const next = { ...value, ...keyFieldsOf(keys), unl }
-  checkConfig(next)
+  const { seckey: _, ...withoutKey } = value
+  const next = given ? { ...withoutKey, ...publicFieldsOf(keys), unl } : { ...value, ...keyFieldsOf(keys), unl }
+  checkConfig(next, variables)
   // The journal is removed first, so that a crash never leaves the new key with the old key's journal.
   const dropped = history.filter((name) => name.startsWith('journal'))
   for (const name of dropped) await removeAll(join(contractPaths(dir).hist, name))
   await writeConfig(dir, next)
-  return { oldPublicKey, publicKey: keys.publicKey, unl, dropped }
+  return { oldPublicKey, publicKey: keys.publicKey, unl, dropped, ...(given && { isGiven: true }) }
+}
+
+/**
+ * Settles the key of a directory that was restored from a backup. A key from the environment stays out of hp.cfg.
+ * Without one, a backup that has no key gets a new one, and only then is the result true.
+ */
+export async function settleRestoredKey(dir: string, hasKey: boolean): Promise<boolean> {
+  const value = parseConfigText((await readConfigText(dir)).text)
+  const given = await readGivenKey(dir)
+  if (given !== null) {
+    if (hasKey && String(value.pubkey).toLowerCase() !== given.publicKey) {
+      const message = `the backup has the key of ${value.pubkey}, and the environment gives that of ${given.publicKey}`
+      throw configError('key-pair', 'seckey', `${message}: take this node's own backup, or one made with --no-keys`)
+    }
+    const { seckey: _, ...others } = value
+    await writeConfig(dir, { ...others, ...publicFieldsOf(given) })
+  } else if (!hasKey) await writeConfig(dir, { ...value, ...keyFieldsOf(createKeyPair()) })
+  await makeDirs(contractPaths(dir).hist, 0o700)
+  await noteVariables(dir)
+  return given === null && !hasKey
 }
 
 export async function isContractDir(dir: string): Promise<boolean> {

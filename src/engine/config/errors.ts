@@ -45,15 +45,28 @@ export function configError(code: ConfigErrorCode, key: string | null, message: 
   return new ConfigError([{ code, key, message }])
 }
 
-/** Reports one mistake. `text` is a single line without the file name. */
-export type Report = (code: ConfigErrorCode, key: string, text: string) => void
+export const VARIABLE_PREFIX = 'HP_P2P_CFG_'
+
+/** The environment variable that overrides a key of hp.cfg. */
+export const variableOf = (key: string): string => VARIABLE_PREFIX + key.toUpperCase()
+
+/**
+ * Reports one mistake. `text` is a single line without the file name.
+ *
+ * @param other a second key that has a part in the mistake
+ */
+export type Report = (code: ConfigErrorCode, key: string, text: string, other?: string) => void
 
 /** Collects the mistakes in hp.cfg, so that the operator learns all of them at once. */
 export class ConfigProblems {
   readonly #found: ConfigProblem[] = []
 
-  readonly report: Report = (code, key, text) => {
-    const message = `hp.cfg: ${text}`
+  /** @param overridden the keys that come from the environment, whose mistakes name their variables */
+  constructor(private readonly overridden: readonly string[] = []) {}
+
+  readonly report: Report = (code, key, text, other) => {
+    const names = this.overridden.filter((name) => name === key || name === other).map(variableOf)
+    const message = `${names.join(', ') || 'hp.cfg'}: ${text}`
     if (!this.#found.some((known) => known.message === message)) this.#found.push({ code, key, message })
   }
 

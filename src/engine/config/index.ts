@@ -5,13 +5,13 @@ export {
   describeTaken,
   ensureContractDirs,
   isContractDir,
-  keyFieldsOf,
   type RekeyResult,
   replaceKey,
+  settleRestoredKey,
   writeConfig
 } from './create.js'
 export { findOriginalRoot, isDeployed } from './deployed.js'
-export { ConfigError, type ConfigErrorCode, type ConfigProblem } from './errors.js'
+export { ConfigError, type ConfigErrorCode, type ConfigProblem, variableOf } from './errors.js'
 export { createConfigSchema } from './json-schema.js'
 export {
   CONFIG_KEY_NAMES,
@@ -41,8 +41,10 @@ export {
   SETTINGS_MAX,
   toSettings
 } from './program-settings.js'
-export { parseConfigText, readConfigText, readNodeNames, refuseHalfMoved } from './read.js'
+export { parseConfigText, readConfigText, refuseHalfMoved } from './read.js'
 export { readRecoveries, writeRecoveries } from './recoveries.js'
 export { expireLocalBackups, isScratchPath, newScratchPath, removeAbandonedScratch } from './scratch-files.js'
+export { keyFieldsOf, readGivenKey, readNodeNames, readSetting, readSettings } from './settings.js'
 export { HISTORY_MIN, isJsonObject, peerToMultiaddr } from './specs.js'
 export type { LogLevel, NodeConfig } from './types.js'
+export { noteVariables, ownVariables, readNotedVariables, takeVariables, useVariables } from './variables.js'

@@ -9,7 +9,8 @@ export function createConfigSchema(): JsonFragment {
     const spec = CONFIG_KEYS[name] as KeySpec<unknown>
     const fallback = spec.fallback === undefined ? {} : { default: spec.fallback }
     properties[name] = { description: spec.doc, ...spec.json, ...fallback }
-    if (spec.fallback === undefined) required.push(name)
+    // The key pair may come from a file of its own.
+    if (spec.fallback === undefined && name !== 'pubkey' && name !== 'seckey') required.push(name)
   }
   return {
     $schema: 'https://json-schema.org/draft/2020-12/schema',

@@ -189,6 +189,12 @@ const networkKeys = {
 }
 
 const nodeKeys = {
+  seckeyfile: textKey({
+    what: 'a path',
+    max: 4096,
+    fallback: null,
+    doc: 'A file with the node’s secret key, in place of `seckey`. `pubkey` may then be left out.'
+  }),
   tcpport: portKey({ fallback: null, doc: 'A further port for peers, by plain TCP.' }),
   announce: peersKey({
     max: 64,

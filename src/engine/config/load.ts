@@ -1,7 +1,7 @@
 /**
- * Loads hp.cfg into the `NodeConfig` from which a node starts. read.ts parses the file and checks each key on its own.
- * This file adds the checks that involve several keys or other files, and groups the flat keys by the part of the node
- * that uses them.
+ * Loads hp.cfg into the `NodeConfig` from which a node starts. settings.ts adds what the environment gives, and read.ts
+ * checks each key on its own. This file adds the checks that involve several keys or other files, and groups the flat
+ * keys by the part of the node that uses them.
  */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
@@ -25,10 +25,12 @@ import { CONFIG_KEY_NAMES, CONFIG_KEYS, INT32_MAX, type RawConfig } from './keys
 import { readMemoryBytes } from './machine-memory.js'
 import { contractPaths } from './paths.js'
 import { hasIpv6 } from './ports.js'
-import { checkConfigShape, parseConfigText, readConfigText } from './read.js'
+import { checkConfigShape } from './read.js'
+import { readSettings, type Settings, type SettingsOptions } from './settings.js'
 import type { NodeConfig, UsersConfig } from './types.js'
+import { findUnknown, keysOf } from './variables.js'
 
-export interface LoadOptions {
+export interface LoadOptions extends SettingsOptions {
   /** False leaves out the files that only a running node needs: the contract and the certificate. */
   checkFiles?: boolean
 }
@@ -177,9 +179,9 @@ function consensusOf(raw: RawConfig): ConsensusConfig {
   }
 }
 
-function warningsOf(raw: RawConfig, path: string, mode: number): string[] {
+function warningsOf(raw: RawConfig, path: string, { mode, values }: Settings['file']): string[] {
   const warnings: string[] = []
-  if ((mode & 0o077) !== 0) {
+  if ((mode & 0o077) !== 0 && 'seckey' in values) {
     const octal = mode.toString(8).padStart(4, '0')
     warnings.push(`others can read the secret key: ${path} has mode ${octal}, \`chmod 600\` it`)
   }
@@ -267,21 +269,28 @@ function normalise(raw: RawConfig, dir: string, warnings: string[]): NodeConfig 
 }
 
 /**
- * Reads, checks and normalises <dir>/cfg/hp.cfg, without changing any file. Throws `ConfigError` with one line for each
- * mistake. Valid but doubtful settings are listed in `warnings`.
+ * Reads, checks and normalises <dir>/cfg/hp.cfg with its variables, without changing any file. Throws `ConfigError` with
+ * one line for each mistake. Valid but doubtful settings are listed in `warnings`.
  */
 export async function loadConfig(dir: string, options: LoadOptions = {}): Promise<NodeConfig> {
-  const { text, mode } = await readConfigText(dir)
-  const given = parseConfigText(text)
-  const raw = checkConfigShape(given)
+  const { file, variables, values: given, keyFile, publicKeyAlone } = await readSettings(dir, options)
+  const overridden = keysOf(variables)
+  const raw = checkConfigShape(given, overridden)
   const memory = shareMemory(raw, 'contractmemory' in given, readMemoryBytes())
   const paths = contractPaths(dir)
-  const problems = new ConfigProblems()
+  const problems = new ConfigProblems(overridden)
   const { report } = problems
   crossCheck(raw, report)
-  const warnings = [...warningsOf(raw, paths.config, mode), ...findLikelyMistakes(text, given)]
+  const warnings = [
+    ...warningsOf(raw, paths.config, file),
+    ...findLikelyMistakes(file.text, given),
+    ...findUnknown(variables)
+  ]
   if (memory.warning !== null) warnings.push(memory.warning)
   const config = normalise({ ...raw, contractmemory: memory.memoryBytes }, paths.dir, warnings)
+  if (keyFile !== undefined) config.keyFile = keyFile
+  if (overridden.length > 0) config.overridden = overridden
+  if (publicKeyAlone !== undefined) config.keys = { publicKey: publicKeyAlone, secretKey: new Uint8Array() }
   config.consensus = withFirstPatch(config.consensus, raw, (key, message) => report('wrong-value', key, message))
   if (options.checkFiles !== false) {
     if (raw.interface === 'hotpocket') await checkFirstProgram(config, report)

@@ -36,6 +36,8 @@ export function contractPaths(dir: string) {
     lastBackup: at('hist', 'last-backup'),
     /** The unit of the nightly backup writes this file when it fails. */
     failedBackup: at('hist', 'failed-backup'),
+    /** The variables with which the node last started, for commands that run without them. */
+    environment: at('hist', 'environment'),
     /** The last execution in format 1. The first start moves it into the ledger store. */
     lastRun: at('hist', 'last-run')
   }

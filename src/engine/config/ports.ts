@@ -54,7 +54,7 @@ export function listPorts(config: NodeConfig): { key: string; host: string; port
 
 /** Throws `ConfigError` if a configured port is taken. A later bind can still fail. */
 export async function checkPorts(config: NodeConfig): Promise<void> {
-  const problems = new ConfigProblems()
+  const problems = new ConfigProblems(config.overridden)
   for (const { key, host, port } of listPorts(config)) {
     const code = await tryPort(host, port)
     if (code !== null) reportPort(key, host, port, code, problems.report)

@@ -8,10 +8,9 @@ import { statOrNull, withOpen } from '../../base/util/files.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import type { Report } from './errors.js'
-import { ConfigError, ConfigProblems, configError } from './errors.js'
+import { ConfigError, ConfigProblems, configError, variableOf } from './errors.js'
 import { findJsonProblem } from './json.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey, DEFAULT_HP_PORT, type RawConfig } from './keys.js'
-import { type NodeNames, namesKey } from './names.js'
 import { nearestWord } from './nearest.js'
 import { contractPaths } from './paths.js'
 import { isJsonObject, showValue, WrongValue } from './specs.js'
@@ -24,7 +23,7 @@ const UNKNOWN_KEYS_SHOWN = 20
 
 const MISSING: Partial<Record<ConfigKey, string>> = {
   pubkey: KEY_HINT,
-  seckey: KEY_HINT,
+  seckey: `${KEY_HINT}; a key in a file of its own needs seckeyfile or ${variableOf('seckeyfile')}`,
   binary: 'put in the path of the contract\u2019s executable',
   unl: 'put in the public key of every validator, at least your own'
 }
@@ -141,17 +140,16 @@ function readKey(name: ConfigKey, given: unknown, report: Report): unknown {
   }
 }
 
-/** Checks each key separately and fills in the defaults. Throws a `ConfigError` that lists every mistake. */
-export function checkConfigShape(value: Record<string, unknown>): RawConfig {
-  const problems = new ConfigProblems()
+/**
+ * Checks each key separately and fills in the defaults. Throws a `ConfigError` that lists every mistake.
+ *
+ * @param overridden the keys whose values come from the environment
+ */
+export function checkConfigShape(value: Record<string, unknown>, overridden: readonly string[] = []): RawConfig {
+  const problems = new ConfigProblems(overridden)
   reportUnknownKeys(value, problems.report)
   const raw = Object.fromEntries(CONFIG_KEY_NAMES.map((name) => [name, readKey(name, value[name], problems.report)]))
   problems.throwIfAny()
   if (value.interface === 'hotpocket' && value.hpport === undefined) raw.hpport = DEFAULT_HP_PORT
   return raw as RawConfig
-}
-
-/** Reads `names` alone, so that a mistake in another key does not hide them. */
-export async function readNodeNames(dir: string): Promise<NodeNames> {
-  return namesKey.read(parseConfigText((await readConfigText(dir)).text).names ?? {})
 }

@@ -95,6 +95,10 @@ export interface NodeConfig {
   /** Absolute path of the contract directory. */
   dir: string
   keys: KeyPair
+  /** Absolute path of the secret key's own file, if it has one. */
+  keyFile?: string
+  /** The keys of hp.cfg that come from the environment; absent if there are none. */
+  overridden?: string[]
   contractId: string
   /** The network's initial config. A running network may have agreed on changes since. */
   consensus: ConsensusConfig

@@ -27,7 +27,7 @@ export function createRunner(config: NodeConfig, log: Logger, place: RunnerPlace
     contractId: config.contractId,
     logDir: contractPaths(dir).log,
     limits: contractLimits(config, config.consensus),
-    secretPaths: [paths.cfg, ...(config.users.tls === null ? [] : [config.users.tls.keyPath])],
+    secretPaths: [paths.cfg, config.keyFile, config.users.tls?.keyPath].filter((path) => path !== undefined),
     sandbox: config.contract.sandbox,
     startsAhead: config.contract.startsAhead,
     log: log.child({ part: 'contract' }),

@@ -33,11 +33,13 @@ import { pause } from '../../base/util/pause.js'
 import {
   agreedKeysOf,
   ConfigError,
+  type ConfigProblem,
   checkPorts,
   contractPaths,
   createContractDir,
   describeTaken,
-  loadConfig
+  loadConfig,
+  readGivenKey
 } from '../../engine/config/index.js'
 import { LedgerStore } from '../../engine/ledger/index.js'
 import { beginJournal } from '../../engine/replication/driver/journal-note.js'
@@ -140,7 +142,7 @@ export async function prepareJoin(options: JoinOptions): Promise<Joined> {
 
 async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
   const { address, invitation, signal, onStep } = options
-  const keyPair = createKeyPair()
+  const keyPair = (await readGivenKey(dir)) ?? createKeyPair()
   const claim = invitation && createClaim(invitation, invitation.networkId, keyPair.publicKey)
   const invited = await askFirstHop(address, claim, { keyPair, timeoutMs: INVITATION_TIMEOUT_MS, signal })
   const genesis = readInvitation(invited.invitation, address)
@@ -229,10 +231,12 @@ async function fetchAll(
 
 /** The error names the options of `join`, because a failed attempt leaves no hp.cfg to edit. */
 async function requireFreePorts(dir: string): Promise<void> {
+  const config = await loadConfig(dir, { checkFiles: false })
   try {
-    await checkPorts(await loadConfig(dir, { checkFiles: false }))
+    await checkPorts(config)
   } catch (error) {
-    if (!(error instanceof ConfigError) || error.problems.some(({ code }) => code !== 'port-taken')) throw error
+    const hasFlag = ({ code, key }: ConfigProblem) => code === 'port-taken' && !config.overridden?.includes(key ?? '')
+    if (!(error instanceof ConfigError) || !error.problems.every(hasFlag)) throw error
     const flags = error.problems.map(({ key }) => `--${key} <free port>`).join(' ')
     throw new NodeError(`another program uses a port that this node needs: repeat the command with ${flags}`)
   }

@@ -89,7 +89,9 @@ function spellingsOf(secretKey: Uint8Array): Buffer[] {
   if (new Set(seed).size < 8) return []
   const hex = seed.toString('hex')
   // Base64 spells 30 bytes alike, whatever follows them.
-  return [seed, ...[hex, hex.toUpperCase(), seed.toString('base64', 0, 30)].map((text) => Buffer.from(text))]
+  // In PEM, 16 bytes come before the seed, so its third byte begins a group.
+  const inBase64 = [seed.toString('base64', 0, 30), seed.toString('base64', 2)]
+  return [seed, ...[hex, hex.toUpperCase(), ...inBase64].map((text) => Buffer.from(text))]
 }
 
 async function scan(pieces: AsyncIterable<Buffer>, spellings: Buffer[]): Promise<KeyOwner | null> {

@@ -24,7 +24,7 @@ export async function backUp(parts: BackupParts, path: string, order: BackupOrde
     if (keep === undefined) return await write(path)
     // The rotation makes the folder, and even an empty one would change the state.
     if (order.keys !== false) await checkBackupFolder(dir, path)
-    const { publicKey } = (await loadConfig(dir, { checkFiles: false })).keys
+    const { publicKey } = (await loadConfig(dir, { checkFiles: false, needsKey: false })).keys
     return await rotateBackups({ folder: resolve(path), nodeDir: dir, keep, publicKey, signal }, write)
   }
   // The console's backups are lost with the node's directory, so they must not silence the alerts on the real ones.

@@ -10,7 +10,6 @@ import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { decodeApprovals, hasWork, networkIdOf } from '../../base/codec/index.js'
 import * as pb from '../../base/codec/pb/consensus.js'
-import { createKeyPair } from '../../base/crypto/index.js'
 import type { ConfigApproval, Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
 import { syncFolder, syncUpwards } from '../../base/util/durable-file.js'
 import { makeDirs, removeAll, statOrNull } from '../../base/util/files.js'
@@ -19,11 +18,8 @@ import {
   contractPaths,
   ensureContractDirs,
   isContractDir,
-  keyFieldsOf,
   loadConfig,
-  parseConfigText,
-  readConfigText,
-  writeConfig
+  settleRestoredKey
 } from '../../engine/config/index.js'
 import { fullNetworkIdOf } from '../../engine/ledger/config-dates.js'
 import { type LedgerStore, verifyChain } from '../../engine/ledger/index.js'
@@ -205,18 +201,18 @@ class Restore {
   async run(): Promise<Omit<RestoreReport, 'dir'>> {
     const manifest = await this.#readManifest()
     await this.#restoreFiles(manifest)
-    const { publicKey, notes } = await this.#restoreConfig(manifest)
+    const { publicKey, isNewKey, notes } = await this.#restoreConfig(manifest)
     return await withLedgerStore(this.#dir, async (store) => {
       const { first, tip, agreeing, warnings } = await this.#restoreLedgers(store, manifest)
       await this.#restoreState(manifest)
       const approvals = await this.#restoreMetas(store, notes)
       await store.putMeta(RESTORED_META, Buffer.from(JSON.stringify(manifest.observers)))
       const unl = (await store.configAt(store.tip().seq + 1))?.unl ?? []
-      const { networkId, stateRoot, keys } = manifest
+      const { networkId, stateRoot } = manifest
       const { seq, timeMs } = agreeing
       notes.push(...warnings, ...(await findProgramFaults(this.#dir, store, seq, this.#options)))
       const place = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }
-      const role = { isValidator: unl.includes(publicKey), validators: unl.length, isNewKey: !keys }
+      const role = { isValidator: unl.includes(publicKey), validators: unl.length, isNewKey }
       const fullNetworkId = (await fullNetworkIdOf(store)) ?? networkId
       return { publicKey, ...role, networkId, fullNetworkId, ...place, approvals, notes }
     })
@@ -246,16 +242,18 @@ class Restore {
     if (keys) await restorePrivateFiles(this.#dir, this.#archive, this.#frames)
   }
 
-  /** The backup's hp.cfg must load. A backup without keys gets a new key pair. */
-  async #restoreConfig({ keys, privateFiles }: Manifest): Promise<{ publicKey: PublicKey; notes: string[] }> {
-    const value = parseConfigText((await readConfigText(this.#dir)).text)
-    if (!keys) await writeConfig(this.#dir, { ...value, ...keyFieldsOf(createKeyPair()) })
+  /** The backup's hp.cfg must load. A backup without keys gets the environment's key, or else a new one. */
+  async #restoreConfig({
+    keys,
+    privateFiles
+  }: Manifest): Promise<Pick<RestoreReport, 'publicKey' | 'isNewKey' | 'notes'>> {
+    const isNewKey = await settleRestoredKey(this.#dir, keys)
     const config = await loadConfig(this.#dir, { checkFiles: false })
     const notes = keys && !privateFiles ? [NO_PRIVATE_FILES] : []
     await loadConfig(this.#dir).catch((error: Error) => {
       notes.push(error.message.replaceAll(this.#dir, '<dir>'))
     })
-    return { publicKey: config.keys.publicKey, notes }
+    return { publicKey: config.keys.publicKey, isNewKey, notes }
   }
 
   async #openLedgers(store: LedgerStore, networkId: Hash): Promise<LedgerFrames> {

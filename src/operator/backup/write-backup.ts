@@ -9,6 +9,7 @@
 import { open, readdir, readlink, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { hasWork } from '../../base/codec/index.js'
 import type { Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
 import { listIfThere, readPieces, withOpen } from '../../base/util/files.js'
@@ -19,8 +20,8 @@ import {
   findOriginalRoot,
   loadConfig,
   type NodeConfig,
-  parseConfigText,
-  readConfigText
+  readSetting,
+  readSettings
 } from '../../engine/config/index.js'
 import { type LedgerStore, verifyChain } from '../../engine/ledger/index.js'
 import { type DirNode, type FileNode, type PinnedState, StateError, type StateStore } from '../../engine/state/index.js'
@@ -145,7 +146,7 @@ async function writePinned(
   const last = Math.max(seq, closed)
   const keys = options.keys ?? true
   const networkId = (await ledgers.header(0))?.networkId as Hash
-  const config = await loadConfig(dir, { checkFiles: false })
+  const config = await loadConfig(dir, { checkFiles: false, needsKey: keys })
   // They are listed before the file exists, which may come to lie among them.
   const privateFiles = await PrivateFiles.list(config, options.signal)
   const write = async (archive: ArchiveWriter): Promise<string[]> => {
@@ -213,10 +214,15 @@ async function writeEarlier(archive: ArchiveWriter, ledgers: LedgerStore, option
   return notes
 }
 
+/**
+ * Saves the settings in force, with those from the environment and a key from its own file. A node that was restored
+ * without its environment could otherwise open a closed network, or delete the history that it was meant to keep.
+ */
 async function writeConfigEntry(archive: ArchiveWriter, dir: string, keys: boolean): Promise<void> {
-  const { text } = await readConfigText(dir)
-  const { pubkey: _, seckey: __, ...others } = parseConfigText(text)
-  const bytes = Buffer.from(keys ? text : `${JSON.stringify(others, null, 2)}\n`)
+  const { file, values } = await readSettings(dir, { needsKey: keys })
+  const { pubkey: _, seckey: __, ...others } = values
+  const isAsWritten = keys && isDeepStrictEqual(values, file.values)
+  const bytes = Buffer.from(isAsWritten ? file.text : `${JSON.stringify(keys ? values : others, null, 2)}\n`)
   await writeFileEntry(archive, { path: 'cfg/hp.cfg', bytes: bytes.length, executable: false }, [bytes])
 }
 
@@ -231,7 +237,7 @@ async function findFilesOutside(config: NodeConfig, saved: PrivateFiles): Promis
   const isSaved = [bin, state].some((place) => binary.startsWith(`${place}/`)) || (await saved.holds(binary))
   if (config.consensus.interface !== 'hotpocket' && !isSaved) {
     // A bare name may be a program in PATH.
-    const written = String(parseConfigText((await readConfigText(config.dir)).text).binary)
+    const written = String(await readSetting(config.dir, 'binary'))
     notes.push(`the contract's executable, ${written.includes('/') ? binary : written}, is not in it`)
   }
   return notes

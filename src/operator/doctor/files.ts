@@ -11,7 +11,14 @@ import { formatBytes, formatCount } from '../../base/util/format.js'
 import { SET_ASIDE_FOLDER } from '../../base/util/set-aside.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { ConfigError, contractPaths, loadConfig, type NodeConfig } from '../../engine/config/index.js'
+import {
+  ConfigError,
+  contractPaths,
+  loadConfig,
+  type NodeConfig,
+  readSettings,
+  variableOf
+} from '../../engine/config/index.js'
 import { inspectJournalFile, JournalError } from '../../engine/replication/driver/journal.js'
 import { FILE_SYSTEM_ADVICE, LINKED_STATE } from '../../engine/state/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'
@@ -34,11 +41,13 @@ export async function examineJournal(dir: string, networkId: Hash, key: PublicKe
   }
 }
 
-/** Reports valid but doubtful settings in hp.cfg. */
-export function examineWarnings({ warnings }: Pick<NodeConfig, 'warnings'>): DoctorCheck[] {
+/** Reports valid but doubtful settings, and names those that do not come from hp.cfg. */
+export function examineWarnings({ warnings, overridden }: Pick<NodeConfig, 'warnings' | 'overridden'>): DoctorCheck[] {
   // The mode of the file has a check of its own.
   const others = warnings.filter((warning) => !warning.startsWith('others can read'))
-  return others.map((warning) => check('hp.cfg', 'note', warning))
+  const notes = others.map((warning) => check('hp.cfg', 'note', warning))
+  if (overridden === undefined) return notes
+  return [...notes, check('environment', 'ok', `a start is expected to have ${overridden.map(variableOf).join(', ')}`)]
 }
 
 /** A running node does not read hp.cfg again, and keeps its old certificate. A mistake in either shows at the next start. */
@@ -69,9 +78,17 @@ export async function examineSetAside(dir: string): Promise<DoctorCheck[]> {
   return [check('repairs', 'note', found, advice)]
 }
 
-/** Checks that only its owner can read hp.cfg, which holds the secret key. */
+/** Checks that only its owner can read the file that holds the secret key. */
 export async function examineSecret(dir: string): Promise<DoctorCheck> {
   const { config } = contractPaths(dir)
+  // Another check reports settings that do not load.
+  const settings = await readSettings(dir).catch(() => null)
+  const keyFile = settings?.keyFile
+  // A mounted secret belongs to root, and the node reads it through its group.
+  if (keyFile !== undefined && ((await stat(keyFile)).mode & 0o007) !== 0)
+    return check('secret key', 'warning', `every user can read ${keyFile}`, 'give it the mode 0400 or 0440')
+  if (settings !== null && !('seckey' in settings.file.values))
+    return check('secret key', 'ok', `it comes from ${keyFile ?? variableOf('seckey')}`)
   const { mode } = await stat(config)
   if ((mode & 0o077) === 0) return check('secret key', 'ok', 'only its owner can read it')
   return check('secret key', 'warning', `others can read ${config}`, `\`chmod 600 ${shellWord(config)}\``)

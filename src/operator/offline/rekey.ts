@@ -21,7 +21,7 @@ export async function rekeyContractDir(dir: string): Promise<RekeyResult> {
     await withLedgerStore(dir, (ledgers) => restoreResultFromFile(ledgers, contractPaths(dir).journal))
   // After a crash between these steps, either key counts as having lost its journal.
   const result = await replaceKey(dir)
-  await adoptNewKey(dir, result.publicKey)
+  if (!result.isGiven) await adoptNewKey(dir, result.publicKey)
   return result
 }
 

@@ -197,9 +197,10 @@ export class Lab {
   async #create({ senders: _, ...subject }: Subject, dir: string, node: 0 | 1): Promise<NodeConfig> {
     const unl = this.validators.map(({ publicKey }) => publicKey)
     const counted = isWebServer(subject) && adaptedCommandOf(subject) && { binargs: announcingStarts(subject.binargs) }
-    await createContractDir(dir, { ...subject, ...counted, keys: this.validators[node], unl })
+    // The command's variables are meant for the real node.
+    await createContractDir(dir, { ...subject, ...counted, keys: this.validators[node], unl, variables: {} })
     await subject.install(dir, node)
-    return await loadConfig(dir)
+    return await loadConfig(dir, { variables: {} })
   }
 
   async #execute(participant: Participant, execution: Execution, isKept = true): Promise<ScratchRun> {
