@@ -142,7 +142,8 @@ export async function prepareJoin(options: JoinOptions): Promise<Joined> {
 
 async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
   const { address, invitation, signal, onStep } = options
-  const keyPair = (await readGivenKey(dir)) ?? createKeyPair()
+  const given = await readGivenKey(dir)
+  const keyPair = given ?? createKeyPair()
   const claim = invitation && createClaim(invitation, invitation.networkId, keyPair.publicKey)
   const invited = await askFirstHop(address, claim, { keyPair, timeoutMs: INVITATION_TIMEOUT_MS, signal })
   const genesis = readInvitation(invited.invitation, address)
@@ -166,7 +167,7 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
       const peersHistory = toDuration(network.peer(peer).historyMs ?? 0)
       const history = (options.takesPeersHistory ? peersHistory : null) ?? options.history
       const fetched = await fetchAll(
-        { network, peer, relay, isClosed, dir, genesis, keyPair, claim },
+        { network, peer, relay, isClosed, dir, genesis, keyPair, isKeyUnused: given === null, claim },
         { ...options, history }
       )
       const { contractId } = genesis
@@ -185,6 +186,8 @@ interface Parts {
   dir: string
   genesis: Genesis
   keyPair: KeyPair
+  /** The key cannot have signed a vote. */
+  isKeyUnused: boolean
   claim: Claim | undefined
 }
 
@@ -338,7 +341,8 @@ async function storeStart(parts: Parts, options: JoinOptions): Promise<Pick<Join
     await store.putGenesis(genesis)
     if (parts.claim !== undefined && !options.invitation?.isForObserver) await saveClaim(store, parts.claim)
     if (parts.isClosed) await saveInviter(store, parts.peer, parts.network.peer(parts.peer).seq ?? 0, parts.relay)
-    await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
+    // A key from the environment may have voted before, so its node must count as having lost the journal.
+    if (parts.isKeyUnused) await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
     const wanted = options.isFromGenesis ? { ledgers: Number.POSITIVE_INFINITY } : wantedFor(history)
     const start = await takeStart(store, { ...parts, ...wanted, log, signal })
     const note = await checkNamedValidators(store, options.network)
