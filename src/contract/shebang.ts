@@ -12,7 +12,7 @@ export function checkShebang(path: string): string | null {
     try {
       const [line = ''] = buffer.toString('latin1', 0, readSync(fd, buffer, 0, LINE_BYTES, 0)).split('\n')
       if (!line.startsWith('#!') || !line.endsWith('\r')) return null
-      return "its first line ends with a carriage return, as on Windows, which counts as part of the interpreter's name: remove them all with `sed -i 's/\\r$//'`"
+      return "its first line ends with a carriage return, as on Windows, which counts as part of the interpreter's name: remove them all with `perl -pi -e 's/\\r$//'`"
     } finally {
       closeSync(fd)
     }

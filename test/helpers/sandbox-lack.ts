@@ -3,13 +3,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { ContractRunner, DEFAULT_LIMITS } from '../../src/contract/index.js'
+import { TRUE } from './needs.js'
 
 /** Returns why this machine has no sandbox, or null. */
 export async function findSandboxLack(): Promise<string | null> {
   const dir = mkdtempSync(join(tmpdir(), 'hp-sandbox-'))
   const runner = new ContractRunner({
     dir,
-    binary: '/bin/true',
+    binary: TRUE,
     args: [],
     publicKey: '1'.repeat(64),
     logDir: join(dir, 'log'),

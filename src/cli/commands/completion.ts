@@ -54,16 +54,18 @@ ${values.join('\n')}
   esac`
 }
 
+/** macOS has bash 3.2, which lacks `mapfile` and `compopt`. There, files are offered whenever nothing else is. */
 function writeBash(levels: Level[]): string {
   return `_hp_p2p() {
   local current=$2 previous=$3 typed=("\${COMP_WORDS[@]:1:COMP_CWORD-1}")
 ${writeLookup(levels)}
-  mapfile -t COMPREPLY < <(compgen -W "$offers" -- "$current")
+  local IFS=$' \\n'
+  COMPREPLY=($(compgen -W "$offers" -- "$current"))
   [[ -z $files ]] || compopt -o default -o plusdirs 2>/dev/null
   [[ -n $offers ]] || compopt +o plusdirs 2>/dev/null
   return 0
 }
-complete -F _hp_p2p hp-p2p`
+if type compopt >/dev/null 2>&1; then complete -F _hp_p2p hp-p2p; else complete -o default -F _hp_p2p hp-p2p; fi`
 }
 
 function writeZsh(levels: Level[]): string {
@@ -112,7 +114,7 @@ export function addCompletionCommand(program: Command): void {
       'after',
       `
 Example:
-  source <(hp-p2p completion bash)    # in ~/.bashrc
+  eval "$(hp-p2p completion bash)"    # in ~/.bashrc
   source <(hp-p2p completion zsh)     # in ~/.zshrc, after compinit
   hp-p2p completion fish | source     # in ~/.config/fish/config.fish`
     )

@@ -7,7 +7,7 @@ import { callCli } from '../../helpers/call-cli.js'
 const PROGRAMS: Record<string, (script: string, line: string) => string> = {
   bash: (script, line) => `${script}
     COMP_WORDS=(${line}); COMP_CWORD=$((\${#COMP_WORDS[@]} - 1))
-    _hp_p2p hp-p2p "\${COMP_WORDS[-1]}" "\${COMP_WORDS[-2]}"; echo "\${COMPREPLY[@]}"`,
+    _hp_p2p hp-p2p "\${COMP_WORDS[COMP_CWORD]}" "\${COMP_WORDS[COMP_CWORD - 1]}"; echo "\${COMPREPLY[@]}"`,
   zsh: (script, line) => `compdef() {}; _files() {}; compadd() { shift; print -- \${(M)@:#$PREFIX*} }
     ${script}
     words=(${line}); CURRENT=$#words; PREFIX=$words[-1]; _hp_p2p`,
@@ -29,3 +29,9 @@ it.for(Object.entries(PROGRAMS))(
     expect(lines.map(complete)).toEqual(['doctor', 'remove', '--follow', 'warn', 'zsh'])
   }
 )
+
+it('bash completes words and files without the builtins that the bash 3.2 of macOS lacks', async () => {
+  const { stdout: script } = await callCli(['completion', 'bash'])
+  const program = `enable -n mapfile readarray compopt 2>/dev/null; ${PROGRAMS.bash?.(script, 'hp-p2p doc')}; complete -p hp-p2p`
+  expect(execFileSync('bash', ['-c', program]).toString()).toBe('doctor\ncomplete -o default -F _hp_p2p hp-p2p\n')
+})

@@ -66,7 +66,9 @@ export function createCertificate(): { key: Buffer; cert: Buffer } {
   try {
     const [key, cert] = [join(dir, 'key.pem'), join(dir, 'cert.pem')]
     const subject = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=IP:127.0.0.1']
-    const kind = ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '2']
+    // The LibreSSL of macOS would spell the curve out, which RFC 5480 forbids in a certificate.
+    const curve = ['-pkeyopt', 'ec_paramgen_curve:prime256v1', '-pkeyopt', 'ec_param_enc:named_curve']
+    const kind = ['req', '-x509', '-newkey', 'ec', ...curve, '-nodes', '-days', '2']
     execFileSync('openssl', [...kind, ...subject, '-keyout', key, '-out', cert], { stdio: 'ignore' })
     return { key: readFileSync(key), cert: readFileSync(cert) }
   } finally {
