@@ -27,6 +27,18 @@ it('every guarantee has a row, in the order of the manual, and every row has a g
   expect(rows.map(({ name }) => name).filter((name) => name !== '')).toEqual(names)
 })
 
+it('every group of guarantees names a test of its own rows as its judge', () => {
+  for (const group of promises.split(/^## /m).slice(1)) {
+    let isInGroup = false
+    const files = rows.flatMap(({ name, file }) => {
+      if (name !== '') isInGroup = group.includes(`**${name}**`) || group.includes(`**${name}.**`)
+      return isInGroup ? [file] : []
+    })
+    const judges = files.filter((file) => group.includes(`\`${file}\``))
+    expect(judges, group.split('\n')[0]).not.toEqual([])
+  }
+})
+
 it('every row names a test that exists', () => {
   expect(rows.filter(({ file, title }) => !titlesIn(file).includes(title))).toEqual([])
 })
