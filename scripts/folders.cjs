@@ -205,7 +205,7 @@ const limits = {
   },
   client: {
     only: `base/crypto base/codec/error base/codec/frames base/codec/request-batch base/codec/transfers
-      base/codec/events/cursor base/codec/events/topics base/codec/receipts/answer-hashes
+      base/codec/upload-steps base/codec/events/cursor base/codec/events/topics base/codec/receipts/answer-hashes
       base/codec/receipts/header-summary base/codec/receipts/receipt consensus/quorum consensus/unanimity
       sdk/node/exact-json`
   },

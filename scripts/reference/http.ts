@@ -88,7 +88,11 @@ export function describeHttpRoutes(): string {
   const routes = Object.entries(API.paths).flatMap(([path, operations]) =>
     Object.entries(operations).map(([method, operation]) => ({ title: `${method.toUpperCase()} ${path}`, operation }))
   )
-  const anchorOf = (title: string) => title.toLowerCase().replace(' ', '-').replace(/[/.]/g, '')
+  const anchorOf = (title: string) =>
+    title
+      .toLowerCase()
+      .replace(' ', '-')
+      .replace(/[/.{}]/g, '')
   const overview = routes.map(({ title, operation }) => [`[\`${title}\`](#${anchorOf(title)})`, operation.summary])
   const errors = API.components['x-errors'].map((each) => [
     String(each.status),

@@ -88,6 +88,8 @@ function defaultDir(command: Command): string {
     if (here.length < all.length) printNote(printable(`note: this command works on ${resolve(dirs[0] as string)}`))
     return dirs[0] as string
   }
+  // That is the node whose address `dev` shows first, and a token works only where it was made.
+  if (dirs.length === 0 && hasDevNodeHere() && command.parent?.name() === 'integration') return DEV_NODE
   if (dirs.length === 0 && hasDevNodeHere())
     return command.error(`this folder is a project, not a node: name one of the nodes of \`dev\`, such as ${DEV_NODE}`)
   const none = all.length === 0 ? 'none is here' : `root does not choose another user's (${listSome(all)})`

@@ -276,6 +276,7 @@ async function assemble(
   const http = createHttpService({
     ...baseFor('users'),
     requests,
+    integrations,
     reads,
     subscriptions,
     programs,

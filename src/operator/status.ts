@@ -21,6 +21,7 @@ import { readBackupStatus } from './backup/index.js'
 import { describeUnmetNeeds } from './deploys.js'
 import { describeRisks } from './doctor/risks.js'
 import { examineNode } from './doctor/running.js'
+import { operateIntegrations } from './integrations.js'
 import { listLedgers, searchLedgers, showLedger } from './ledger-reads.js'
 import { pendingChanges, viewConfig, viewUnl } from './membership.js'
 import { diagnose } from './missing-peers.js'
@@ -63,6 +64,7 @@ export function createAdminSource(node: NodeView): AdminSource {
     searchLedgers: (search) => searchLedgers(node.ledgers, search),
     searchRequests: (search) => searchRequests(node.ledgers, node.config.dir, search),
     query: (request, signal) => queries.start(request, signal),
+    integrations: operateIntegrations(node.integrations, () => node.ledgers.tip().seq, node.log),
     verify: async () => await verifyKept(node.ledgers),
     ...createOperations(node)
   }

@@ -19,6 +19,7 @@ export const COMMAND_GROUPS: Record<string, Record<string, string>> = {
     join: 'Make a node from an invitation, and run it',
     unl: 'List, add and remove validators',
     deploy: 'Approve a new program for the network',
+    integration: 'Connect another system, by token and webhook',
     backup: 'Back up a node into one file',
     restore: 'Make a node from a backup'
   },

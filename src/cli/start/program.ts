@@ -14,6 +14,7 @@ import { addDevnetCommand } from '../commands/devnet.js'
 import { addDirectoryCommands } from '../commands/directory.js'
 import { addDoctorCommand } from '../commands/doctor.js'
 import { addInitCommand } from '../commands/init.js'
+import { addIntegrationCommands } from '../commands/integration.js'
 import { addInviteCommand } from '../commands/invite.js'
 import { addJoinCommand } from '../commands/join.js'
 import { addLedgerCommands } from '../commands/ledger.js'
@@ -51,6 +52,7 @@ export function createProgram(): Command {
   addInviteCommand(program)
   addJoinCommand(program)
   addDeployCommand(program)
+  addIntegrationCommands(program)
   addUnlCommands(program)
   addConfigCommands(program)
   addRecoverCommand(program)

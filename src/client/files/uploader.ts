@@ -4,10 +4,11 @@
  * unknown. `end` is retried only if it certainly had no effect. The size of the pieces adapts to the speed of the
  * connection. See protocols/files.md.
  */
-import { bytesToHex, concatBytes, randomBytes } from '@noble/hashes/utils.js'
+import { bytesToHex, randomBytes } from '@noble/hashes/utils.js'
+import { encodeAbout, encodeStep, NO_UPLOADS, NOT_TEXT, UPLOAD } from '../../base/codec/upload-steps.js'
 import type { CallLine } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'
-import { copyMessage, encodeMessage, type Message } from '../frames.js'
+import { copyMessage, type Message } from '../frames.js'
 import type { RequestOptions } from '../signed/request.js'
 import { Terms } from '../signed/terms.js'
 import { Waiters, withDeadline } from '../waiting.js'
@@ -36,10 +37,7 @@ interface UploadHost {
   request(message: Uint8Array, options: RequestOptions): Promise<unknown>
 }
 
-/** Larger pieces would make the other requests of their ledgers wait. */
-const PIECE_BYTES = { least: 16 * 1024, first: 128 * 1024, most: 1024 * 1024 }
-/** Room for the heads of a step and its batch. */
-const HEAD_BYTES = 512
+const PIECE_BYTES = { least: 16 * 1024, first: 128 * 1024, most: UPLOAD.pieceBytes }
 /**
  * Pieces double while they take less than `short`, and halve above `long`. That keeps them well below the client's
  * failover timeout.
@@ -47,11 +45,7 @@ const HEAD_BYTES = 512
 const TRAVEL_MS = { short: 2000, long: 5000 }
 const TIMEOUT_MS = 600_000
 const LIFE_MS = 60_000
-const ATTEMPTS = 5
-const PAUSE_MS = 250
 const NOT_EXECUTED = ['no_effect', 'input_refused', 'too_much_unsent']
-const NO_UPLOADS =
-  'the contract takes no uploads: it needs the option `mayUpload`, and a library for Node.js or Python that is newer than release 0.3'
 
 /** Runs one client's uploads one after another, so that they stay within a contract's bound for one user. */
 export class Uploader {
@@ -102,7 +96,7 @@ class Upload {
       return await this.#send('end 0', () => this.message, NOT_EXECUTED, this.options.onTicket)
     } catch (error) {
       const mayStillEnd = error instanceof HotPocketClientError && error.ticket !== undefined
-      if (this.#mayHaveBegun && !mayStillEnd) this.host.request(this.#encode('cancel 0'), {}).catch(() => {})
+      if (this.#mayHaveBegun && !mayStillEnd) this.host.request(encodeStep(this.#key, 'cancel 0'), {}).catch(() => {})
       throw error
     }
   }
@@ -132,7 +126,7 @@ class Upload {
     const cut = async (): Promise<Uint8Array> => {
       const { calls } = this.host.line
       const batchBytes = (calls && Terms.of(calls)?.batchBytes) ?? PIECE_BYTES.least
-      const room = Math.max(1, batchBytes - HEAD_BYTES)
+      const room = Math.max(1, batchBytes - UPLOAD.headBytes)
       const bytes = new Uint8Array(await this.blob.slice(offset, offset + Math.min(length, room)).arrayBuffer())
       this.#sentBytes = Math.max(this.#sentBytes, offset + bytes.length)
       return bytes
@@ -147,13 +141,11 @@ class Upload {
 
   async #begin(): Promise<void> {
     const { name = this.blob.name ?? 'file', type = this.blob.type } = this.options
-    const about = new TextEncoder().encode(`${name.replace(/\n/g, ' ')}\n${type.replace(/\n/g, ' ')}\n`)
     const retried = [...NOT_EXECUTED, 'closed', 'unknown_outcome']
-    const body = concatBytes(about, this.message)
+    const body = encodeAbout(name, type, this.message)
     const answer = await this.#send(`begin ${this.blob.size}`, () => body, retried).catch((error: unknown) => {
       if (!(error instanceof HotPocketClientError)) throw error
-      // That is how contracts that know no uploads fail on the first byte of a step.
-      if (error.code === 'no_answer' || error.message === 'the message is not UTF-8')
+      if (error.code === 'no_answer' || error.message === NOT_TEXT)
         throw new HotPocketClientError('unsupported', NO_UPLOADS, { cause: error })
       this.#mayHaveBegun = error.ticket !== undefined
       throw error
@@ -171,19 +163,15 @@ class Upload {
   ): Promise<unknown> {
     const { signal, timeoutMs = TIMEOUT_MS } = this.options
     for (let attempt = 1; ; attempt++) {
-      const message = this.#encode(step, await bodyOf())
+      const message = encodeStep(this.#key, step, await bodyOf())
       try {
         return await this.host.request(message, { ...(signal && { signal }), timeoutMs, lifeMs: LIFE_MS, onTicket })
       } catch (error) {
-        if (attempt === ATTEMPTS || !(error instanceof HotPocketClientError && retried.includes(error.code)))
+        if (attempt === UPLOAD.attempts || !(error instanceof HotPocketClientError && retried.includes(error.code)))
           throw error
-        await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** (attempt - 1)))
+        await new Promise((resolve) => setTimeout(resolve, UPLOAD.pauseMs * 2 ** (attempt - 1)))
       }
     }
-  }
-
-  #encode(step: string, body: Uint8Array = new Uint8Array()): Uint8Array {
-    return concatBytes(Uint8Array.of(0xff), encodeMessage(`hp-upload/1 ${this.#key} ${step}\n`), body)
   }
 }
 

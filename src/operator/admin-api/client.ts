@@ -13,6 +13,7 @@ import { asOwnerOf, closedError } from '../../base/system/directory-owner.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { AdminError, type AdminErrorCode } from './errors.js'
 import type { Health } from './health.js'
+import type { IntegrationRequest, IntegrationRow, IssuedIntegration } from './integrations.js'
 import type { ConfigView, UnlView } from './membership.js'
 import type {
   ApprovalRequest,
@@ -60,6 +61,7 @@ export interface AdminAnswers {
   '/v1/verify': VerifyResult
   '/v1/unl': UnlView
   '/v1/guests': GuestRow[]
+  '/v1/integrations': IntegrationRow[]
   '/v1/config': ConfigView
   '/v1/programs': DeploymentsView
   '/v1/state': StateView
@@ -77,6 +79,9 @@ export interface AdminPosts {
   '/v1/programs/describe': { body: { hash: string; fetch?: boolean }; answer: ProgramView }
   '/v1/invitations': { body: InvitationRequest; answer: { holder: PublicKey | null } }
   '/v1/invitations/revoke': { body: Record<string, never>; answer: { revoked: number } }
+  '/v1/integrations/add': { body: IntegrationRequest; answer: IssuedIntegration }
+  '/v1/integrations/renew': { body: IntegrationRequest; answer: IssuedIntegration }
+  '/v1/integrations/remove': { body: { name: string }; answer: IntegrationRow }
   '/v1/peers/connect': { body: { address: string }; answer: { publicKey: PublicKey } }
   '/v1/peers/ban': { body: BanRequest; answer: { publicKey: PublicKey; untilMs: number } }
   '/v1/peers/unban': { body: { peer: string }; answer: { publicKey: PublicKey; wasBanned: boolean } }

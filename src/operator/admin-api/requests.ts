@@ -7,6 +7,7 @@ import * as v from 'valibot'
 import { CONFIG_NUMBERS } from '../../base/codec/limits.js'
 import type { ConfigNumber } from '../../base/model/index.js'
 import { AdminError } from './errors.js'
+import type { IntegrationOperations } from './integrations.js'
 import { QUERY_LISTS, QUERY_SECONDS, type QueryRequest } from './query.js'
 import { REQUESTS_LISTED, type RequestSearch } from './request-list.js'
 import { type AdminSource, type LedgerSearch, MAX_LEDGERS } from './types.js'
@@ -53,6 +54,14 @@ const INVITATION = v.strictObject({
   key,
   expiresMs: v.pipe(v.number(), v.safeInteger()),
   admits: v.optional(v.picklist(['validator', 'observer']))
+})
+const anything = v.optional(v.unknown())
+/** The store checks a webhook's settings, with errors that quote no secret. */
+const INTEGRATION = v.strictObject({
+  name: v.string(),
+  webhook: v.optional(
+    v.strictObject({ url: anything, topics: anything, method: anything, headers: anything, reply: anything })
+  )
 })
 const CONNECT = v.strictObject({ address })
 const BAN = v.strictObject({
@@ -156,6 +165,11 @@ export function searchRequests(source: Pick<AdminSource, 'searchRequests'>, sear
   return source.searchRequests(search)
 }
 
+export function integrationsOf({ integrations }: AdminSource): IntegrationOperations {
+  if (integrations === undefined) throw new AdminError('not-found', 'this node has no integrations')
+  return integrations
+}
+
 export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
   ['/v1/console', operation('Returns a link that signs one browser in to the console.', CONSOLE, linkToConsole)],
   [
@@ -182,6 +196,28 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     '/v1/invitations/revoke',
     operation('Withdraws the approvals of all open invitations.', v.strictObject({}), (source) =>
       source.revokeInvitations()
+    )
+  ],
+  [
+    '/v1/integrations/add',
+    operation(
+      'Makes an integration, and returns its `publicKey`, `token` and `secret`. `webhook` has `url`, `topics`, `method`, `headers` and `reply`.',
+      INTEGRATION,
+      (source, request) => integrationsOf(source).add(request)
+    )
+  ],
+  [
+    '/v1/integrations/renew',
+    operation(
+      "Replaces an integration's token and secret, and those settings of its webhook that are given.",
+      INTEGRATION,
+      (source, request) => integrationsOf(source).renew(request)
+    )
+  ],
+  [
+    '/v1/integrations/remove',
+    operation('Deletes an integration with its key.', v.pick(INTEGRATION, ['name']), (source, request) =>
+      integrationsOf(source).remove(request)
     )
   ],
   [

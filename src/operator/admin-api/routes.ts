@@ -5,7 +5,7 @@
 
 import { AdminError } from './errors.js'
 import { answerProbe, isProbe } from './health.js'
-import { isOperation, MAX_SEQ } from './requests.js'
+import { integrationsOf, isOperation, MAX_SEQ } from './requests.js'
 import { type AdminSource, DEFAULT_LEDGERS, type LedgerRef, MAX_LEDGERS } from './types.js'
 
 function readCount(text: string | null, name: string, min: number, max: number, fallback: number): number {
@@ -90,6 +90,13 @@ export const READS: ReadonlyMap<string, Read> = new Map<string, Read>([
     { doc: 'The validator list (UNL), and the approvals of changes to it.', answer: (source) => source.unl() }
   ],
   ['/v1/guests', { doc: 'The nodes that validators let into a closed network.', answer: (source) => source.guests() }],
+  [
+    '/v1/integrations',
+    {
+      doc: 'The users for whom the node acts, without their secrets.',
+      answer: (source) => integrationsOf(source).list()
+    }
+  ],
   ['/v1/config', { doc: "The network's current settings.", answer: (source) => source.config() }],
   ['/v1/programs', { doc: 'The programs that are deployed or approved.', answer: (source) => source.deployments() }],
   ['/v1/doctor', { doc: 'The findings of `hp-p2p doctor`. This takes a few seconds.', answer: getDoctor }],

@@ -8,6 +8,7 @@ import type { Hash, PublicKey } from '../../base/model/index.js'
 import type { ProgramFault } from '../../base/model/program-fault.js'
 import type { ContentView, LedgerSummary, LedgerView } from '../../engine/ledger/views.js'
 import type { Agreement, DifferenceStatus } from '../../engine/replication/differences/types.js'
+import type { IntegrationOperations } from './integrations.js'
 import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
 import type { AdminOperations, BackupStatus, StateRootView } from './operations.js'
 import type { QueryRequest } from './query.js'
@@ -307,6 +308,7 @@ export interface AdminSource extends AdminReads, AdminOperations {
   query?(request: QueryRequest, signal: AbortSignal): AsyncIterable<Uint8Array>
   searchLedgers?(search: LedgerSearch): Promise<LedgersFound>
   searchRequests?(search: RequestSearch): Promise<RequestsFound>
+  integrations?: IntegrationOperations
 }
 
 /** Asks for the ledgers that hold inputs of one user. */

@@ -56,7 +56,7 @@ export function createEventsRoute(
     handle: async (exchange) => {
       const request = parseParameters(exchange.parameters, exchange.header('last-event-id'))
       if (typeof request === 'string') throw badRequest(request)
-      const { user, lifeMs } = provenSubscriber(exchange, node) ?? {}
+      const { user = exchange.integration?.publicKey, lifeMs } = provenSubscriber(exchange, node) ?? {}
       if (exchange.method === 'HEAD') return exchange.begin(200, HEADERS)
       const { read } = request
       const { address, signal } = exchange

@@ -58,10 +58,18 @@ export async function unpackBody(packed: Buffer, { limits, signal, onGrown }: Bo
   return Buffer.concat(pieces)
 }
 
-/** Memory grows with what has arrived, not with what was announced. Rejects with an HttpError. */
-export function readBody(request: IncomingMessage, { limits, signal, onGrown }: BodyOptions): Promise<Buffer> {
+/**
+ * Memory grows with what has arrived, not with what was announced. Rejects with an HttpError.
+ *
+ * @param partBytes reads only this much, and leaves the rest of the body for another call
+ */
+export function readBody(
+  request: IncomingMessage,
+  { limits, signal, onGrown }: BodyOptions,
+  partBytes = Number.POSITIVE_INFINITY
+): Promise<Buffer> {
   const { messageBytes, pingMs } = limits
-  const most = Number(request.headers['content-length'] ?? messageBytes)
+  const most = Math.min(partBytes, Number(request.headers['content-length'] ?? messageBytes))
   return new Promise((resolve, reject) => {
     signal.throwIfAborted()
     let body = NO_BYTES
@@ -74,7 +82,8 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
       if (error === undefined) resolve(body.subarray(0, length))
       else reject(error)
     }
-    const take = (piece: Buffer): void => {
+    const take = (arrived: Buffer): void => {
+      const piece = arrived.length > partBytes - length ? arrived.subarray(0, partBytes - length) : arrived
       if (length + piece.length > messageBytes) return void end(tooLarge(messageBytes))
       credit.earn(piece.length, performance.now())
       pieces += 1
@@ -87,6 +96,9 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
         body = grown
       }
       length += piece.copy(body, length)
+      if (piece === arrived) return
+      end()
+      request.unshift(arrived.subarray(piece.length))
     }
     const abort = (): void => end(signal.reason)
     const credit = new TimeCredit(2 * pingMs, performance.now() + 2 * pingMs, BYTES_PER_MS)
@@ -94,6 +106,6 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
       end(new HttpError(408, 'slow_body', `the body arrives with less than ${BYTES_PER_MS} kB/s: send it again`))
     const cancelTimer = setExtensibleTimeout(tooSlow, 2 * pingMs, () => credit.untilMs - performance.now())
     signal.addEventListener('abort', abort)
-    request.on('data', take).on('end', end)
+    request.on('data', take).on('end', end).resume()
   })
 }

@@ -7,6 +7,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import { LightSignal, type Signal, toAbortSignal } from '../../base/util/light-signal.js'
 import { setExtensibleTimeout, TimeCredit } from '../../base/util/rates/pace.js'
 import type { UserLimits } from '../../engine/config/user-limits.js'
+import type { Integration } from '../integrations/types.js'
 import type { CutOff } from '../reads/types.js'
 import { checkBodyHeaders, hasBody, isGzip, readBody, unpackBody } from './body.js'
 import { HttpError } from './errors.js'
@@ -54,6 +55,8 @@ export class Exchange implements Caller {
   query = ''
   /** The decoded query, for a route of the API. */
   parameters: ReadonlyMap<string, Buffer> = new Map()
+  /** The integration whose token the caller has sent. */
+  integration: Integration | undefined
   readonly #response: ServerResponse
   readonly #context: ExchangeContext
   readonly #ending = new LightSignal()
@@ -128,6 +131,17 @@ export class Exchange implements Caller {
   body(): Promise<Buffer> {
     this.#body ??= this.#readBody()
     return this.#body
+  }
+
+  /** The body as it was sent, of any size. Only the current piece is held. Throws an HttpError. */
+  async *pieces(pieceBytes: number): AsyncGenerator<Buffer> {
+    const { request, limits, ending: signal } = this
+    const options = { limits, signal, onGrown: (bytes: number) => this.#hold(bytes) }
+    this.#askForBody()
+    while (this.#hasUnreadBody) {
+      yield await readBody(request, options, Math.min(pieceBytes, limits.messageBytes))
+      this.#hold(-this.#heldBytes)
+    }
   }
 
   /** Sends a whole response. It resolves when that has left, or the caller has gone. */
@@ -205,10 +219,14 @@ export class Exchange implements Caller {
     return !this.request.readableEnded && hasBody(this.request)
   }
 
+  #askForBody(): void {
+    if (this.request.httpVersion === '1.1' && this.header('expect') !== undefined) this.#response.writeContinue()
+  }
+
   async #readBody(): Promise<Buffer> {
     const { request, limits, ending: signal } = this
     checkBodyHeaders(request, limits)
-    if (request.httpVersion === '1.1' && this.header('expect') !== undefined) this.#response.writeContinue()
+    this.#askForBody()
     const sent = await readBody(request, { limits, signal, onGrown: (bytes) => this.#hold(bytes) })
     const onUnpacked = (bytes: number): void => {
       // A small body can unpack to megabytes, so each piece of 16 KiB counts like a request.

@@ -202,7 +202,8 @@ export class HttpFront {
     this.#options.origins.check(exchange.request.headers)
     if (!/^(100-continue)?$/i.test(exchange.header('expect') ?? ''))
       throw new HttpError(417, 'bad_request', 'the node knows only "Expect: 100-continue": leave the header out')
-    await route(this.#options.service, exchange)
+    const { service } = this.#options
+    await (service.admit?.(exchange, () => route(service, exchange)) ?? route(service, exchange))
   }
 
   #findRefusal(address: string, isOneTooMany: boolean): HttpError | null {

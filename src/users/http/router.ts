@@ -18,6 +18,7 @@ export const INERT_HEADERS = {
 const CORS_HEADERS = { 'Access-Control-Allow-Origin': '*', 'Access-Control-Expose-Headers': '*' }
 export const API_HEADERS = Object.entries({ ...INERT_HEADERS, ...CORS_HEADERS })
 const PREFLIGHT_HEADERS = { 'Access-Control-Allow-Headers': '*', 'Access-Control-Max-Age': 7200 }
+const REST = '{name}'
 const NO_PAGE = `the program has no web page; this port speaks WebSocket, and has the HTTP routes that ${API_PREFIX}openapi.json lists\n`
 
 /** Reads the target, and sets the headers that even a refusal of this request has. @throws HttpError */
@@ -31,13 +32,16 @@ export function prepareExchange(exchange: Exchange): void {
 /** Hands an exchange to its route, or else to the fallbacks. Rejects with an HttpError. */
 export async function route({ routes, fallbacks }: HttpService, exchange: Exchange): Promise<void> {
   const { path } = exchange
-  const found = routes.find((each) => each.path === path)
+  const found = routes.find((each) => each.path === path || isBelow(each, path))
   if (found !== undefined) return await serveRoute(found, exchange)
   if (!path.startsWith(API_PREFIX)) for (const fallback of fallbacks) if (await fallback(exchange)) return
   if (path === '/') return await exchange.send(426, { 'Content-Type': 'text/plain', Upgrade: 'websocket' }, NO_PAGE)
   const known = routes.map((each) => each.path).join(', ')
   throw new HttpError(404, 'not_found', `there is nothing at this path: the node's routes are ${known}`)
 }
+
+const isBelow = (route: HttpRoute, path: string): boolean =>
+  route.path.endsWith(REST) && path.startsWith(route.path.slice(0, -REST.length))
 
 async function serveRoute(route: HttpRoute, exchange: Exchange): Promise<void> {
   const asked = exchange.method === 'HEAD' ? 'GET' : exchange.method

@@ -8,10 +8,10 @@ export const API_PREFIX = '/v1/'
 
 /** One path of the node's API. Any page that may use the node can read its answers. */
 export interface HttpRoute {
-  /** It begins with `API_PREFIX`. */
+  /** It begins with `API_PREFIX`. A final `{name}` stands for the rest of a path. */
   path: string
   /** GET includes HEAD. The router answers OPTIONS. */
-  methods: readonly ('GET' | 'POST')[]
+  methods: readonly ('GET' | 'POST' | 'PUT')[]
   /** The names that the query may have. The router refuses repeated ones, and others unless they only bust caches. */
   parameters: readonly string[]
   /** The response ends when this settles. An HttpError becomes the answer. */
@@ -34,6 +34,8 @@ export interface PageFile {
 export interface HttpService {
   routes: readonly HttpRoute[]
   fallbacks: readonly HttpFallback[]
+  /** Checks the caller's token, and then serves the exchange. Rejects with an HttpError. */
+  admit?(exchange: Exchange, serve: () => Promise<void>): Promise<void>
   findCutOff?: () => CutOff | null
 }
 

@@ -32,8 +32,10 @@ export function checkName(name: unknown): string {
   )
 }
 
+export type GivenWebhook = { [Key in keyof WebhookSettings]?: unknown }
+
 /** Fills in the defaults. @throws IntegrationError */
-export function parseWebhook(given: { [Key in keyof WebhookSettings]?: unknown }): WebhookSettings {
+export function parseWebhook(given: GivenWebhook): WebhookSettings {
   const { topics, method = 'POST', headers = {}, reply = false } = given
   const url = parseUrl(given.url)
   const problem = checkPatterns(topics)
@@ -46,9 +48,10 @@ export function parseWebhook(given: { [Key in keyof WebhookSettings]?: unknown }
 
 function parseUrl(text: unknown): string {
   if (text === undefined) throw new IntegrationError('--topic, --method, --header and --reply need --webhook URL.')
-  const url = typeof text === 'string' && text.length <= URL_LENGTH_MAX && URL.canParse(text) ? new URL(text) : null
+  const isUrl = matches(text, /^\S+$/) && text.length <= URL_LENGTH_MAX && URL.canParse(text)
+  const url = isUrl ? new URL(text) : null
   if (url === null || !['http:', 'https:'].includes(url.protocol))
-    throw new IntegrationError('--webhook must be a URL that begins with https:// or http://.')
+    throw new IntegrationError('--webhook must be a URL that begins with https:// or http://, and has no spaces.')
   if (url.username !== '' || url.password !== '')
     throw new IntegrationError('--webhook must name no user or password: send them in a --header "Authorization".')
   url.hash = ''
@@ -72,7 +75,7 @@ function parseHeaders(headers: unknown): Record<string, string> {
 /** Reads the store's file. @throws IntegrationError */
 export function parseRecords(text: string): Integration[] {
   // The parser's error would quote the file.
-  const parsed = tryParseJson(text.replace(/^\uFEFF/, ''))
+  const parsed = tryParseJson(text.replace(/^\uFEFF/, ''), { structure: 1024 * 1024, depth: 8 })
   if (!isObject(parsed) || !Array.isArray(parsed.integrations))
     throw new IntegrationError('it is not JSON with "integrations"')
   const all = parsed.integrations.map(parseRecord)

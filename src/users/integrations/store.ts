@@ -12,11 +12,13 @@ import { createKeyPair } from '../../base/crypto/index.js'
 import { replaceFile } from '../../base/util/durable-file.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
-import { checkName, IntegrationError, parseRecords, parseWebhook } from './records.js'
-import type { Integration, Webhook, WebhookSettings } from './types.js'
+import { checkName, type GivenWebhook, IntegrationError, parseRecords, parseWebhook } from './records.js'
+import type { Integration, Webhook } from './types.js'
 
 export const TOKEN_PREFIX = 'hpt_'
 const INTEGRATIONS_MAX = 1000
+/** The progress of all webhooks must fit one value of the ledger store. */
+const WEBHOOKS_MAX = 200
 
 /** A token has 256 random bits, so a fast hash protects it, and the time of a lookup by hash reveals nothing. */
 const hashOf = (token: string): string => hash('sha256', token)
@@ -49,7 +51,7 @@ export class IntegrationStore {
       if (errorCodeOf(error) === 'ENOENT') return store
       const why = error instanceof IntegrationError ? error.message : errorCodeOf(error)
       throw new NodeError(
-        `${store.path} cannot be read (${why}). Repair it, or take it from a backup. If you move it away, the node runs without its integrations.`
+        `${store.path} cannot be read (${why}). It holds the keys of this node's integrations: repair it, or put a saved copy in its place.`
       )
     }
     return store
@@ -77,7 +79,7 @@ export class IntegrationStore {
   }
 
   /** @param seq the node's last ledger */
-  add(name: string, webhook: Partial<WebhookSettings> | undefined, seq: number): Promise<Issued> {
+  add(name: string, webhook: GivenWebhook | undefined, seq: number): Promise<Issued> {
     return this.#inTurn(async () => {
       checkName(name)
       if (this.#all.some((each) => each.name === name))
@@ -93,7 +95,7 @@ export class IntegrationStore {
   }
 
   /** Replaces the token and the webhook's secret, and those of the webhook's settings that are given. */
-  renew(name: string, changes: Partial<WebhookSettings> | undefined, seq: number): Promise<Issued> {
+  renew(name: string, changes: GivenWebhook | undefined, seq: number): Promise<Issued> {
     return this.#inTurn(async () => {
       const before = this.get(name)
       return await this.#issue(before, before, renewWebhook(before.webhook, changes, seq))
@@ -113,6 +115,8 @@ export class IntegrationStore {
     const token = createToken()
     const after: Integration = { ...user, tokenHash: hashOf(token), ...(webhook && { webhook }) }
     const all = before === undefined ? [...this.#all, after] : this.#all.map((each) => (each === before ? after : each))
+    if (all.filter((each) => each.webhook !== undefined).length > WEBHOOKS_MAX)
+      throw new IntegrationError(`A node may have ${WEBHOOKS_MAX} webhooks: remove one first.`)
     await this.#save(all, { after, ...(before && { before }) })
     return { integration: after, token }
   }
@@ -135,7 +139,7 @@ export class IntegrationStore {
   }
 }
 
-function renewWebhook(old: Webhook | undefined, changes: Partial<WebhookSettings> | undefined, seq: number) {
+function renewWebhook(old: Webhook | undefined, changes: GivenWebhook | undefined, seq: number) {
   if (old === undefined && changes === undefined) return undefined
   return { ...parseWebhook({ ...old, ...changes }), secret: createSecret(), afterSeq: old?.afterSeq ?? seq }
 }

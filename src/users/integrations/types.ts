@@ -56,8 +56,3 @@ export interface IntegrationRequest {
 
 /** The outcome, with the batch that the node signed last. */
 export type IntegrationOutcome = Outcome & Pick<Submission, 'user' | 'content' | 'signature'>
-
-export interface IntegrationRequests {
-  /** Runs a message as the integration's user, at most once for each key. It never rejects. */
-  send(integration: Integration, request: IntegrationRequest): Promise<IntegrationOutcome>
-}

@@ -57,6 +57,8 @@ export interface Refused {
   reason: string
   /** Set if the reason is an overload. */
   retryAfterMs?: number
+  /** For `key_reused`: the nonce of the batch that has run in this one's place, in hex. */
+  nonceThatRan?: string | undefined
 }
 
 /** This node cannot tell what became of the batch, or lacks its answers. Another node may know. */

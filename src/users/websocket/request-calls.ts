@@ -107,7 +107,7 @@ export class RequestCalls implements CallService {
       return void call.answer(encodeAnswers(outcome, advice))
     }
     const { code, reason, ...details } = outcome
-    call.refuse(code, reason, { ...details, timeMs: this.terms().timeMs })
+    call.refuse(code, reason, { ...details, nonceThatRan: undefined, timeMs: this.terms().timeMs })
   }
 }
 

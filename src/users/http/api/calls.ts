@@ -4,7 +4,8 @@
  *
  * Ledgers execute signed batches. A caller may send its own. For an unsigned request, the node signs a batch with a
  * one-time key that it derives from the Idempotency-Key (see one-time.ts). A retry with the same key, at any node,
- * therefore runs at most once, and gets the recorded answer.
+ * therefore runs at most once, and gets the recorded answer. For a caller with a token, it signs with the integration's
+ * key instead (see ../../integrations/batches.ts).
  */
 
 import { CodecError } from '../../../base/codec/error.js'
@@ -13,9 +14,11 @@ import { createKeyPair, type Signer, toHex } from '../../../base/crypto/index.js
 import type { PublicKey } from '../../../base/model/index.js'
 import { JOBS_RUNNING } from '../../../base/model/jobs.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
-import { LightSignal } from '../../../base/util/light-signal.js'
+import { LightSignal, type Signal } from '../../../base/util/light-signal.js'
+import type { IntegrationRequests } from '../../integrations/batches.js'
+import type { Integration, IntegrationRequest } from '../../integrations/types.js'
 import { ReadError } from '../../reads/types.js'
-import type { Answered } from '../../requests/types.js'
+import type { Answered, Outcome } from '../../requests/types.js'
 import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { afterOf } from './after.js'
@@ -72,15 +75,22 @@ export class HttpCalls {
   readonly #anonymousUsers = new BoundedMap<string, PublicKey>(REMEMBERED)
   readonly #seenSignatures = new BoundedMap<string, true>(REMEMBERED)
 
-  constructor(node: ApiNode) {
+  constructor(
+    node: ApiNode,
+    private readonly integrations?: IntegrationRequests
+  ) {
     this.#node = node
   }
 
-  /** Runs one message of a one-time user. The response gets the headers `Idempotency-Key` and `HP-Ledger`. */
+  /**
+   * Runs one message of the caller's integration, or else of a one-time user. The response gets the headers
+   * `Idempotency-Key` and `HP-Ledger`.
+   */
   async request(exchange: Exchange, message: Uint8Array, options: RequestOptions = {}): Promise<AnsweredBatch> {
     const { networkId, now } = this.#node
     const { signedOnly, inputBytes } = this.#node.facts()
-    if (signedOnly && !this.#node.invitesOneTimeUsers()) {
+    const { integration } = exchange
+    if (signedOnly && integration === undefined && !this.#node.invitesOneTimeUsers()) {
       const reason =
         'this network takes only signed requests: use a client library or `hp-p2p client --request`, or send a batch with HP-User and HP-Signature. ' +
         'To serve unsigned ones, its operators deploy a program with "onetimeusers": true'
@@ -91,6 +101,12 @@ export class HttpCalls {
       throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
     const { isRaw = false, wantsReceipts = false, fingerprint, remedy, key = createRetryKey(now(), false) } = options
     if (remedy === undefined) exchange.setHeader('Idempotency-Key', key.text)
+    if (integration !== undefined) {
+      const request = { message, isRaw, key, fingerprint, wantsReceipts }
+      return await exchange.shares.withPlace(integration.publicKey, 1, () =>
+        this.requestAs(exchange, integration, request, remedy)
+      )
+    }
     const submit: SubmitOnce = (expiryMs, isIdempotent, signer) => {
       const alike =
         isIdempotent || fingerprint === undefined
@@ -109,6 +125,21 @@ export class HttpCalls {
         ? this.#submitUndated(idempotentSignerOf(key), submit)
         : this.#submitDated(key.expiryMs, submit)
     )
+  }
+
+  /** Runs one message of an integration. The caller must hold a place of that user's. */
+  requestAs(
+    exchange: Exchange,
+    integration: Integration,
+    request: Omit<IntegrationRequest, 'origin' | 'signal'>,
+    repeat = `repeat it with the header "Idempotency-Key: ${request.key.text}"`
+  ): Promise<AnsweredBatch> {
+    return this.#await(exchange, repeat, (signal) => {
+      if (this.integrations === undefined) throw new Error('this node has no integrations')
+      // The token may have been revoked since it was checked.
+      exchange.ending.throwIfAborted()
+      return this.integrations.send(integration, { ...request, origin: exchange.address, signal })
+    })
   }
 
   #submitDated(expiryMs: number, submit: SubmitOnce): Promise<AnsweredBatch> {
@@ -169,10 +200,13 @@ export class HttpCalls {
   /**
    * Runs a read, and returns the contract's messages. The response gets the header `HP-Ledger`.
    *
-   * @param user a key that the caller has proven. Without it, the read runs as the address's anonymous user.
+   * @param user a key that the caller has proven. Without it, the read runs as the caller's integration, or else as the
+   * address's anonymous user.
    */
   async read(exchange: Exchange, message: Uint8Array, user?: PublicKey): Promise<Uint8Array[]> {
-    const reader = user ?? this.nobodyOf(exchange)
+    const reader = user ?? exchange.integration?.publicKey ?? this.nobodyOf(exchange)
+    // A download is a series of reads, and must end when its token is revoked.
+    if (exchange.integration !== undefined) exchange.ending.throwIfAborted()
     // Signed links get shared, so their reads are charged to the caller's address. Their holders could otherwise use up
     // the signer's quota.
     const payer = isLink(exchange) ? this.nobodyOf(exchange) : reader
@@ -191,17 +225,24 @@ export class HttpCalls {
     return this.#anonymousUsers.touch(address, () => createKeyPair().publicKey)
   }
 
+  /** @param batch this node has made or verified its signature */
+  #submit(exchange: Exchange, batch: SignedBatch, wantsReceipts: boolean, repeat: string): Promise<AnsweredBatch> {
+    const { user, content, signature, isOneTime = false } = batch
+    const origin = exchange.address
+    return this.#await(exchange, repeat, async (signal) => {
+      const submission = { user, content, signature, isOneTime, isVerified: true, wantsReceipts, origin, signal }
+      return { user, content, signature, ...(await this.#node.requests.submit(submission)) }
+    })
+  }
+
   /**
    * The wait continues if the caller disconnects. Disconnecting would otherwise free its slot while the batch is still
    * queued.
-   *
-   * @param batch this node has made or verified its signature
    */
-  async #submit(
+  async #await(
     exchange: Exchange,
-    { user, content, signature, isOneTime = false }: SignedBatch,
-    wantsReceipts: boolean,
-    repeat: string
+    repeat: string,
+    submit: (signal: Signal) => Promise<Outcome & SignedBatch>
   ): Promise<AnsweredBatch> {
     const waiting = new LightSignal()
     const timer = setTimeout(() => waiting.abort(), ANSWER_WAIT_MS)
@@ -210,20 +251,16 @@ export class HttpCalls {
     }
     exchange.ending.addEventListener('abort', interrupt)
     timer.unref()
-    const submission = {
-      user,
-      content,
-      signature,
-      isOneTime,
-      isVerified: true,
-      wantsReceipts,
-      origin: exchange.address,
-      signal: waiting
+    let outcome: Outcome & SignedBatch
+    try {
+      outcome = await submit(waiting)
+    } finally {
+      clearTimeout(timer)
+      exchange.ending.removeEventListener('abort', interrupt)
     }
-    const outcome = await this.#node.requests.submit(submission).finally(() => clearTimeout(timer))
     if (outcome.status === 'answered') {
       exchange.setHeader('HP-Ledger', outcome.seq)
-      return { user, content, signature, ...outcome }
+      return outcome
     }
     if (outcome.status !== 'unknown' || outcome.code !== 'cancelled') throw errorOfOutcome(outcome, repeat)
     const cause = outcome.reason === JOBS_RUNNING ? `, because ${JOBS_RUNNING}` : ''

@@ -62,6 +62,8 @@ class Api {
       throw badRequest('a read needs exactly one message: use GET /v1/read?message=..., or POST it as the body')
     const message = inQuery ?? (await exchange.body())
     const user = provenReader(exchange, this.node, message)
+    if (user !== undefined && exchange.integration !== undefined)
+      throw badRequest('a read has one user: send either the token, or a signed link')
     if (user !== undefined) exchange.shares.countUser(exchange.address, user)
     const read = async (...input: Uint8Array[]) =>
       Buffer.concat(await this.calls.read(exchange, Buffer.concat(input), user))

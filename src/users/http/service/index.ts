@@ -18,6 +18,10 @@ import type { UserInputs } from '../../../engine/replication/inputs/user-inputs.
 import type { Programs } from '../../../governance/deploy/programs.js'
 import { createEventsRoute } from '../../events/by-http.js'
 import type { EventService } from '../../events/types.js'
+import { IntegrationRequests, undatedKeysIn } from '../../integrations/batches.js'
+import type { IntegrationStore } from '../../integrations/store.js'
+import { Tokens } from '../../integrations/tokens.js'
+import { createUploadRoute } from '../../integrations/upload.js'
 import type { CutOff } from '../../reads/types.js'
 import type { Requests } from '../../requests/types.js'
 import type { Gateway } from '../../server/service/gateway.js'
@@ -29,7 +33,7 @@ import type { HttpFallback, HttpRoute, HttpService } from '../types.js'
 import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
 import { vouchFor } from './stand-ins.js'
-import { UndatedKeys } from './undated-keys.js'
+import { UNDATED_KEYS, UndatedKeys } from './undated-keys.js'
 import { createAdapterFallback } from './web-adapter.js'
 import { WritingReads } from './writing-reads.js'
 
@@ -43,13 +47,14 @@ export interface HttpParts extends ProgramParts {
   users: Pick<UserInputs, 'inputBytes' | 'batches'>
   gateway: Pick<Gateway, 'requestTerms'>
   requests: Requests
+  integrations: IntegrationStore
   subscriptions: EventService
   findCutOff: () => CutOff | null
   log: Logger
 }
 
 export function createHttpService(parts: HttpParts): HttpService {
-  const { config, networkId, ledgers, chain, users, requests, reads } = parts
+  const { config, networkId, ledgers, chain, users, requests, reads, integrations } = parts
   const program = new ProgramInForce(parts)
   const undatedKeys = new UndatedKeys(ledgers)
   const node: ApiNode = {
@@ -75,8 +80,18 @@ export function createHttpService(parts: HttpParts): HttpService {
     expiryOf: (user) => undatedKeys.expiryOf(user),
     now: () => users.batches.nowMs
   }
-  const calls = new HttpCalls(node)
-  const routes: HttpRoute[] = [...createApiRoutes(node, calls), createEventsRoute(parts.subscriptions, calls, node)]
+  // Integrations have a memory of their own, which strangers cannot fill.
+  const keysOfIntegrations = new UndatedKeys(ledgers, UNDATED_KEYS, (ledger) =>
+    undatedKeysIn(ledger, (user) => integrations.list().some(({ publicKey }) => publicKey === user))
+  )
+  const asIntegration = new IntegrationRequests(networkId, requests, keysOfIntegrations)
+  const tokens = new Tokens(integrations)
+  const calls = new HttpCalls(node, asIntegration)
+  const routes: HttpRoute[] = [
+    ...createApiRoutes(node, calls),
+    createEventsRoute(parts.subscriptions, calls, node),
+    createUploadRoute({ node, calls, requests: asIntegration })
+  ]
   const page = new PageFiles()
   const hasAdapter = () =>
     program.use(
@@ -91,5 +106,5 @@ export function createHttpService(parts: HttpParts): HttpService {
   }
   const adapter = createAdapterFallback(node, calls, hasAdapter, nameCaller, new WritingReads(parts.log))
   const fallbacks: HttpFallback[] = [files, adapter, deepLinks]
-  return { routes, fallbacks, findCutOff: parts.findCutOff }
+  return { routes, fallbacks, admit: (exchange, serve) => tokens.admit(exchange, serve), findCutOff: parts.findCutOff }
 }

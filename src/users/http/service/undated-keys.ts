@@ -55,14 +55,16 @@ const undatedBatchesIn = ({ inputs }: Ledger): [PublicKey, number][] =>
 
 /** Reads the stored ledgers only when a caller brings such a key, so other networks pay nothing. */
 export class UndatedKeys {
-  readonly #expiries: BoundedMap<PublicKey, number>
+  readonly #expiries: BoundedMap<string, number>
   /** The newest ledger that has been read. */
   #read = { seq: -1, timeMs: 0 }
   #reading: Promise<boolean> | null = null
 
+  /** @param keysIn lists the name and the expiry of each key that is to be remembered of a ledger */
   constructor(
     private readonly ledgers: SearchedLedgers,
-    private readonly limits = UNDATED_KEYS
+    private readonly limits = UNDATED_KEYS,
+    private readonly keysIn: (ledger: Ledger) => [string, number][] = undatedBatchesIn
   ) {
     this.#expiries = new BoundedMap(limits.count)
   }
@@ -72,21 +74,28 @@ export class UndatedKeys {
    * HttpError.
    */
   async expiryOf(user: PublicKey): Promise<number> {
-    const { stepMs, memoryMs, count, waitMs } = this.limits
+    const { stepMs } = this.limits
+    const { expiryMs, timeMs } = await this.find(user)
+    return expiryMs ?? Math.ceil(timeMs / stepMs) * stepMs + 1
+  }
+
+  /** Returns the expiry of a key's batch, if there is one up to the ledger of `timeMs`. Rejects with an HttpError. */
+  async find(name: string): Promise<{ expiryMs: number | undefined; timeMs: number }> {
+    const { memoryMs, count, waitMs } = this.limits
     let isWhole: boolean | undefined
     await within(
       waitMs,
       this.#catchUp().then((result) => (isWhole = result))
     )
-    const known = this.#expiries.get(user)
-    if (known !== undefined) return known
+    const { timeMs } = this.#read
+    const expiryMs = this.#expiries.get(name)
+    if (expiryMs !== undefined) return { expiryMs, timeMs }
     if (isWhole === undefined) throw cannotTell('it is still reading its ledgers')
     if (!isWhole) throw cannotTell('it lacks ledgers of the last hour')
-    const { timeMs } = this.#read
     const [oldest = 0] = this.#expiries.values()
     if (this.#expiries.size === count && oldest > timeMs - memoryMs)
       throw cannotTell(`the last hour has brought more than ${count} of them`)
-    return Math.ceil(timeMs / stepMs) * stepMs + 1
+    return { expiryMs, timeMs }
   }
 
   #catchUp(): Promise<boolean> {
@@ -109,7 +118,7 @@ export class UndatedKeys {
     const { memoryMs, pauseMs, count } = this.limits
     const tip = await ledgers.header(ledgers.tip().seq)
     if (tip === null) return false
-    const found: [PublicKey, number][] = []
+    const found: [string, number][] = []
     let header = tip
     let ageMs = 0
     while (header.seq > this.#read.seq && header.taken !== undefined && ageMs <= memoryMs && found.length < count) {
@@ -119,12 +128,12 @@ export class UndatedKeys {
       if (before.taken?.hash !== header.taken.hash) {
         const stored = await ledgers.get(header.seq)
         if (stored === null) return false
-        for (const each of undatedBatchesIn(stored.ledger)) found.push(each)
+        for (const each of this.keysIn(stored.ledger)) found.push(each)
       }
       ageMs += Math.min(pauseMs, header.timeMs - before.timeMs)
       header = before
     }
-    for (const [user, expiryMs] of found.reverse()) this.#expiries.set(user, expiryMs)
+    for (const [name, expiryMs] of found.reverse()) this.#expiries.set(name, expiryMs)
     this.#read = { seq: tip.seq, timeMs: tip.timeMs }
     return true
   }

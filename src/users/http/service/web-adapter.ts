@@ -5,6 +5,7 @@
  *   for each part. An unsigned one goes through consensus if the option `writes` names its path, or if the read has
  *   changed the state (writing-reads.ts).
  * - Any other unsigned request is signed by the node for a one-time user, and goes through consensus.
+ * - With an integration's token, both run as that user. The token stays at this node.
  * - A request with credentials has a signed batch as its body, which is submitted unchanged.
  *
  * Headers are filtered in both directions, since neither the caller nor the program is trusted. protocols/adapters.md
@@ -135,6 +136,7 @@ function readMessage(bytes: Uint8Array): HttpRequest {
 function toRequest(exchange: Exchange, method: string, body: Buffer, without = ''): HttpRequest {
   const headers = pairUp(exchange.request.rawHeaders)
     .filter(([name]) => isFromCallers(name) && name !== without)
+    .filter(([name]) => name !== 'authorization' || exchange.integration === undefined)
     // The node has unpacked such a body.
     .filter(([name, value]) => !isGzip({ [name]: value }))
   return { method, target: targetOf(exchange), headers, body }
@@ -213,7 +215,7 @@ async function finishRead(
     method,
     headers: given.headers,
     isSigned,
-    isSignedOnly: node.facts().signedOnly && !node.invitesOneTimeUsers(),
+    isSignedOnly: node.facts().signedOnly && exchange.integration === undefined && !node.invitesOneTimeUsers(),
     isLarge: measureOutput(encodeResponse(first)) > roomForAnswer(),
     leftBytes: budget.left
   })

@@ -236,7 +236,7 @@ export class RequestService implements Requests, LedgerListener {
       return
     }
     if (place.idempotent?.nonce !== waiter.idempotent?.nonce) {
-      waiter.end(keyReused(seq))
+      waiter.end(keyReused(seq, place.idempotent?.nonce))
       return
     }
     const answered: Answered = { status: 'answered', seq, answers: answers.answersOf(place) }
@@ -324,9 +324,10 @@ const OVERDRAWN = 'this address has repeated too many requests that were already
 const TOO_MANY_COPIES =
   "the request took effect, but its batch is too large for each request to get the user's whole output: await each answer"
 
-const keyReused = (seq: number): Outcome => ({
+const keyReused = (seq: number, nonceThatRan: string | undefined): Outcome => ({
   status: 'refused',
   code: 'key_reused',
+  nonceThatRan,
   reason: `a request with this key has run in ledger ${seq}, and this one differs from it and will never run: repeat that one unchanged for its answer, and use a new key only for a new request`
 })
 

@@ -22,7 +22,10 @@ it('the description has exactly the routes, methods and parameters of a node', a
     return [path, Object.keys(operations).sort(), [...names].sort()]
   })
   // No route is called, so the parts of the node can be missing.
-  const { routes } = createHttpService({ config: { dir: '/', keys: {} } } as HttpParts)
+  const { routes } = createHttpService({
+    config: { dir: '/', keys: {} },
+    integrations: { onChange() {} }
+  } as unknown as HttpParts)
   const served = routes.map(({ path, methods, parameters }) => [
     path,
     methods.map((method) => method.toLowerCase()).sort(),

@@ -1,0 +1,33 @@
+/** The messages of an upload, as protocols/files.md describes them. Browsers load this file. */
+
+export const UPLOAD = {
+  /** Larger pieces would make the other requests of their ledgers wait. */
+  pieceBytes: 1024 * 1024,
+  /** Room for the heads of a step and its batch. */
+  headBytes: 512,
+  /** How often a step is tried, with pauses that double. */
+  attempts: 5,
+  pauseMs: 250
+}
+
+export const NO_UPLOADS =
+  'the contract takes no uploads: it needs the option `mayUpload`, and a library for Node.js or Python that is newer than release 0.3'
+/** With this error, a library that knows no uploads fails on the first byte of a step. */
+export const NOT_TEXT = 'the message is not UTF-8'
+
+function join(head: Uint8Array, body: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(head.length + body.length)
+  bytes.set(head)
+  bytes.set(body, head.length)
+  return bytes
+}
+
+/** @param step the verb and its number, such as `piece 0` */
+export function encodeStep(key: string, step: string, body: Uint8Array = new Uint8Array()): Uint8Array {
+  return join(Uint8Array.of(0xff, ...new TextEncoder().encode(`hp-upload/1 ${key} ${step}\n`)), body)
+}
+
+/** The body of the step `begin`. */
+export function encodeAbout(name: string, type: string, message: Uint8Array): Uint8Array {
+  return join(new TextEncoder().encode(`${name.replace(/\n/g, ' ')}\n${type.replace(/\n/g, ' ')}\n`), message)
+}

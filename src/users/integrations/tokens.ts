@@ -1,0 +1,79 @@
+/**
+ * Authenticates an HTTP caller by an integration's token, on every path and before any handler.
+ *
+ * An adapted server's requests go into the ledgers with their headers, where every peer reads them. So a request that
+ * holds a token anywhere in its head either runs as that integration, without the header, or is refused. That covers
+ * the tokens of other nodes too, which a misdirected call would bring.
+ */
+import { badRequest, HttpError } from '../http/errors.js'
+import type { Exchange } from '../http/exchange.js'
+import { API_PREFIX } from '../http/types.js'
+import { type IntegrationStore, TOKEN_PREFIX } from './store.js'
+import type { Integration } from './types.js'
+
+const WHOLE_TOKEN = new RegExp(`${TOKEN_PREFIX}[0-9a-f]{64}`, 'i')
+/** Also a token that is cut off, quoted, or sent with another scheme. */
+const MEANS_TOKEN = new RegExp(`(^|[\\s"'<])${TOKEN_PREFIX}`, 'i')
+/** What a script sends if its variable is empty, or holds the webhook's secret. */
+const LOST_TOKEN = /^bearer( +(null|undefined|None|whsec_.*))?$/i
+const FORM = 'send it once, and only as "Authorization: Bearer TOKEN"'
+
+export function badToken(reason: string): HttpError {
+  return new HttpError(401, 'bad_token', reason, { headers: { 'WWW-Authenticate': 'Bearer error="invalid_token"' } })
+}
+
+/** `curl -u` and many tools put a token into Basic authentication. */
+function hidesToken(value: string): boolean {
+  const [, encoded] = /^basic +(\S+)$/i.exec(value) ?? []
+  return WHOLE_TOKEN.test(encoded === undefined ? value : Buffer.from(encoded, 'base64').toString('latin1'))
+}
+
+export class Tokens {
+  /** The exchanges that are being served, with the integration for which each runs. */
+  readonly #open = new Set<Exchange>()
+
+  constructor(private readonly store: Pick<IntegrationStore, 'findByToken' | 'list' | 'onChange'>) {
+    store.onChange(({ before }) => {
+      for (const exchange of this.#open)
+        if (exchange.integration === before) exchange.interrupt(badToken('this token has just been revoked'))
+    })
+  }
+
+  /** Runs `serve` with the exchange's integration set, if it has a token. Rejects with an HttpError. */
+  async admit(exchange: Exchange, serve: () => Promise<void>): Promise<void> {
+    exchange.integration = this.#authenticate(exchange)
+    if (exchange.integration === undefined) return await serve()
+    this.#open.add(exchange)
+    await serve().finally(() => this.#open.delete(exchange))
+  }
+
+  #authenticate(exchange: Exchange): Integration | undefined {
+    const { rawHeaders, url = '' } = exchange.request
+    const given = exchange.header('authorization')
+    const isMeant = given !== undefined && MEANS_TOKEN.test(given)
+    // Of several Authorization lines, `header` gives only the first, while an adapted server would get all.
+    const lines = exchange.request.headersDistinct.authorization ?? []
+    const holders = rawHeaders.filter(hidesToken).length
+    const isMisplaced = isMeant
+      ? lines.length > 1 || holders > 1
+      : holders > 0 || lines.some((line) => MEANS_TOKEN.test(line))
+    if (isMisplaced || WHOLE_TOKEN.test(url))
+      throw badToken(`this request has an integration's token in a wrong place: ${FORM}`)
+    if (!isMeant) {
+      const isLost =
+        LOST_TOKEN.test(given ?? '') && exchange.path.startsWith(API_PREFIX) && this.store.list().length > 0
+      if (!isLost) return undefined
+      throw badToken(`Authorization has no token after "Bearer": an integration's token begins with ${TOKEN_PREFIX}`)
+    }
+    const [, token] = /^bearer +(\w+)$/i.exec(given) ?? []
+    if (token === undefined) throw badToken(`this is an integration's token in a wrong form: ${FORM}`)
+    const integration = this.store.findByToken(token)
+    if (integration === undefined)
+      throw badToken(
+        'this node knows no such token. A token works only at the node that has made it, until it is renewed or removed: see `hp-p2p integration ls` there'
+      )
+    if (exchange.header('hp-user') !== undefined || exchange.header('hp-signature') !== undefined)
+      throw badRequest('a request has one user: send either the token, or HP-User and HP-Signature')
+    return integration
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * The route `PUT /v1/upload/{name}`, which stores its body as a file of the contract. It sends the same steps as the
+ * client library (protocols/files.md), but reads a stream: it holds one piece, and reads the next when a ledger has
+ * stored that.
+ *
+ * Only the last step runs the contract's handler, so only that one gets the caller's Idempotency-Key. Its fingerprint
+ * covers the whole file. Each attempt is an upload of its own, so the bytes of two attempts never mix, and the handler
+ * runs for just one of them.
+ */
+import { createHash, randomBytes } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
+import { encodeAbout, encodeStep, NO_UPLOADS, NOT_TEXT, UPLOAD } from '../../base/codec/upload-steps.js'
+import { saysBehindJobs } from '../../base/model/stop.js'
+import { tryParseJson } from '../../base/util/json.js'
+import { LightSignal } from '../../base/util/light-signal.js'
+import { contractError, sendAnswer } from '../http/api/answers.js'
+import type { HttpCalls } from '../http/api/calls.js'
+import { createRetryKey, parseRetryKey } from '../http/api/one-time.js'
+import type { ApiNode } from '../http/api/types.js'
+import { badRequest, HttpError } from '../http/errors.js'
+import type { Exchange } from '../http/exchange.js'
+import { mediaTypeOf } from '../http/pages.js'
+import { API_PREFIX, type HttpRoute } from '../http/types.js'
+import type { IntegrationRequests } from './batches.js'
+import { badToken } from './tokens.js'
+import type { Integration } from './types.js'
+
+const FOLDER = `${API_PREFIX}upload/`
+/** After these, a step that may run twice is sent again. */
+const TRANSIENT = [409, 410, 503, 504]
+
+interface Parts {
+  node: Pick<ApiNode, 'facts' | 'now' | 'readsFrames'>
+  calls: Pick<HttpCalls, 'requestAs'>
+  requests: IntegrationRequests
+}
+
+interface Offer {
+  size: number
+  message: Uint8Array
+  /** The name, the type and the message. */
+  about: Uint8Array
+}
+
+const noUploads = (): HttpError => new HttpError(422, 'no_uploads', NO_UPLOADS)
+
+export function createUploadRoute(parts: Parts): HttpRoute {
+  return {
+    path: `${FOLDER}{name}`,
+    methods: ['PUT'],
+    parameters: ['message'],
+    handle: async (exchange) => {
+      const { integration } = exchange
+      if (integration === undefined)
+        throw badToken('an upload needs "Authorization: Bearer TOKEN": `hp-p2p integration add` makes a token')
+      const offer = readOffer(exchange)
+      const most = parts.node.facts().inputBytes - UPLOAD.headBytes
+      if (offer.about.length > most)
+        throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
+      const given = exchange.header('idempotency-key')
+      const { text } = given === undefined ? createRetryKey(parts.node.now(), false) : parseRetryKey(given)
+      exchange.setHeader('Idempotency-Key', text)
+      const upload = new Upload(parts, exchange, integration, offer)
+      await exchange.shares.withPlace(integration.publicKey, 1, () => upload.run(text))
+    }
+  }
+}
+
+function readOffer(exchange: Exchange): Offer {
+  if (!/^(identity)?$/i.test(exchange.header('content-encoding') ?? ''))
+    throw new HttpError(415, 'encoded_body', 'an upload is stored as it is sent: leave out Content-Encoding')
+  const length = exchange.header('content-length') ?? ''
+  if (!/^\d{1,15}$/.test(length))
+    throw new HttpError(411, 'length_required', 'an upload needs Content-Length: send a file, and not a pipe')
+  const [inHeader, inQuery] = [exchange.header('hp-message'), exchange.parameters.get('message')]
+  if (inHeader !== undefined && inQuery !== undefined)
+    throw badRequest('an upload has one message: send either HP-Message or ?message=')
+  const message = inQuery ?? Buffer.from(inHeader ?? '', 'latin1')
+  const name = decodeName(exchange.path.slice(FOLDER.length)) || 'file'
+  // curl names no type for -T, and that of a form for --data-binary.
+  const named = exchange.header('content-type')?.replace(/^application\/x-www-form-urlencoded$/, '')
+  const type = named || mediaTypeOf(name).replace(/;.*/, '')
+  if (/^multipart\/form-data/i.test(type))
+    throw badRequest('the body must be the file itself, and not a form: use curl -T FILE')
+  return { size: Number(length), message, about: encodeAbout(name, type, message) }
+}
+
+function decodeName(escaped: string): string {
+  try {
+    return decodeURIComponent(escaped)
+  } catch {
+    throw badRequest("the file's name must be percent-encoded UTF-8: write a percent sign as %25")
+  }
+}
+
+class Upload {
+  readonly #key = randomBytes(16).toString('hex')
+  /** True while the contract may hold bytes of this upload that nothing will complete. */
+  #needsCancel = false
+
+  constructor(
+    private readonly parts: Parts,
+    private readonly exchange: Exchange,
+    private readonly integration: Integration,
+    private readonly offer: Offer
+  ) {}
+
+  async run(idempotencyKey: string): Promise<void> {
+    const { exchange, integration, offer } = this
+    const { calls, requests } = this.parts
+    try {
+      // A repetition is read only to compare it.
+      const fingerprint = await this.#readFile(!(await requests.hasTaken(integration, idempotencyKey)))
+      // An upload may take longer than a dated key lives, so every key counts as one without a time.
+      const key = { text: idempotencyKey, expiryMs: null }
+      const end = { message: encodeStep(this.#key, 'end 0', offer.message), isRaw: false, key, fingerprint }
+      const { answers } = await calls.requestAs(exchange, integration, end)
+      const [answer = null] = answers
+      this.#needsCancel &&= answer?.kind === 'error'
+      await sendAnswer(exchange, answer)
+    } catch (error) {
+      // Only the last step can leave the outcome unknown, and it may still run.
+      if (this.#needsCancel && error instanceof HttpError && error.details.effect !== 'unknown') this.#cancel()
+      throw error
+    }
+  }
+
+  /** Reads the body, and returns the upload's fingerprint. */
+  async #readFile(isStored: boolean): Promise<Buffer> {
+    const { size, about } = this.offer
+    const { node } = this.parts
+    if (isStored) await this.#begin()
+    const hash = createHash('sha256').update(`upload ${size} `).update(about)
+    const pieceBytes = Math.max(1, Math.min(UPLOAD.pieceBytes, node.facts().inputBytes - UPLOAD.headBytes))
+    let offset = 0
+    for await (const piece of this.exchange.pieces(pieceBytes)) {
+      hash.update(piece)
+      if (isStored && (await this.#send(`piece ${offset}`, piece)) !== offset + piece.length)
+        throw new HttpError(502, 'bad_response', 'the contract has not stored a piece of the file: upload it again')
+      offset += piece.length
+    }
+    return hash.digest()
+  }
+
+  async #begin(): Promise<void> {
+    if (!(await this.parts.node.readsFrames())) throw noUploads()
+    this.#needsCancel = true
+    const received = await this.#send(`begin ${this.offer.size}`, this.offer.about).catch((error: unknown) => {
+      if (!(error instanceof HttpError) || error.code !== 'contract_error') throw error
+      this.#needsCancel = false
+      throw error.message === NOT_TEXT ? noUploads() : error
+    })
+    this.#needsCancel = received === 0
+    if (received !== 0) throw noUploads()
+  }
+
+  /** Sends a step that may run twice, and returns how many bytes the contract says that it has. */
+  async #send(step: string, body: Uint8Array): Promise<unknown> {
+    const { exchange, integration } = this
+    const message = encodeStep(this.#key, step, body)
+    for (let attempt = 1; ; attempt++) {
+      const isLast = attempt === UPLOAD.attempts
+      const request = { message, isRaw: false, key: createRetryKey(this.parts.node.now(), false) }
+      const answered = await this.parts.calls.requestAs(exchange, integration, request).catch((error: unknown) => {
+        if (!(error instanceof HttpError) || !TRANSIENT.includes(error.status)) throw error
+        return { code: error.code }
+      })
+      if ('answers' in answered) {
+        const [answer = null] = answered.answers
+        const wasRun = answered.notRunFrom === undefined && (answer === null || !saysBehindJobs(answer))
+        if (answer?.kind !== 'error')
+          return Object(tryParseJson(Buffer.from(answer?.payload ?? []).toString())).received
+        if (wasRun) throw contractError(answer.payload)
+      }
+      exchange.ending.throwIfAborted()
+      if (isLast) {
+        const reason = `no ledger has stored the next piece of the file (${'code' in answered ? answered.code : 'busy'}): upload it again`
+        throw new HttpError(503, 'busy', reason, { retryAfterMs: 1000 })
+      }
+      await delay(UPLOAD.pauseMs * 2 ** (attempt - 1))
+    }
+  }
+
+  /** The caller may have gone, so this waits on its own, until the step expires. If it fails, the contract drops the upload later. */
+  #cancel(): void {
+    const { node, requests } = this.parts
+    const [message, key] = [encodeStep(this.#key, 'cancel 0'), createRetryKey(node.now(), false)]
+    const signal = new LightSignal()
+    requests
+      .send(this.integration, { message, isRaw: false, key, origin: this.exchange.address, signal })
+      .catch(() => {})
+  }
+}
