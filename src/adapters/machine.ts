@@ -30,7 +30,7 @@ const record = Buffer.allocUnsafeSlow(8192)
  * Reads a file that /proc makes in one piece, such as a thread's status. Each page needs dozens of them, and
  * `readFileSync` would add two calls and two large buffers to each.
  */
-function readRecord(path: string): string {
+export function readRecord(path: string): string {
   let fd: number | undefined
   try {
     fd = fs.openSync(path, 'r')

@@ -21,6 +21,8 @@ const NEVER_WRITES = /CompilerThre/
 export class Quiet {
   /** The threads that have been busy for a whole wait, each with its `runs` when the last wait began. */
   readonly #restless = new Map<string, string>()
+  /** What the last poll has found. */
+  threads: Thread[] = []
 
   /**
    * @param pids lists the program's processes
@@ -69,10 +71,10 @@ export class Quiet {
   }
 
   #sample(): Map<string, Thread> {
-    const threads = listThreads(this.pids()).filter(
+    this.threads = listThreads(this.pids()).filter(
       ({ id, name }) => !this.#restless.has(id) && !NEVER_WRITES.test(name)
     )
-    return new Map(threads.map((thread) => [thread.id, thread]))
+    return new Map(this.threads.map((thread) => [thread.id, thread]))
   }
 }
 

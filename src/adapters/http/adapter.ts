@@ -24,6 +24,7 @@ import {
   parseRequest,
   parseResponse,
   SAFE_METHODS,
+  SAVES_LATE,
   WRITES
 } from './message.js'
 import { ReadServer } from './reader.js'
@@ -72,8 +73,13 @@ export class HttpAdapter {
     if (readOnly) this.#reader.noteState(version, running.facts?.changed)
     const given = readRequest(message.bytes)
     const isHead = readOnly && given.method === 'GET' && headerOf(given.headers, AS_HEAD[0]) === AS_HEAD[1]
-    const requestWith = (last: Header): HttpRequest => {
-      const agreed: Header[] = [['hp-user', user], ['hp-time', String(ledger.time)], ['hp-ledger', ledger.hash], last]
+    const requestWith = (...last: Header[]): HttpRequest => {
+      const agreed: Header[] = [
+        ['hp-user', user],
+        ['hp-time', String(ledger.time)],
+        ['hp-ledger', ledger.hash],
+        ...last
+      ]
       return {
         ...given,
         ...(isHead && { method: 'HEAD' }),
@@ -93,7 +99,8 @@ export class HttpAdapter {
     this.#budget ??= new LedgerBudget(this.#requestsMax)
     const refusal = this.#budget.admit(user)
     if (refusal !== null) return toAnswer(ownResponse(503, refusal, ['retry-after', '1']))
-    const request = requestWith(['hp-request', String(this.#budget.requests)])
+    const late = headerOf(given.headers, SAVES_LATE[0]) === undefined ? [] : [SAVES_LATE]
+    const request = requestWith(['hp-request', String(this.#budget.requests)], ...late)
     const visitor = this.#visitor && (await this.#visitor)
     const response = await this.#writer.serve(visitor?.addTo(request) ?? request, user, this.#budget)
     visitor?.take(given.target, parseResponse(response))

@@ -45,5 +45,15 @@ function covers(entry: string, { path, table }: Change): boolean {
   return names.length === wanted.length && names.every((name, at) => matches(wanted[at] as string, name))
 }
 
+/**
+ * True if this text of a request spells the changed path, from the name on that the entry matches. A user has then chosen that
+ * name. A server's own logs and caches have names that its callers do not know.
+ */
+export function isNamedIn(text: string, entry: string, { path }: Change): boolean {
+  const names = path.split('/')
+  const first = entry.endsWith('/') ? names.findIndex((name) => matches(entry.slice(0, -1), name)) : -1
+  return text.includes(names.slice(first).join('/'))
+}
+
 export const findEntry = (list: readonly string[], change: Change): string | undefined =>
   list.find((entry) => covers(entry, change))

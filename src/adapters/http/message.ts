@@ -37,6 +37,12 @@ export const STARTING: Header = ['hp-adapter', 'starting']
 export const WRITES: Header = ['hp-adapter', 'writes']
 
 /**
+ * The read server adds this to a refusal if the read has saved by a timer. The node copies it into the request, whose ledger
+ * then waits for that save as for one of a POST.
+ */
+export const SAVES_LATE: Header = ['hp-saves-late', '1']
+
+/**
  * The node asks for HEAD in a read by a GET with this header. Older adapters drop it, and their GET tells the length of the
  * body, which their HEAD would not.
  */

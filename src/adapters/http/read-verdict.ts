@@ -2,19 +2,22 @@
  * Decides whether a read's answer may go to its caller, and tells that to the node in headers.
  *
  * Invariant: the answer of a read that has changed the state never leaves the adapter, unless the project has declared
- * that change disposable. A read whose server is still at work counts as one that has. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
- * ordinary request.
+ * that change disposable. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
+ * ordinary request. A read whose server is still at work gets a ledger too, if it can have one.
  *
  * The exception is a program that was deployed with release 0.6 or earlier, until it sets `disposable`. Its signed reads,
  * its large downloads and its pages that write beside the code can have no ledger, and would fail for a counter or a
  * prolonged session. They keep their answers.
  */
-import { type Change, findEntry, nameOf } from './disposable.js'
+import { unescape as decode } from 'node:querystring'
+import { type Change, DEFAULT_DISPOSABLE, findEntry, isNamedIn, nameOf } from './disposable.js'
 import { headerOf } from './headers.js'
-import { type Header, type HttpResponse, WRITES } from './message.js'
+import { type Header, type HttpRequest, type HttpResponse, WRITES } from './message.js'
 
 export const WROTE = 'hp-wrote'
 export const DROPPED = 'hp-dropped'
+/** These show no page, so nobody needs their cookies. Monitors and link checkers send many. */
+export const WITHOUT_PAGE = ['HEAD', 'OPTIONS', 'TRACE']
 /** What a read's log line names in place of an entry of `disposable`, if a `!` has kept it from a ledger. */
 const EXCEPTION = 'an exception in "writes"'
 const OLD_RULES = 'the rules of release 0.6'
@@ -38,19 +41,33 @@ export interface ReadFacts {
   isInherited?: boolean
   /** The project has written the list itself. Any other list may match the names that users give their files. */
   isOwnList?: boolean
+  request?: Pick<HttpRequest, 'target' | 'body'>
 }
 
-export type Verdict = { needsLedger: true; written: string[] } | { needsLedger: false; droppedBy: string[] }
+export type Verdict =
+  /** `isInDoubt`: no write has been seen. The answer may go to a caller who can have no ledger. */
+  { needsLedger: true; written: string[]; isInDoubt: boolean } | { needsLedger: false; droppedBy: string[] }
+
+/** In a query, a plus may stand for a space. */
+function textOf({ target, body }: Pick<HttpRequest, 'target' | 'body'>): string {
+  return [decode(target), decode(target.replaceAll('+', ' ')), body.toString()].join('\n')
+}
 
 export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Verdict {
-  const entries = facts.changes.map((change) =>
-    change.isRemoved && !facts.isOwnList ? undefined : findEntry(disposable, change)
-  )
+  const asked = facts.request === undefined || facts.changes.length === 0 ? '' : textOf(facts.request)
+  const entries = facts.changes.map((change) => {
+    const entry = findEntry(disposable, change)
+    if (facts.isOwnList || entry === undefined) return entry
+    return change.isRemoved || (DEFAULT_DISPOSABLE.includes(entry) && isNamedIn(asked, entry, change))
+      ? undefined
+      : entry
+  })
   const strays = facts.stray === null ? [] : [facts.stray]
   const written = [...strays, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
-  const mayHaveWritten = written.length > 0 || facts.isBusy || (facts.hasReadOnlyFiles && facts.status >= 500)
+  const hasWritten = written.length > 0 || (facts.hasReadOnlyFiles && facts.status >= 500)
+  const mayHaveWritten = hasWritten || (facts.isBusy && !facts.isLarge)
   const staysRead = facts.isExcepted || (facts.isInherited && (facts.isLarge || strays.length > 0))
-  if (mayHaveWritten && !staysRead) return { needsLedger: true, written }
+  if (mayHaveWritten && !staysRead) return { needsLedger: true, written, isInDoubt: !hasWritten }
   const rule = facts.isExcepted ? EXCEPTION : OLD_RULES
   const dropped = facts.isInherited ? strays : []
   const droppedBy = [...entries.map((entry) => entry ?? rule), ...dropped.map(() => rule)]

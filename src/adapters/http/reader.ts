@@ -4,13 +4,15 @@
  * ledger (read-verdict.ts), and `#answer` acts on that.
  *
  * Reads run one at a time, and each is judged once the server is quiet (../quiet.ts). So whatever has been written since the
- * last one was written by that read. If the server stays busy, the read is left to a ledger.
+ * last one was written by that read. If the server stays busy, the read is left to a ledger. A short timer that the read has
+ * set is awaited (read-timers.ts).
  *
  * Before each read, the copy is brought up to date. SQLite databases are refreshed while the server is paused, because
  * SQLite notices such a change. After any other change the server restarts, because it may have cached the file, unless
  * passing-writes.ts finds that it has not, or the option `keepreader` says so.
  */
 import { dirname } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { nextFileTime } from '../changes.js'
 import type { Entries } from '../files.js'
 import { LocalFiles } from '../local.js'
@@ -24,10 +26,11 @@ import { type Change, findEntry, nameOf } from './disposable.js'
 import { exchange, type Miss, type Received } from './exchange.js'
 import type { Write } from './folder-watch.js'
 import { MappedFiles } from './mapped-files.js'
-import { type Header, type HttpRequest, STARTING, WRITES } from './message.js'
+import { FIRST_PART, type Header, type HttpRequest, SAVES_LATE, STARTING, WRITES } from './message.js'
 import { NewCookies } from './new-cookies.js'
 import { fetchPart, type Part, type Send } from './parts.js'
 import { keepsAccessTimes, PassingWrites } from './passing-writes.js'
+import { ReadTimers } from './read-timers.js'
 import {
   DROPPED,
   describeWrites,
@@ -36,6 +39,7 @@ import {
   encodeNewCookie,
   judgeRead,
   type ReadFacts,
+  WITHOUT_PAGE,
   WROTE
 } from './read-verdict.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
@@ -63,12 +67,14 @@ const CLASH_MS = 60_000
 const NO_PORT = 'without a sandbox, reads need a server that starts on the port in the variable PORT: send a request'
 const STILL_STARTING = "the server is starting: ask again. If that lasts, the node's log/reads has its last lines"
 const STAYS_BUSY =
-  'The server stays busy after a read, which therefore takes a ledger. Turn its background work off, or list the paths that never write after a "!" in "writes".'
+  'The server stays busy after a read, which therefore takes a ledger. One that can have none loses what it saves later. Turn its background work off, or list the paths that never write after a "!" in "writes".'
 const NEEDS_LEDGER = 'this request changes the state, which a read cannot: send a request'
 const TOO_LARGE = 'this request needs a ledger, and its response is too large for one'
 
 /** The empty `WROTE` keeps these ledgers within the node's budget, from which only the paths of `writes` are exempt. */
 const refuseForPort = (): Buffer => ownResponse(405, NO_PORT, WRITES, encodeNames(WROTE, []))
+
+type Findings = Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'>
 
 export class ReadServer {
   readonly #copy: StateCopy
@@ -76,6 +82,7 @@ export class ReadServer {
   readonly #local: LocalFiles
   readonly #disposable: readonly string[]
   readonly #cookies = new NewCookies()
+  readonly #timers = new ReadTimers()
   #server: WebServer | null = null
   /** These two exist once the server has started. */
   #mapped: MappedFiles | null = null
@@ -151,14 +158,16 @@ export class ReadServer {
       server.address ? await exchange(server.address, asked, timeout * 1000, { filter }) : 'broken'
     this.#last = request
     this.#cleanAtMs = null
+    await this.#timers.beginRead(server)
     const beganMs = performance.now()
     const part = await fetchPart(send, request, cursor)
     if (part === 'changed') return ownResponse(409, 'the response has changed since its first part: ask again')
     // A repetition must be likely to end in its time, and that must end before the node's limit for the read.
     const nowMs = performance.now()
     const mayRepeat = nowMs - beganMs < this.#repeatMs / 2 && nowMs < endMs
-    const result =
-      typeof part === 'string' ? part : await this.#answer(server, request, part, { mayRepeat, leftMs: endMs - nowMs })
+    // The wait for a busy server was in vain at the first part already.
+    const leftMs = this.#wasBusy && (cursor ?? FIRST_PART) !== FIRST_PART ? null : endMs - nowMs
+    const result = typeof part === 'string' ? part : await this.#answer(server, request, part, { mayRepeat, leftMs })
     if (typeof result === 'string') await this.stop()
     if (result === 'broken' && wasListening) return await this.serve(request, version, cursor)
     return typeof result === 'string' ? ownResponse(...describeMiss(result, timeout)) : result
@@ -169,6 +178,7 @@ export class ReadServer {
     await this.#server?.kill()
     this.#server = null
     this.#last = null
+    this.#timers.forgetThreads()
     this.#isMirrorChanged = this.#wasBusy = false
     this.#mapped = null
     this.#passing = null
@@ -189,9 +199,12 @@ export class ReadServer {
   }
 
   /** Finds what the server has changed since the last call. */
-  async #observe(server: WebServer, waitMs = SETTLE_MS): Promise<Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'>> {
+  async #observe(server: WebServer, waitMs = SETTLE_MS): Promise<Findings> {
+    return await this.#scan(server, !(await server.settle(waitMs)))
+  }
+
+  async #scan(server: WebServer, isBusy: boolean): Promise<Findings> {
     const copy = this.#copy
-    const isBusy = !(await server.settle(waitMs))
     this.#mapped?.stampWritten(copy.watch.usesEvents)
     this.#isMirrorChanged ||= this.#mirror.isChanged()
     const stray = this.#isMirrorChanged ? this.#mirror.collect(() => server.pids()) : null
@@ -213,23 +226,48 @@ export class ReadServer {
     return { changes, stray, isBusy }
   }
 
+  /** @param leftMs of the read's time, or null if the server is not worth a wait */
+  async #judge(server: WebServer, request: HttpRequest, { response, header }: Part, leftMs: number | null) {
+    const isExcepted = isExceptedPath(this.options.writes, request.target)
+    // A large response has no ledger to fall back on, and an excepted path needs no verdict.
+    const usualMs = Math.max(SETTLE_MS, Math.min(header === null ? VERDICT_MS : Infinity, leftMs ?? 0))
+    const waitMs = !this.#wasBusy ? usualMs : isExcepted || leftMs === null ? 0 : SETTLE_MS
+    const endMs = performance.now() + usualMs
+    const isBusy = !(await server.settle(waitMs))
+    // A timer that ran out between the scan and this look would be in neither.
+    const dueMs = this.#timers.endRead(server, endMs)
+    const facts: ReadFacts = {
+      ...(await this.#scan(server, isBusy)),
+      request,
+      status: response.status,
+      isExcepted,
+      isInherited: this.options.inherited !== undefined,
+      isLarge: header !== null,
+      isOwnList: this.options.disposable !== undefined,
+      hasReadOnlyFiles: this.#copy.links.size > 0
+    }
+    let verdict = judgeRead(facts, this.#disposable)
+    const awaitsTimer = dueMs !== null && !verdict.needsLedger && !facts.isBusy && !isExcepted
+    if (awaitsTimer) {
+      await delay(Math.max(0, dueMs - performance.now()))
+      const later = await this.#observe(server)
+      Object.assign(facts, later, { changes: [...facts.changes, ...later.changes], stray: later.stray ?? facts.stray })
+      verdict = judgeRead(facts, this.#disposable)
+      this.#timers.noteOutcome(server, verdict.needsLedger)
+    }
+    this.#wasBusy = facts.isBusy === true
+    if (facts.isBusy && !isExcepted && this.#isNews(STAYS_BUSY)) console.error(`[adapter] ${STAYS_BUSY}`)
+    return { facts, verdict, late: awaitsTimer ? [SAVES_LATE] : [] }
+  }
+
   async #answer(
     server: WebServer,
     request: HttpRequest,
     part: Part,
-    { mayRepeat, leftMs }: { mayRepeat: boolean; leftMs: number }
+    { mayRepeat, leftMs }: { mayRepeat: boolean; leftMs: number | null }
   ): Promise<Buffer | Miss> {
     const { response, header } = part
-    const isExcepted = isExceptedPath(this.options.writes, request.target)
-    // A large response has no ledger to fall back on, and an excepted path needs no verdict.
-    const usualMs = Math.max(SETTLE_MS, header === null ? Math.min(VERDICT_MS, leftMs) : leftMs)
-    const waitMs = !this.#wasBusy ? usualMs : isExcepted ? 0 : SETTLE_MS
-    const facts = { ...(await this.#observe(server, waitMs)), status: response.status, isExcepted }
-    this.#wasBusy = facts.isBusy === true
-    if (facts.isBusy && !isExcepted && this.#isNews(STAYS_BUSY)) console.error(`[adapter] ${STAYS_BUSY}`)
-    const old = { isInherited: this.options.inherited !== undefined, isLarge: header !== null }
-    const setting = { isOwnList: this.options.disposable !== undefined, hasReadOnlyFiles: this.#copy.links.size > 0 }
-    const verdict = judgeRead({ ...facts, ...old, ...setting }, this.#disposable)
+    const { facts, verdict, late } = await this.#judge(server, request, part, leftMs)
     this.#writesData ||= verdict.needsLedger
     // A ledger would undo the request for its size, which restarts the servers of all nodes.
     if (verdict.needsLedger && header !== null) {
@@ -239,23 +277,25 @@ export class ReadServer {
     }
     // The cookies of a failure say nothing about those of the program's pages.
     const isServed = !response.isCut && response.status < 500
-    if (verdict.needsLedger && old.isInherited) {
+    // Given an answer, the node takes no ledger for a method without a page.
+    const mayAnswer = verdict.needsLedger && verdict.isInDoubt && !WITHOUT_PAGE.includes(request.method)
+    if (verdict.needsLedger && (facts.isInherited || mayAnswer)) {
       // A read that gets no ledger loses its replaced ids, so a cookie that is merely renewed must not count as one.
       const findReplaced = () => this.#cookies.findReplaced(request, response)
-      if (mayRepeat && isServed && findReplaced().length > 0) {
+      if (mayRepeat && isServed && !facts.isBusy && findReplaced().length > 0) {
         await this.#cookies.learn(request, response, (each) => this.#repeat(server, each))
         // The repetition has written again, which must not pass for the write of a timer.
         if (this.#server !== null) await this.#observe(server)
       }
-      return toMessage(response, request, encodeAnsweredWrite(verdict.written, findReplaced()))
+      return toMessage(response, request, [...encodeAnsweredWrite(verdict.written, findReplaced()), ...late])
     }
-    if (verdict.needsLedger) return ownResponse(405, NEEDS_LEDGER, WRITES, encodeNames(WROTE, verdict.written))
+    if (verdict.needsLedger) return ownResponse(405, NEEDS_LEDGER, WRITES, encodeNames(WROTE, verdict.written), ...late)
     const news = verdict.droppedBy.filter((entry) => this.#isNews(entry))
     const marks: Header[] = news.length > 0 ? [encodeNames(DROPPED, news)] : []
     for (const entry of news) console.error(`[adapter] A read's write is thrown away, because of ${entry}`)
     if (header !== null) marks.push(header)
     // A ledger for a new cookie would fail at what the page writes beside the code.
-    else if (!isExcepted && facts.stray === null && isServed) {
+    else if (!facts.isExcepted && facts.stray === null && isServed) {
       const hasNewCookie = () => this.#cookies.find(request, response).length > 0
       if (mayRepeat && hasNewCookie())
         await this.#cookies.learn(request, response, (each) => this.#repeat(server, each))

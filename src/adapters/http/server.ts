@@ -18,6 +18,7 @@ import {
   listSandboxed,
   listThreads,
   type TcpListener,
+  type Thread,
   withDescendants
 } from '../machine.js'
 import { ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.js'
@@ -291,6 +292,11 @@ export class WebServer {
         'the server stays busy after it has responded. What it writes then can be lost, or make the nodes differ'
       )
     return isQuiet
+  }
+
+  /** The threads as the last wait has found them. */
+  get threads(): Thread[] {
+    return this.#quiet.threads
   }
 
   /** Sends SIGTERM, and kills what is left after the grace period. Returns false if a process had to be killed. */

@@ -2,7 +2,14 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { type HttpResponse, parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
+import {
+  FIRST_PART,
+  findPart,
+  type HttpResponse,
+  parseRequest,
+  parseResponse,
+  SAVES_LATE
+} from '../../../src/adapters/http/message.js'
 import { keepsAccessTimes } from '../../../src/adapters/http/passing-writes.js'
 import { readMarks, withoutNewIds } from '../../../src/adapters/http/read-verdict.js'
 import { ReadServer } from '../../../src/adapters/http/reader.js'
@@ -19,10 +26,10 @@ const CAN_TAKE_BACK = needs(
 )
 rmSync(probed, { recursive: true })
 
-/** The server runs `start`, and then each path as a script. It answers with its count of requests and the value. */
+/** The server runs `start`, and then the script of each request. It answers with its count of requests and the value. */
 async function open(start: string, files: Tree, writes: string[] = [], more = {}) {
   const script = `const fs = require('fs'); const text = (path) => fs.readFileSync(path, 'utf8'); let count = 0; ${start}
-require('http').createServer(({ url, headers }, response) => response.end(++count + ' ' + eval(decodeURIComponent(url.slice(1))))).listen(1)`
+require('http').createServer(({ headers }, response) => response.end(++count + ' ' + eval(decodeURIComponent(headers.code)))).listen(1)`
   const dir = await makeTempDir()
   const state = writeTree(join(dir, 'state'), files)
   mkdirSync(join(dir, 'own'))
@@ -30,10 +37,10 @@ require('http').createServer(({ url, headers }, response) => response.end(++coun
   const reader = new ReadServer(['node', '-e', script], options, state, join(dir, 'own'), join(dir, 'copy'))
   onTestFinished(() => reader.stop())
   let version = 0
-  const ask = async (code: string, cookie = ''): Promise<HttpResponse> => {
-    const request = parseRequest(Buffer.from(`GET /${encodeURIComponent(code)}\nhost: a\ncookie: ${cookie}`))
-    const response = parseResponse(await reader.serve(request, `${version}`))
-    return response.status === 503 ? await ask(code, cookie) : response
+  const ask = async (code: string, cookie = '', line = `GET /${code.replace(/\W/g, '')}`): Promise<HttpResponse> => {
+    const request = parseRequest(Buffer.from(`${line}\nhost: a\ncode: ${encodeURIComponent(code)}\ncookie: ${cookie}`))
+    const response = parseResponse(await reader.serve(request, `${version}`, FIRST_PART))
+    return response.status === 503 ? await ask(code, cookie, line) : response
   }
   const read = async (code: string) => String((await ask(code)).body)
   const judge = async (code: string, cookie = '') => readMarks(await ask(code, cookie)).cause
@@ -166,7 +173,42 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     }
   })
 
-  it('along with its own answer only in a program of release 0.6', async () => {
+  it('for adding to a log or a cache that its caller has named, unless the project itself lists that place', async () => {
+    const { ask } = await open('', { 'my trip.log': '', 'cache/b': '' })
+    const judge = async (path: string, line: string, by = ask) =>
+      readMarks(await by(`fs.appendFileSync('${path}', 'x')`, '', line)).cause
+    expect(await judge('my trip.log', 'GET /add?to=my+trip.log')).toEqual(STATE)
+    expect(await judge('cache/b', 'GET /files/cache%2Fb')).toEqual(STATE)
+    expect(await judge('cache/b', 'GET /thumbnails/b?cache=1')).toBeNull()
+    expect(await judge('api.log', 'GET /api/notes')).toBeNull()
+    const listed = await open('', { other: '' }, [], { disposable: ['*.log'] })
+    expect(await judge('app.log', 'GET /app.log', listed.ask)).toBeNull()
+  })
+
+  it('for a save by a short timer, which that ledger must await too', async () => {
+    const { ask, judge } = await open('setInterval(() => {}, 3_600_000)', { other: '' })
+    expect(await judge('1')).toBeNull()
+    const response = await ask(`void setTimeout(() => fs.writeFileSync('used', 'link'), 1000)`)
+    expect([readMarks(response).written, response.headers]).toEqual([
+      ['state/used'],
+      expect.arrayContaining([SAVES_LATE])
+    ])
+    expect(await judge('void setTimeout(() => {}, 60_000)')).toBeNull()
+  })
+
+  it('but leaves a busy server its downloads, and its answers to callers who can have no ledger', async () => {
+    const { ask } = await open(`new (require('worker_threads').Worker)('for (;;);', { eval: true })`, { other: '' })
+    expect(readMarks(await ask('1'))).toMatchObject({ cause: STATE, hasAnswer: true })
+    expect(readMarks(await ask('1', '', 'HEAD /'))).toMatchObject({ cause: STATE, hasAnswer: false })
+    const download = await ask(`'x'.repeat(7e6)`)
+    expect([download.status, findPart(download.headers)]).toEqual([
+      200,
+      expect.objectContaining({ next: expect.any(String) })
+    ])
+    expect((await ask(`fs.writeFileSync('count', '1') ?? 'x'.repeat(7e6)`)).status).toBe(502)
+  })
+
+  it('along with its own answer after a write only in a program of release 0.6', async () => {
     const write = `fs.writeFileSync('seen', 'now') ?? 'page'`
     const [own, old] = [await open('', { seen: '' }), await open('', { seen: '' }, [], { inherited: [] })]
     expect(readMarks(await own.ask(write))).toMatchObject({ cause: STATE, hasAnswer: false, isUntried: false })

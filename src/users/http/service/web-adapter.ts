@@ -33,6 +33,7 @@ import {
   pairUp,
   parseRequest,
   parseResponse,
+  SAVES_LATE,
   STARTING,
   WRITES
 } from '../../../adapters/http/message.js'
@@ -228,10 +229,11 @@ async function finishRead(
   const charge = (bytes: number) =>
     budget.borrow(Math.min(weight * bytes, action === 'ledger' ? Infinity : Math.max(0, budget.left - BUDGET.reserved)))
   charge(BUDGET.perRequest + encodeRequest(given).length + first.body.length)
+  const own = headerOf(first.headers, SAVES_LATE[0]) === undefined ? route : [...route, SAVES_LATE]
   const submit = () => {
     const key = parseRetryKey(createRetryKey(node.now(), false).text + KEY_END)
     // Pages must not use up the rate of the address's forms.
-    return request(calls, exchange, method, given.body, route, { key, account: `reads of ${address}` })
+    return request(calls, exchange, method, given.body, own, { key, account: `reads of ${address}` })
   }
   // A server that has restarted alone may differ once, and then all restart. Browsers do not repeat a void request, so
   // the node does. A caller's key must go on naming the one attempt.

@@ -7,7 +7,7 @@
  */
 import type { Logger } from 'pino'
 import type { HttpRequest } from '../../../adapters/http/message.js'
-import type { ReadMarks } from '../../../adapters/http/read-verdict.js'
+import { type ReadMarks, WITHOUT_PAGE } from '../../../adapters/http/read-verdict.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
 
@@ -25,8 +25,6 @@ export const BUDGET = {
 /** How many times the bytes of a caller count who shows no sign of browsing, for a write and for a mere cookie. */
 const CRAWLER_WEIGHTS = { write: 4, cookie: 128 }
 const OF_BROWSERS = ['cookie', 'authorization', 'referer']
-/** These show no page, so nobody needs their cookies. Monitors and link checkers send many. */
-const WITHOUT_PAGE = ['HEAD', 'OPTIONS', 'TRACE']
 const ADDRESSES_MAX = 65_536
 const REPORTED_MAX = 256
 const WARN_EVERY_MS = 10_000
