@@ -40,6 +40,44 @@ const jsonOf = (adapteroptions: object) => ({
 })
 const statusesOf = ({ answers }: { answers: string[] }) => answers.map((answer) => brief(answer).slice(0, 3))
 
+describe('a POST that saves nothing', NEEDS_WORLD, () => {
+  const PYTHON = `
+import http.server, signal, threading, time
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        if self.path == "/timer": threading.Timer(0.4, lambda: open("notes", "w").write("timer")).start()
+        if self.path == "/alarm": signal.setitimer(signal.ITIMER_REAL, 0.3)
+        self.send_response(200); self.end_headers(); self.wfile.write(b"%d" % (1000 * time.monotonic()))
+server = http.server.HTTPServer(("", 8000), Handler)
+signal.signal(signal.SIGALRM, lambda *_: open("notes", "w").write("alarm"))
+signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=server.shutdown).start())
+server.serve_forever()
+open("notes", "w").write("stopped")`
+  const NODE = `require('http').createServer((_, response) => response.end(String(Math.round(performance.now())))).listen(3000)`
+  /** The ledgers are a second apart, and a wait would take the server's clock further. */
+  async function expectNoWait(send: (messages: string[]) => Promise<{ answers: string[] }>): Promise<void> {
+    const readClock = async () => Number(brief((await send(['POST /'])).answers[0] ?? '').slice(4))
+    await readClock()
+    expect(-(await readClock()) + (await readClock())).toBeCloseTo(1000, -1)
+  }
+
+  it('is not waited for if Node.js has no timer', async () => {
+    await expectNoWait((await openAdapted(jsonOf({ linger: 1500 }), { 'bin/app.js': NODE })).send)
+  })
+
+  it('nor in Python, unless a timer or an alarm may save, and the server still shuts down', NEEDS_PYTHON, async () => {
+    const json = { ...jsonOf({ overtime: 4000, bytecode: false }), binary: 'python3', binargs: ['bin/app.py'] }
+    const { send, fileOf } = await openAdapted(json, { 'bin/app.py': PYTHON })
+    await expectNoWait(send)
+    for (const cause of ['timer', 'alarm']) {
+      await send([`POST /${cause}`], { minutes: 1 })
+      expect(fileOf('notes')).toBe(cause)
+    }
+    await send(['POST /'], { minutes: DAY })
+    expect(fileOf('notes')).toBe('stopped')
+  })
+})
+
 describe('an answered write, with a wrong setting,', NEEDS_WORLD, () => {
   it('is in its own ledger although `linger` is shorter than the period, and although the request is logged', async () => {
     const files = notesServer('setInterval(save, 700)', "fs.appendFileSync('app.log', url + '\\n')")

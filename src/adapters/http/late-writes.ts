@@ -4,7 +4,8 @@
  * request with an unsafe method has succeeded without writing data. Once the server has saved later than that, a learned
  * wait takes the place of `linger` (learned-wait.ts).
  *
- * Invariant: no earlier request can make a ledger's wait shorter than the options ask for.
+ * Invariant: no earlier request can make a ledger's wait shorter than the options ask for. It is left out only if the
+ * tracer sees no timer that could end within it.
  */
 
 import { fileClock, nextFileTime } from '../changes.js'
@@ -12,9 +13,14 @@ import { type AdapterOptions, overtimeOf } from '../options.js'
 import { warnOperator } from '../program.js'
 import { world } from '../world.js'
 import type { LearnedWait } from './learned-wait.js'
-import { type HttpRequest, isSafe } from './message.js'
+import { type HttpRequest, isSafe, SAVES_LATE } from './message.js'
 
 const POLL_MS = 50
+/**
+ * Timers count that end this much beyond the wait. Nodes of release 0.7 find one by real time, so the border must lie far from
+ * the wait's end, and from the round lengths that programs choose.
+ */
+const MARGIN_MS = 370
 
 const REMEDY = 'run `hp-p2p check`, and set the option `linger` or `shutdown` in "adapteroptions" of contract.json'
 
@@ -25,7 +31,10 @@ interface Writes {
   collect(): Promise<unknown>
 }
 
-export const isAcknowledged = ({ method }: HttpRequest, status: number): boolean => !isSafe(method) && status < 400
+const mustSave = ({ method, headers }: HttpRequest): boolean =>
+  !isSafe(method) || headers.some(([name]) => name === SAVES_LATE[0])
+
+export const isAcknowledged = (request: HttpRequest, status: number): boolean => mustSave(request) && status < 400
 
 export class LateWrites {
   /** True if a request of this ledger has succeeded without writing data. */
@@ -43,8 +52,8 @@ export class LateWrites {
   ) {}
 
   /** True if the wait depends on whether this request writes. An earlier write must then not pass for its own. */
-  dependsOn({ method }: HttpRequest): boolean {
-    return !isSafe(method) && !this.#awaitsSave && overtimeOf(this.options) > 0
+  dependsOn(request: HttpRequest): boolean {
+    return mustSave(request) && !this.#awaitsSave && overtimeOf(this.options) > 0
   }
 
   /** Records a response. Call it once the server is quiet. */
@@ -69,7 +78,10 @@ export class LateWrites {
       this.mayHoldUnsaved ||= this.#awaitsSave
       return leftMs > 0 ? await world.pass(leftMs) : undefined
     }
-    const late = await this.#watch(linger === undefined ? mostMs : knownMs, mostMs)
+    const firstMs = await world.findFirstTimer(mostMs + MARGIN_MS)
+    this.mayHoldUnsaved = true
+    if (firstMs === null) return
+    const late = await this.#watch(firstMs, linger === undefined ? mostMs : knownMs, mostMs)
     if (late === null)
       console.error(`[adapter] Note: no save came in ${mostMs} ms. The option "overtime" sets that wait.`)
     else if (late.afterMs > knownMs && !this.hasSavedLate)
@@ -92,15 +104,20 @@ export class LateWrites {
     this.mayHoldUnsaved = false
   }
 
-  /** Lets `leastMs` pass, and then up to `mostMs` until a save has come and ended. Returns its last write. */
-  async #watch(leastMs: number, mostMs: number): Promise<{ path: string; afterMs: number } | null> {
+  /**
+   * Lets `leastMs` pass, and then up to `mostMs` until a save has come and ended. Returns its last write.
+   *
+   * @param firstMs the time of the first timer, which passes in any case
+   */
+  async #watch(firstMs: number, leastMs: number, mostMs: number): Promise<{ path: string; afterMs: number } | null> {
     let sinceNs = await nextFileTime()
     let afterMs = 0
     let late: { path: string; afterMs: number } | null = null
     for (let stepMs = this.options.linger ?? POLL_MS; ; stepMs = POLL_MS) {
       await world.pass(stepMs)
-      await this.writes.collect()
       afterMs += stepMs
+      if (afterMs < firstMs) continue
+      await this.writes.collect()
       const path = this.writes.findDataSince(sinceNs)
       // The timers stand still until the next step, which waits for longer than a tick of this clock.
       sinceNs = fileClock() + (world.isLogical ? 1n : 0n)

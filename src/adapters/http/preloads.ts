@@ -4,6 +4,9 @@
  * many times on one machine and nobody else reaches it. On the sandbox's own loopback, it holds only for the privileged
  * ports, and for addresses that the loopback does not have. The server still sees a client on the loopback.
  *
+ * They also turn off the timers that the languages' own HTTP servers keep for themselves. A timer might be a save, so the
+ * adapter would have to wait for it (late-writes.ts, read-timers.ts).
+ *
  * Requests go to HP_SOCKET. It takes the place of the port HP_PORT if that is set, and otherwise of the first one.
  * Each port is also noted in a file beside that socket, because only these languages can tell which came first.
  */
@@ -36,6 +39,11 @@ Server.prototype.listen = function (...args) {
   this.prependListener('connection', (socket) => {
     for (const name of ['remoteAddress', 'localAddress']) Object.defineProperty(socket, name, { value: '127.0.0.1' })
   })
+  // The adapter drops the header Date, whose cache expires by a timer, and limits the time of each request itself.
+  if ('connectionsCheckingInterval' in this) {
+    this.connectionsCheckingInterval = 2 ** 31 - 1
+    this.prependListener('request', (_, response) => { response.sendDate = false })
+  }
   const host = args[0]?.host ?? (typeof args[1] === 'string' ? args[1] : '')
   if ((port || 65535) >= Number(below) && ${LOOPBACK}.includes(host)) {
     if (port) note(port, '')
@@ -53,7 +61,31 @@ Server.prototype.listen = function (...args) {
 `
 
 const PYTHON = `
-import os, socket
+import os, socket, sys
+
+def stop_polling(Server):
+    # serve_forever wakes twice a second to see whether shutdown has been called. A connection can tell it that.
+    serve, no_actions = Server.serve_forever, Server.service_actions
+    if serve.__module__ != "socketserver":
+        return
+
+    def serve_forever(self, poll_interval=0.5):
+        is_plain = type(self).service_actions is no_actions and type(self).shutdown is wake_and_shut_down
+        is_stream = isinstance(getattr(self, "socket", None), socket.socket) and self.socket.type == socket.SOCK_STREAM
+        return serve(self, None if is_plain and is_stream else poll_interval)
+
+    def wake_and_shut_down(self):
+        self._BaseServer__shutdown_request = True
+        try:
+            name = socket.SocketType.getsockname(self.socket)
+            with socket.socket(self.socket.family if isinstance(name, tuple) else socket.AF_UNIX) as bell:
+                bell.settimeout(1)
+                bell.connect(name)
+        except (AttributeError, OSError, TypeError):
+            pass
+        self._BaseServer__is_shut_down.wait()
+
+    Server.serve_forever, Server.shutdown = serve_forever, wake_and_shut_down
 
 def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
     first, below, port = os.environ["HP_SOCKET"], int(os.environ["HP_SWAP_BELOW"]), os.environ.get("HP_PORT")
@@ -73,6 +105,8 @@ def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
             os.dup2(other.fileno(), self.fileno(), self.get_inheritable())
 
     def listen(self, *backlog):
+        if "socketserver" in sys.modules:
+            stop_polling(sys.modules["socketserver"].BaseServer)
         name = Raw.getsockname(self) if is_ip(self) else None
         if isinstance(name, tuple) or name in swapped:
             with open(first + "${OPENED}", "a") as file:

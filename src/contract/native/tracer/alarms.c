@@ -13,6 +13,8 @@
 #include "tracer/time.h"
 
 #define ALARMS 64
+/* No ledger waits longer for a save. A longer alarm is a watchdog, which many servers set in each request. */
+#define SHORT_ALARM_NS (20 * SECOND_NS)
 
 static struct alarm {
   /* A process has one interval timer, and any number of the other two kinds. */
@@ -20,6 +22,12 @@ static struct alarm {
   long deadline_ns, real_due_ns, interval_ns;
 } alarms[ALARMS];
 static int count, are_counted;
+/* The real time by which all short alarms have rung, also those that do not count or were cancelled. */
+static long rung_ns;
+
+int may_alarm_ring(void) {
+  return read_clock(CLOCK_MONOTONIC) < rung_ns;
+}
 
 void reset_alarms(int are_followed) {
   count = 0;
@@ -44,8 +52,10 @@ static void note_alarm(struct task *task, long kind, int id, long length_ns, lon
   follow_alarms();
   for (struct alarm *alarm = alarms + count; alarm-- > alarms;)
     if (alarm->process == task->process && alarm->kind == kind && alarm->id == id) *alarm = alarms[--count];
-  if (length_ns <= 0 || !are_counted || count == ALARMS) return;
-  long real_due_ns = read_clock(CLOCK_MONOTONIC) + length_ns;
+  if (length_ns <= 0) return;
+  long real_due_ns = read_clock(CLOCK_MONOTONIC) + length_ns, last_ns = interval_ns ? NEVER : real_due_ns;
+  if (length_ns <= SHORT_ALARM_NS && last_ns > rung_ns) rung_ns = last_ns;
+  if (!are_counted || count == ALARMS) return;
   alarms[count++] = (struct alarm){task->process, kind, id, monotonic_time() + length_ns, real_due_ns, interval_ns};
 }
 

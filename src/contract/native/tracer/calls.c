@@ -49,11 +49,11 @@ static enum verdict move_time(struct task *task, long order) {
   return run_timers_until(order == CATCH_UP ? catch_up(step.time_ns) : extend_horizon(step.time_ns), step.patience_ns, task);
 }
 
-/* Handles the two orders that pass one time. A simulated machine's ledgers do not follow real time, so no adapter waits there. */
+/* Handles the orders that pass one time. A simulated machine's ledgers do not follow real time, so no adapter waits there. */
 static long exchange_time(struct task *task, long order) {
-  long time_ns = settings.is_simulated ? 0 : latest_time();
+  long time_ns = order == TELL_CALM ? calm_time() : settings.is_simulated ? 0 : latest_time();
   if (task->args[2] != sizeof time_ns) return -EINVAL;
-  if (order == TELL_LATEST) return poke(task, task->args[1], &time_ns, sizeof time_ns) ? 0 : -EFAULT;
+  if (order != HOLD_WALL) return poke(task, task->args[1], &time_ns, sizeof time_ns) ? 0 : -EFAULT;
   if (!peek(task, task->args[1], &time_ns, sizeof time_ns)) return -EFAULT;
   return hold_wall_clock(time_ns), 0;
 }
@@ -70,7 +70,7 @@ static enum verdict obey(struct task *task) {
   else if (order == RELEASE_TIMERS) leave_request(), let_timers_run(1);
   else if (order == CATCH_UP || order == PASS_TIME) return move_time(task, order);
   else if (order == CHOOSE_THIRD && settings.newest_revision >= STEADY_CLOCKS) revision = STEADY_CLOCKS;
-  else if (revision >= STEADY_CLOCKS && (order == HOLD_WALL || order == TELL_LATEST)) result = exchange_time(task, order);
+  else if (revision >= STEADY_CLOCKS && order >= HOLD_WALL && order <= TELL_CALM) result = exchange_time(task, order);
   else result = -EINVAL;
   return skip_call(task, result), PASS;
 }

@@ -170,6 +170,15 @@ int has_other_work(struct task *task) {
   return 0;
 }
 
+int has_untimed_work(void) {
+  long now_ns = read_clock(CLOCK_MONOTONIC);
+  for (struct task *task = 0; (task = next_in_world(task));) {
+    int has_paused_timer = task->timer.is_interrupted && !task->timer.is_set;
+    if (is_ignored(task) || has_paused_timer || (!task->is_monitor && is_napping(task, now_ns))) return 1;
+  }
+  return 0;
+}
+
 void ignore_busy_threads(void) {
   for (struct task *task = 0; (task = next_in_world(task));)
     if (!is_ignored(task) && count_runs(task->id, task->is_stopped) == BUSY) task->is_restless = 1;

@@ -90,6 +90,9 @@ void let_timers_run(int is_allowed);
 /* Runs the timers up to a monotonic time. Returns HOLD if the adapter must wait for that. */
 enum verdict run_timers_until(long horizon_ns, long patience_ns, struct task *adapter);
 
+/* Returns how long an idle program will surely stay so by itself, or NEVER. Asking changes nothing that the program sees. */
+long calm_time(void);
+
 /* Ends all waits whose deadlines have passed, although the program is busy. */
 void wake_overdue(void);
 
@@ -115,6 +118,9 @@ int is_idle(int includes_adapter, int awaits_naps, int awaits_packets);
 /* Whether a thread other than this one is running, and not merely between two naps. */
 int has_other_work(struct task *task);
 
+/* Whether a thread may go on although no timer of the tracer runs out. */
+int has_untimed_work(void);
+
 /* Gives up on the threads that are running now. */
 void ignore_busy_threads(void);
 
@@ -124,6 +130,8 @@ enum verdict before_alarm(struct task *task);
 
 /* Moves the clocks to the deadlines of the alarms that have rung. */
 void follow_alarms(void);
+
+int may_alarm_ring(void);
 
 /* Forgets all alarms, and decides whether new ones count. */
 void reset_alarms(int are_followed);

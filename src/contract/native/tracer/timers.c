@@ -79,6 +79,12 @@ static struct task *find_earliest(long limit_ns) {
   return first;
 }
 
+long calm_time(void) {
+  if (may_alarm_ring() || has_untimed_work()) return 0;
+  struct task *first = find_earliest(NEVER);
+  return first ? first->timer.deadline_ns - monotonic_time() : NEVER;
+}
+
 static struct task *find_held_poll(void) {
   struct task *first = 0;
   for (struct task *task = 0; (task = next_in_world(task));)

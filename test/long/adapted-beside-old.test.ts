@@ -1,0 +1,47 @@
+/** Today's adapter on a node of release 0.7, whose tracer cannot tell it of timers, beside a node whose tracer can. */
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { withNodes } from '../differential/sites.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { skipFor } from '../helpers/needs.js'
+import { MAIN } from '../helpers/node-process.js'
+import { buildRelease, hasCommit, OLD_RELEASES } from '../helpers/old-release.js'
+import { findTracingLack } from '../helpers/tracing-lack.js'
+import { writeTree } from '../helpers/trees.js'
+
+const { commit } = OLD_RELEASES.find(({ name }) => name === 'release 0.7') as { commit: string }
+/** Each response and each save shows both clocks. The path is the delay of the save. */
+const SERVER = `
+const clocks = () => Date.now() + ' ' + process.hrtime.bigint() / 1000000n + '\\n'
+require('http').createServer(({ url }, response) => {
+  if (url !== '/') setTimeout(() => require('fs').appendFileSync('notes', clocks()), Number(url.slice(1)))
+  response.end(clocks())
+}).listen(3000)`
+const JSON_TEXT = JSON.stringify({
+  adapter: 'http',
+  binary: 'node',
+  binargs: ['bin/app.js'],
+  adapteroptions: { timeout: 19 }
+})
+
+it('nodes with and without order 10 give a server the same clocks', skipFor(findTracingLack()), async ({ skip }) => {
+  skip(!hasCommit(commit), `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`)
+  const dir = await makeTempDir()
+  const project = writeTree(join(dir, 'project'), { 'contract.json': JSON_TEXT, 'bin/app.js': SERVER })
+  const old = buildRelease(commit, join(dir, 'release'))
+  await withNodes({ project, dir: join(dir, 'net'), nodes: 2, main: MAIN }, async (network) => {
+    const post = async (path: string) => (await fetch(network.originOf(0) + path, { method: 'POST' })).status
+    for (const node of network.nodes.slice(1)) {
+      await node.stop()
+      node.main = old
+      await network.startNode(1)
+    }
+    // The servers agree once both have started for the same request.
+    await expect.poll(() => post('/'), { timeout: 120_000 }).toBe(200)
+    const paths = ['/', '/', '/300', '/', '/1000', '/', '/1200', '/', '/']
+    const statuses: number[] = []
+    for (const path of paths) statuses.push(await post(path))
+    // Two validators answer only if they agree.
+    expect(statuses).toEqual(paths.map(() => 200))
+  })
+})
