@@ -28,7 +28,7 @@ import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../src/base/util/thrown.js'
-import { findMissingTools, install, setRequestTimeout } from '../test/gallery/install.js'
+import { findMissingTools, install, setOptions, setRequestTimeout } from '../test/gallery/install.js'
 import { listPageCells, listPageTitles } from '../test/gallery/page-table.js'
 import { type PageTimes, timePages } from '../test/gallery/pages.js'
 import { type Outcome, type Place, visitBare, visitBoth } from '../test/gallery/run.js'
@@ -47,6 +47,7 @@ const USAGE = `usage: npm run gallery -- [options] [program...]
   --only PART     ${PARTS.join(', ')} (default: check and network)
   --pages         only time each program's page, on one validator. Standard output gets only the table
   --before DIR    with --pages: also time the build in this checkout, in the same turns
+  --keepreader    with --pages: give the adapter that option. A program that then shows an old page fails
   --writes N      of a visit, from ${WRITES_MIN} to ${WRITES_MAX} (default: ${WRITES_MAX}). With --pages, from 1 (default: 5)
   --nodes N       (default: ${NODES})
   --rounds N      of check (default: its own)
@@ -63,6 +64,7 @@ const { values, positionals } = parseOptions(USAGE, {
     only: { type: 'string' },
     pages: { type: 'boolean', default: false },
     before: { type: 'string' },
+    keepreader: { type: 'boolean', default: false },
     writes: { type: 'string' },
     nodes: { type: 'string', default: String(NODES) },
     rounds: { type: 'string' },
@@ -76,6 +78,8 @@ const { values, positionals } = parseOptions(USAGE, {
 if (values.only !== undefined && !PARTS.includes(values.only)) refuse(`--only takes ${PARTS.join(', ')}`)
 if (values.pages && values.only !== undefined) refuse('--pages and --only exclude each other')
 if (values.before !== undefined && !values.pages) refuse('--before needs --pages')
+if (values.keepreader && (!values.pages || values.before !== undefined))
+  refuse('--keepreader needs --pages, and excludes --before')
 const parts = values.only === undefined ? ['check', 'network'] : [values.only]
 const checkouts = values.before === undefined ? [undefined] : [undefined, resolve(values.before)]
 const writes = values.pages
@@ -112,6 +116,7 @@ async function tryProgram(row: Row, dir: string): Promise<void> {
   const place: Place = { project, dir, writes, timeout, onStep: values.verbose ? sayStep : undefined }
   if (values.pages) {
     if (timeout !== undefined) await setRequestTimeout(project, timeout)
+    if (values.keepreader) await setOptions(project, { keepreader: true })
     row.times = await timePages(visit, place, checkouts, pairs)
     return
   }
@@ -121,6 +126,7 @@ async function tryProgram(row: Row, dir: string): Promise<void> {
     const { isPassed, printed, proposed, missing, starts, seconds } = row.checked
     if (values.verbose || !isPassed) say(printed)
     say(`check proposes ${proposed.join(', ') || 'nothing'}, after ${starts} starts and ${seconds} s`)
+    if (printed.includes('keepreader')) say('check advises keepreader')
     if (missing.length > 0) say(`contract.json lacks ${missing.join(', ')}`)
   }
   if (parts.includes('network')) {

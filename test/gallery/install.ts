@@ -29,8 +29,10 @@ export async function install(name: string, cache: string, timeoutMs = INSTALL_T
 }
 
 /** Gives the requests of an installed project more time, for a slow or busy machine. */
-export async function setRequestTimeout(project: string, timeout: number): Promise<void> {
+export const setRequestTimeout = (project: string, timeout: number): Promise<void> => setOptions(project, { timeout })
+
+export async function setOptions(project: string, options: object): Promise<void> {
   const path = join(project, 'contract.json')
   const contract = JSON.parse(await readFile(path, 'utf8'))
-  await writeFile(path, JSON.stringify({ ...contract, adapteroptions: { ...contract.adapteroptions, timeout } }))
+  await writeFile(path, JSON.stringify({ ...contract, adapteroptions: { ...contract.adapteroptions, ...options } }))
 }

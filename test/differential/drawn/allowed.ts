@@ -2,6 +2,7 @@
  * How an adapted server may differ from the bare one. A test compares this with the table in docs/reference/adapters.md.
  * Whatever else differs is a fault, and so is any difference in the files.
  */
+import { hash } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 
 const MIB = 2 ** 20
@@ -66,11 +67,13 @@ export const ALLOWED: Difference[] = [
     }
   },
   {
-    bare: 'Sends `Last-Modified`, with or without an `ETag`',
-    adapted: 'Neither, because they come from the times of files. In a read, an `ETag` of 40 hex digits or more stays.',
+    bare: 'Sends `Last-Modified`',
+    adapted:
+      'No such header, because the times of files differ between nodes. An `ETag` that spells this time goes too. From a ledger, so does one that is no hash of the body.',
     adapt(reply, { isAgreed }) {
       const { etag, 'last-modified': date } = reply.headers
-      const isKept = date === undefined || (!isAgreed && /^"[\da-f]{40,}"$/.test(etag ?? ''))
+      const isOfBody = hash('sha1', reply.body).startsWith(etag?.slice(1, -1) ?? '')
+      const isKept = date === undefined || (isAgreed ? isOfBody : !etag?.includes('-'))
       return withHeaders(reply, { 'last-modified': undefined, etag: isKept ? etag : undefined })
     }
   },

@@ -41,15 +41,15 @@ export interface Route {
   actsOn: string[]
   /** HEAD has the effect if GET has, or never, or always, or gets 405. */
   head: 'as GET' | 'none' | 'own' | 'refused'
-  /** The effect comes before the response, just after it, or after some computing. */
-  timing: 'before' | 'after' | 'slow'
+  /** The effect comes before the response, just after it, after some computing, or after a sleep. */
+  timing: 'before' | 'after' | 'slow' | 'timer'
   /** It shows the file, the server's own folder, or the file and many lines. */
   page: 'file' | 'place' | 'download' | 'redirect'
   /** Of a redirect. */
   status: number
   bytes: number
   lineBytes: number
-  /** The length of an ETag that is a hash of the file. */
+  /** The length of an ETag that is a hash of the file. With -1, the tag is the file's time. */
   tagDigits: number
   isDated: boolean
   hasRanges: boolean
@@ -82,12 +82,12 @@ function drawRoute(random: Random): Route {
     effect: random.pick(['none', 'append', 'replace', 'remove', 'rename'] as const),
     actsOn: random.pick([['GET'], UNSAFE, UNSAFE, [...SAFE, ...UNSAFE]]),
     head: random.pick(['as GET', 'none', 'none', 'own', 'refused'] as const),
-    timing: random.chance(0.05) ? 'slow' : random.pick(['before', 'before', 'after'] as const),
+    timing: random.chance(0.05) ? 'slow' : random.pick(['before', 'before', 'after', 'timer'] as const),
     page,
     status: random.pick([301, 302, 303, 307]),
     ...random.pick(DOWNLOADS),
-    tagDigits: random.pick([0, 16, 40]),
-    isDated: random.chance(0.3),
+    tagDigits: random.pick([0, 16, 16, 40, -1]),
+    isDated: random.chance(0.4),
     hasRanges: random.chance(0.5),
     headers: Object.fromEntries(Object.entries(HEADERS).filter(() => random.chance(0.4)))
   }
@@ -97,14 +97,10 @@ function drawCall(random: Random, { routes, files }: Plan): Call {
   const route = random.pick([...routes.keys()])
   const method = random.pick(random.pick([['GET'], ['GET'], ['HEAD'], SAFE, UNSAFE]))
   const isSafe = SAFE.includes(method)
-  const { effect } = routes[route] as Route
-  // What a read adds to such a file is a log's line or a cache's entry to the adapter.
-  const isAdding = isSafe && (effect === 'append' || effect === 'replace')
-  const names = isAdding ? files.filter((name) => !LISTED_NAMES.includes(name)) : files
   return {
     method,
     route,
-    name: random.pick(names),
+    name: random.pick(files),
     to: random.pick(files),
     bodyBytes: isSafe ? 0 : random.chance(0.02) ? random.pick([MIB, 6 * MIB]) : random.pick([0, 1, 30]),
     ...(random.chance(0.2) && { range: random.pick(['bytes=0-3', 'bytes=2-', 'bytes=9000000-']) }),

@@ -24,12 +24,11 @@ const COMPARED = [
   ...['content-type', 'content-length', 'content-range', 'accept-ranges', 'content-disposition', 'location', 'allow'],
   ...['etag', 'last-modified', 'cache-control', 'vary', 'set-cookie']
 ]
-/** The server never saves by a timer, so `overtime` would only cost time. */
 const PROJECT = {
   adapter: 'http',
   binary: 'python3',
   binargs: ['-S', 'bin/server.py', '8000'],
-  adapteroptions: { timeout: 19, overtime: 0, bytecode: false }
+  adapteroptions: { timeout: 19, bytecode: false }
 }
 
 async function ask(url: string, method: string, headers: OutgoingHttpHeaders = {}, body = ''): Promise<Reply> {

@@ -49,11 +49,20 @@ def change(effect, path, body, other):
         os.renames(path, other)
 
 
+def has_effect(effect, path, body, other):
+    if effect == "replace":
+        return not os.path.isfile(path) or load(path) != (body or b"visit\n")
+    return effect != "none" and (effect != "rename" or path != other)
+
+
 def describe(route, path, content):
     tag = hashlib.sha1(content).hexdigest()[: route["tagDigits"]]
+    date = os.stat(path).st_mtime - 60
+    if route["tagDigits"] < 0:
+        tag = f"{int(date * 1000):x}-{len(content):x}"
     headers = {"etag": f'"{tag}"'} if tag else {}
-    if route["isDated"]:
-        headers["last-modified"] = time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime(os.stat(path).st_mtime - 60))
+    if route["isDated"] or route["tagDigits"] < 0:
+        headers["last-modified"] = time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime(date))
     return headers
 
 
@@ -130,8 +139,11 @@ def serve(connection):
     end = time.monotonic() + (0.8 if acts and route["timing"] == "slow" and "hp-readonly" in asked else 0)
     while time.monotonic() < end:
         pass
+    other = f"files/{unquote(query['to'])}"
+    if acts and route["timing"] == "timer" and has_effect(route["effect"], path, body, other):
+        time.sleep(0.2)
     if acts:
-        change(route["effect"], path, body, f"files/{unquote(query['to'])}")
+        change(route["effect"], path, body, other)
     if route["timing"] == "before":
         respond(connection, method, status, headers, content)
 
