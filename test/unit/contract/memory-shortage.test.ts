@@ -1,11 +1,13 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { usesLinux } from '../../../src/base/system/platform.js'
 import { listDescendants, readUsage } from '../../../src/contract/process/process-tree.js'
 import { MINIMAL_LIBC } from '../../helpers/minimal-libc.js'
 import { needs } from '../../helpers/needs.js'
 import { makeDir, makeExecution, makeRunner, textOf, until } from './helpers.js'
 
+const HAS_SCORES = usesLinux() && existsSync('/proc/self/oom_score_adj')
 const scoreOf = (pid: number | string) => readFileSync(`/proc/${pid}/oom_score_adj`, 'utf8').trim()
 
 /** Prints the score of the contract, of a child, and of one that left the contract's group and lost its parent. */
@@ -17,7 +19,7 @@ child=$(cat /proc/self/oom_score_adj)
 while [ ! -e state/stray ]; do sleep 0.01; done
 echo "$mine $child $(cat state/stray)" >&6`
 
-describe('where memory runs out', needs('oom_score_adj in /proc', existsSync('/proc/self/oom_score_adj')), () => {
+describe('where memory runs out', needs('oom_score_adj in /proc', HAS_SCORES), () => {
   for (const mode of ['auto', 'off'] as const) {
     for (const libc of [undefined, MINIMAL_LIBC]) {
       const way = `sandbox ${mode}, ${libc !== undefined ? 'without' : 'with'} optional calls of the C library`
