@@ -171,6 +171,22 @@ groups:
           summary: "{{ $labels.instance }} is a validator, and has no backup on record"
           description: "Run `hp-p2p backup` each night."
 
+      - alert: HpBackupCopyFailed
+        expr: hp_p2p_backup_copy_failed == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} could not copy its backups to another machine"
+          description: "`hp-p2p status` says why, and which backup arrived last."
+
+      - alert: HpBackupCopyOld
+        expr: time() - (hp_p2p_backup_copy_timestamp_seconds != 0) > 2 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last backup of {{ $labels.instance }} reached another machine {{ $value | humanizeDuration }} ago"
+          description: "Later ones would be lost with the machine. Check the job that runs `hp-p2p backup --copy-to`."
+
       - alert: HpUnexpectedErrors
         expr: increase(hp_p2p_unexpected_errors_total[1h]) > 0
         labels: { severity: warning }

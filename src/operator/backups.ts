@@ -8,7 +8,7 @@ import type { AdminSource, BackupResult, BackupStatus, DoctorCheck } from './adm
 import { check } from './doctor/check.js'
 
 const LOCAL_BACKUPS = 3
-/** The alert HpBackupOld has the same limit. */
+/** The alerts HpBackupOld and HpBackupCopyOld have the same limit. */
 const OLD_MS = 2 * DAY_MS
 
 /** Backs up into the node's own directory. That guards against a bad deploy, but not against the loss of the disk. */
@@ -28,8 +28,9 @@ function adviseOnBackups(hasOne: boolean): string {
   return `${timer}; \`sudo systemctl start ${unit}\` makes one now`
 }
 
+const ago = (atMs: number): string => `${describeSpan(Math.max(0, Date.now() - atMs))} ago`
+
 export function examineBackups({ last, failure }: BackupStatus): DoctorCheck {
-  const ago = (atMs: number) => `${describeSpan(Math.max(0, Date.now() - atMs))} ago`
   const found = last === null ? 'none is recorded' : `the last one succeeded ${ago(last.atMs)}, at ledger ${last.seq}`
   if (failure !== null) return check('backup', 'warning', `${found}; one failed ${ago(failure.atMs)}`, failure.reason)
   if (last === null || Date.now() - last.atMs > OLD_MS)
@@ -37,4 +38,21 @@ export function examineBackups({ last, failure }: BackupStatus): DoctorCheck {
   if (last.roomFor === undefined) return check('backup', 'ok', found)
   const room = `${found}, but its disk has room for only ${formatCount(last.roomFor, 'backup')}`
   return check('backup', 'warning', room, 'give the backups a larger disk')
+}
+
+/** Says nothing while there is no backup to copy. */
+export function examineCopies({ last: made, copy }: BackupStatus): DoctorCheck[] {
+  const name = 'backup copy'
+  if (copy === undefined) {
+    const command = ownServiceName() === undefined ? 'hp-p2p backup' : 'sudo hp-p2p service install'
+    const advice = `unless you copy the backups yourself, give \`${command}\` the options --recipient and --copy-to`
+    return made === null ? [] : [check(name, 'note', 'none is recorded on another machine', advice)]
+  }
+  const { destination, last, failure } = copy
+  const found = last === null ? 'none has arrived' : `the last one arrived ${ago(last.atMs)}, with ledger ${last.seq}`
+  if (failure !== null)
+    return [check(name, 'warning', `${found}; one to ${destination} failed ${ago(failure.atMs)}`, failure.reason)]
+  if (last !== null && Date.now() - last.atMs <= OLD_MS) return [check(name, 'ok', `${found}, at ${destination}`)]
+  const advice = `check the job that copies to ${destination}; if you have ended it on purpose, delete hist/last-copy`
+  return [check(name, 'warning', found, advice)]
 }

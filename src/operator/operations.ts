@@ -128,13 +128,13 @@ async function ping(node: NodeView, publicKey: PublicKey, count: number): Promis
 
 async function backup(
   node: NodeView,
-  { path, keys = true, keep }: BackupRequest,
+  { path, keys = true, ...order }: BackupRequest,
   asking: AbortSignal
 ): Promise<BackupResult> {
   const { config, ledgers, state } = node
   return await writeFile(node, path, asking, async (signal) => {
     const observers = node.network.connected().filter((peer) => !node.chain.isValidator(peer))
-    const options = { keys, keep, observers, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
+    const options = { ...order, keys, observers, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
     const result = await backUp({ dir: config.dir, ledgers, state }, path, options)
     node.log.info({ path: result.path, bytes: result.bytes, seq: result.seq }, 'a backup is written')
     return result

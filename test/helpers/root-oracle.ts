@@ -71,6 +71,13 @@ export const LINES: Record<string, string> = {
   completion: 'bash'
 }
 
+/** The options that read a further file or start a further program, after their commands. */
+export const OPTION_LINES: Record<string, string> = {
+  'backup --copy-to': 'offsite:bucket DIR OUT --keep 2 --recipients-file RECIPIENTS',
+  'restore --identity': 'IDENTITY ENCRYPTED NEW',
+  'query --identity': 'IDENTITY ENCRYPTED --paths'
+}
+
 /** Lists the commands of the build under test that do something. */
 export async function listCommands(): Promise<string[]> {
   const { createProgram } = await import(join(BUILD, 'dist/cli/start/program.js'))
@@ -166,11 +173,14 @@ export async function judge(machine: SharedMachine, name: keyof typeof SCENES, c
     FILE: file,
     '@FILE': `@${file}`,
     BACKUP: machine.at('node.hpb'),
+    ENCRYPTED: machine.at('node.hpb.age'),
+    IDENTITY: machine.at('operator-key.txt'),
+    RECIPIENTS: machine.at('recipients.txt'),
     LEDGERS: machine.at('ledgers.hpl'),
     ADDRESS: `127.0.0.1:${peerport}`,
     URL: `ws://127.0.0.1:${await findFreePort()}`
   }
-  const words = (LINES[command] as string).split(' ').map((word) => values[word] ?? word)
+  const words = ({ ...LINES, ...OPTION_LINES }[command] as string).split(' ').map((word) => values[word] ?? word)
   const places = [machine.at('stranger'), machine.at('lib/hp-p2p'), scene.real]
   const listRoots = () => find(...places, '-ignore_readdir_race', '-user', '0', '!', '-type', 'l')
   const listVault = () => find(machine.at('vault'), '-printf', '%p %C@\n')

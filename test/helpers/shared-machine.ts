@@ -7,6 +7,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { Encrypter, generateIdentity, identityToRecipient } from 'age-encryption'
 import { shellWord } from '../../src/base/util/shell-word.js'
 import { type CliResult, finishCli } from '../unit/cli/run-cli.js'
 import { needs } from './needs.js'
@@ -46,7 +47,7 @@ export class SharedMachine {
 
   constructor() {
     fs.chmodSync(this.base, 0o755)
-    for (const name of ['lib', 'units/multi-user.target.wants']) this.folder(name, 0, 0o755)
+    for (const name of ['lib', 'bin', 'units/multi-user.target.wants']) this.folder(name, 0, 0o755)
     this.folder('tmp', 0, 0o1777)
     this.folder('vault', 0, 0o700)
     this.folder('stranger', STRANGER, 0o755)
@@ -55,6 +56,7 @@ export class SharedMachine {
     fs.writeFileSync(this.at('started'), '')
     fs.chmodSync(this.at('started'), 0o666)
     this.#write('contract.sh', `#!/bin/sh\nid -u >> ${this.at('started')}\n`)
+    this.#write('bin/rclone', `#!/bin/sh\nid -u >> ${this.at('started')}\nexit 1\n`)
   }
 
   at(...names: string[]): string {
@@ -83,7 +85,12 @@ export class SharedMachine {
     if (node !== process.execPath)
       mounts += `; mkdir -m 700 /run/closed; touch ${node}; mount --bind ${shellWord(process.execPath)} ${node}`
     const sudo = isSudo && { SUDO_UID: `${OPERATOR}`, SUDO_GID: `${OPERATOR}`, SUDO_COMMAND: 'hp-p2p' }
-    const env = { PATH: process.env.PATH, HOME: '/nonexistent/home', XDG_CACHE_HOME: '/run/cache', ...sudo }
+    const env = {
+      PATH: `${this.at('bin')}:${process.env.PATH}`,
+      HOME: '/nonexistent/home',
+      XDG_CACHE_HOME: '/run/cache',
+      ...sudo
+    }
     const words = ['--mount', 'sh', '-ec', `${mounts}; exec "$@"`, this.base, ...user, node, BIN, ...args]
     const child = spawn('unshare', words, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
     this.#children.add(child)
@@ -115,7 +122,14 @@ export class SharedMachine {
     await (await this.startNode(dir))()
     await this.#must(['backup', dir, this.at('node.hpb')])
     await this.#must(['ledger', 'export', dir, this.at('ledgers.hpl')])
-    for (const name of ['node.hpb', 'ledgers.hpl']) fs.chmodSync(this.at(name), 0o644)
+    const identity = await generateIdentity()
+    const encrypter = new Encrypter()
+    encrypter.addRecipient(await identityToRecipient(identity))
+    fs.writeFileSync(this.at('node.hpb.age'), await encrypter.encrypt(fs.readFileSync(this.at('node.hpb'))))
+    fs.writeFileSync(this.at('recipients.txt'), await identityToRecipient(identity), { mode: 0o600 })
+    fs.writeFileSync(this.at('operator-key.txt'), identity, { mode: 0o600 })
+    giveTo(OPERATOR, this.at('operator-key.txt'))
+    for (const name of ['node.hpb', 'node.hpb.age', 'ledgers.hpl']) fs.chmodSync(this.at(name), 0o644)
     this.takeStarts()
   }
 

@@ -27,7 +27,7 @@ async function installOnce(name: string, install: (dir: string) => Promise<unkno
   return dir
 }
 
-async function installFromCondaForge(spec: string): Promise<string> {
+export async function installFromCondaForge(spec: string): Promise<string> {
   const options = ['--yes', '--quiet', '--no-rc', '--override-channels', '--channel', 'conda-forge']
   // make cannot use the headers of a Node.js whose path has a `=`.
   const dir = await installOnce(spec.replace('=', '-'), (temp) =>

@@ -4,15 +4,15 @@ import { once } from 'node:events'
 import { readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { judge, LINES, listCommands, SCENES } from '../helpers/root-oracle.js'
+import { judge, LINES, listCommands, OPTION_LINES, SCENES } from '../helpers/root-oracle.js'
 import { ACCOUNT, giveTo, NEEDS_USERS, NODES, OPERATOR, SharedMachine, STRANGER } from '../helpers/shared-machine.js'
 import { waitUntil } from '../helpers/wait.js'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 120_000 })
 
-const commands = await listCommands()
+const commands = [...(await listCommands()), ...Object.keys(OPTION_LINES)]
 /** Unless these start a program, the oracle has seen nothing. */
-const STARTING = ['dev', 'devnet', 'check', 'replay', 'new', 'run']
+const STARTING = ['dev', 'devnet', 'check', 'replay', 'new', 'run', 'backup --copy-to']
 
 describe('root', NEEDS_USERS, () => {
   let machine: SharedMachine
@@ -25,7 +25,9 @@ describe('root', NEEDS_USERS, () => {
   describe.each(Object.keys(SCENES) as (keyof typeof SCENES)[])('on %s', (scene) => {
     // The stranger's project is the same in all scenes.
     const isPlain = scene === 'a stopped node'
-    const chosen = commands.filter((command) => isPlain || /DIR|NEW/.test(LINES[command] ?? 'DIR'))
+    const chosen = commands.filter(
+      (command) => isPlain || /DIR|NEW/.test(LINES[command] ?? OPTION_LINES[command] ?? 'DIR')
+    )
 
     it.each(chosen)('%s does nothing with root’s rights', async (command) => {
       const { faults, starts, err } = await judge(machine, scene, command)

@@ -14,7 +14,7 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'operator/backup/archive.ts': [1, 'names the command that reads a backup; a restore overwrites nothing [backup]'],
   'base/util/storage-format.ts': [1, 'only for a newer format, and into a new directory [storage-format]'],
   'cli/commands/backup.ts': [
-    4,
+    5,
     'help; a spare directory; forget-votes only for a lone validator, if no backup is newer'
   ],
   'cli/commands/directory.ts': [2, 'help'],
@@ -30,6 +30,7 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'engine/ledger/recovery.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'network/peers/duplicate-keys.ts': [1, 'only while a second node has the key [duplicate-keys]'],
   'operator/absentees.ts': [3, 'only after a standstill that no other node can end [absentees, refusals]'],
+  'operator/backups.ts': [1, 'deletes only the record of copies, which the next copy makes anew [encrypted]'],
   'operator/doctor/running.ts': [1, 'only without the agreed state, and into a new directory'],
   'operator/offline/forget-votes.ts': [1, 'only after a recovery, and only without a journal [recover]'],
   'operator/offline/last-votes.ts': [1, 'only for a damaged journal, which is set aside [recover]'],

@@ -10,13 +10,21 @@ import { hasLeftRoot } from '../../base/system/credentials.js'
 import { withCommandLock } from '../../base/system/directory-lock.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { loadConfig, readSetting } from '../../engine/config/index.js'
-import { adminPost, type BackupResult } from '../../operator/admin-api/index.js'
+import { AdminError, adminPost, type BackupResult } from '../../operator/admin-api/index.js'
 import type { RestoreReport } from '../../operator/backup/index.js'
 import { CliError, usageError } from '../errors.js'
 import { checkBinaryStdout, STDIO, withInputFile, withOutputFile } from '../named-file.js'
+import {
+  addIdentityOption,
+  addRecipientOptions,
+  type IdentityOption,
+  type RecipientOptions,
+  readIdentities,
+  readRecipients
+} from '../operator/age-options.js'
 import { describeUnrenewed } from '../operator/approvals.js'
 import { noteIfCutOff } from '../operator/data-age.js'
-import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
+import { LONG_TASK_TIMEOUT_MS, runLongTask, untilSignal } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
 import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
@@ -46,28 +54,56 @@ function describeWrites({
   return hasOpenInputs ? `${held} The inputs of ledger ${seq} will run anew, and their results may differ.` : held
 }
 
-type BackupFlags = JsonOption & { keys: boolean; keep?: number }
+type BackupFlags = JsonOption & RecipientOptions & { keys: boolean; keep?: number; copyTo?: string }
+type BackupOptions = BackupFlags & { recipients: string[] | undefined }
+type Backup = BackupResult & { copy?: string }
 
-function writeTo(dir: string, path: string, options: BackupFlags): Promise<BackupResult> {
-  const { keys, keep } = options
+function writeTo(dir: string, path: string, options: BackupOptions): Promise<BackupResult> {
+  const { keys, keep, recipients } = options
+  const order = { keys, keep, recipients, prune: options.copyTo === undefined ? undefined : false }
   return orOffline(
-    () => adminPost(dir, '/v1/backup', { path, keys, keep }, { timeoutMs: LONG_TASK_TIMEOUT_MS }),
+    () =>
+      adminPost(dir, '/v1/backup', { path, ...order }, { timeoutMs: LONG_TASK_TIMEOUT_MS }).catch((error: unknown) => {
+        if (error instanceof AdminError && error.code === 'bad-request' && error.message.includes('recipients'))
+          throw new CliError('the running node is of an older release, which cannot encrypt: restart it with this one')
+        throw error
+      }),
     async () => {
       const { backupDirectory } = await loadBackup()
       const { isProgramWhole } = await loadPrograms()
-      return await runLongTask(options, (task) => backupDirectory(dir, path, { keys, keep, isProgramWhole, ...task }))
+      return await runLongTask(options, (task) => backupDirectory(dir, path, { ...order, isProgramWhole, ...task }))
     }
   )
 }
 
-async function writeBackup(dir: string, file: string, options: BackupFlags): Promise<BackupResult> {
+async function writeAndCopy(dir: string, folder: string, options: BackupOptions): Promise<Backup> {
+  const { copyTo, keep } = options
+  const write = () => writeTo(dir, folder, options)
+  if (copyTo === undefined || keep === undefined) return await write()
+  const { backUpAndCopy } = await import('../../operator/backup/copies.js')
+  const { openDestination } = await import('../../operator/backup/rclone.js')
+  return await backUpAndCopy(
+    dir,
+    { folder, keep, open: (signal) => openDestination(copyTo, signal) },
+    { write, untilSignal }
+  )
+}
+
+async function checkCopyOptions({ copyTo, keep, recipients }: BackupOptions): Promise<void> {
+  if (copyTo === undefined) return
+  if (recipients === undefined) throw usageError('--copy-to sends only encrypted backups: add --recipient')
+  if (keep === undefined) throw usageError('--copy-to needs a folder of backups: add --keep')
+  ;(await import('../../operator/backup/rclone.js')).parseDestination(copyTo)
+}
+
+async function writeBackup(dir: string, file: string, options: BackupOptions): Promise<Backup> {
   const isRotated = options.keep !== undefined
   if (file === STDIO) {
     if (isRotated) throw usageError('--keep needs a folder, and not the standard output')
     checkBinaryStdout(options.json)
   } else {
     const path = resolve(file)
-    if (!(await isBeyondNode(isRotated ? path : dirname(path), dir))) return await writeTo(dir, path, options)
+    if (!(await isBeyondNode(isRotated ? path : dirname(path), dir))) return await writeAndCopy(dir, path, options)
     if (isRotated && isServiceDir(dir))
       throw usageError(`--keep needs a folder that the service can write to: ${serviceOf(dir).backups}`)
     if (isRotated) throw usageError(`--keep needs a folder that the owner of ${dir} can write to`)
@@ -79,7 +115,9 @@ async function writeBackup(dir: string, file: string, options: BackupFlags): Pro
   )
 }
 
-async function runBackup(dir: string, file: string, options: BackupFlags): Promise<void> {
+async function runBackup(dir: string, file: string, flags: BackupFlags): Promise<void> {
+  const options = { ...flags, recipients: await readRecipients(flags) }
+  await checkCopyOptions(options)
   await requireContractDir(dir)
   await noteIfCutOff(dir)
   const result = await writeBackup(dir, file, options)
@@ -88,14 +126,20 @@ async function runBackup(dir: string, file: string, options: BackupFlags): Promi
   if (file !== STDIO)
     printFields([
       ['file', result.path],
+      ['copy', result.copy ?? []],
       ['bytes', String(result.bytes)],
       ['ledger', String(result.seq)],
       ['state root', result.stateRoot]
     ])
   printNote(describeWrites(result))
-  if (options.keep === undefined)
+  if (options.recipients !== undefined)
+    printNote(
+      'The backup is encrypted. Not checked: that you have its identity. `hp-p2p restore --identity` into a spare directory shows that.'
+    )
+  else if (options.keep === undefined)
     printNote('Not checked: that the file reads back. `hp-p2p restore` into a spare directory shows that.')
-  if (options.keys) printNote('The backup contains the secret key: whoever reads the file can vote as this node.')
+  if (options.keys && options.recipients === undefined)
+    printNote('The backup contains the secret key: whoever reads the file can vote as this node.')
 }
 
 /** What an operator must know before the restored node runs. */
@@ -141,14 +185,19 @@ async function noteAnnounced(dir: string): Promise<void> {
   printNote(`hp.cfg tells other nodes to dial ${named}. If that does not lead here, change \`announce\` in it.`)
 }
 
-async function runRestore(file: string, dir: string, options: JsonOption & { replay?: boolean }): Promise<void> {
+async function runRestore(
+  file: string,
+  dir: string,
+  options: JsonOption & IdentityOption & { replay?: boolean }
+): Promise<void> {
   if (isServiceBackup(file) && !hasLeftRoot() && process.getuid?.() !== 0 && !mayAccess(file, constants.R_OK))
     throw new CliError(`${file} belongs to a service: put \`sudo\` before the command`)
   const { restoreBackup } = await loadBackup()
   const { isProgramWhole } = await loadPrograms()
   const { replay } = options
+  const identities = await readIdentities(options, { 'the backup': file === STDIO })
   const restore = (path: string) =>
-    runLongTask(options, (task) => restoreBackup(path, dir, { replay, isProgramWhole, ...task }))
+    runLongTask(options, (task) => restoreBackup(path, dir, { replay, identities, isProgramWhole, ...task }))
   const report = await withInputFile(file, restore, { isForNode: true, near: dirname(resolve(dir)) })
   if (report.isNewKey) await withCommandLock(dir, async () => (await loadRekey()).adoptNewKey(dir, report.publicKey))
   for (const note of report.notes) printNote(`note: ${note}`)
@@ -172,7 +221,7 @@ async function runRestore(file: string, dir: string, options: JsonOption & { rep
 }
 
 export function addBackupCommands(program: Command): void {
-  program
+  const backup = program
     .command('backup <dir> <file>')
     .description(
       'Back up a running or stopped node into one new file: hp.cfg, contract, private files, ledgers and state.'
@@ -183,17 +232,26 @@ export function addBackupCommands(program: Command): void {
       wholeNumber(1, 100_000)
     )
     .option('--no-keys', 'leave out the key pair and the private files: the restored node gets a new key')
+  addRecipientOptions(backup)
+    .option(
+      '--copy-to <remote:path>',
+      'with --keep and a recipient: keep the backups at this destination of rclone too'
+    )
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      '\nExamples:\n  hp-p2p backup ./node1 ./node1.hpb\n  hp-p2p backup ./node1 ./backups --keep 14'
+      '\nExamples:\n  hp-p2p backup ./node1 ./node1.hpb\n  hp-p2p backup ./node1 ./backups --keep 14\n  hp-p2p backup ./node1 ./backups --keep 14 --recipients-file recipients.txt --copy-to offsite:bucket/backups'
     )
     .action(runBackup)
-  program
+  const restore = program
     .command('restore <file> <dir>')
     .description('Verify a backup, and make a contract directory from it.')
     .option('--replay', 'also restore ledgers beyond the saved state; the program must repeat their results')
+  addIdentityOption(restore)
     .option('--json', 'print JSON')
-    .addHelpText('after', '\nExample:\n  hp-p2p restore ./node1.hpb ./node1')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  hp-p2p restore ./node1.hpb ./node1\n  hp-p2p restore ./node1.hpb.age ./node1 --identity key.txt'
+    )
     .action(runRestore)
 }

@@ -22,6 +22,7 @@ import { createExporter, type ExportFormat, textOfCell } from '../../operator/ad
 import { placeDirs } from '../default-dir.js'
 import { CliError, usageError } from '../errors.js'
 import { requireRoomOnStdout } from '../named-file.js'
+import { addIdentityOption, readIdentities } from '../operator/age-options.js'
 import { noteIfCutOff } from '../operator/data-age.js'
 import { orOffline } from '../operator/node-api.js'
 import { findRedirectedSql, readSqlFile } from '../operator/sql-input.js'
@@ -42,6 +43,7 @@ interface QueryOptions extends Partial<Record<(typeof LISTS)[number] | ExportFor
   prefix?: string
   limit?: number
   timeout: number
+  identity?: string[]
 }
 
 /** Returns whether the limit has left rows out. */
@@ -99,9 +101,9 @@ function lacksSource([first, second]: string[], options: QueryOptions): boolean 
   return second === undefined && takesSql && (first === '-' || /\s/.test(first)) && !existsSync(first)
 }
 
-async function openSource(source: string): Promise<Ask> {
+async function openSource(source: string, identities: string[]): Promise<Ask> {
   const loadStored = () => import('../operator/stored-query.js')
-  if (await isBackup(source)) return async (...query) => (await loadStored()).queryBackup(source, ...query)
+  if (await isBackup(source)) return async (...query) => (await loadStored()).queryBackup(source, identities, ...query)
   await requireContractDir(source)
   await noteIfCutOff(source)
   return (...query) =>
@@ -125,7 +127,10 @@ async function runQuery(source: string, given: string | undefined, options: Quer
   const { file, db: database, prefix, limit, timeout: seconds } = options
   if (list !== undefined && (given ?? file) !== undefined)
     throw usageError(`--${list} takes no SQL: narrow it with --prefix`)
-  const ask = await openSource(source)
+  const identities = await readIdentities(options, {
+    [source === '-' ? 'the backup' : 'the SQL']: [source, given, file].includes('-')
+  })
+  const ask = await openSource(source, identities)
   const sql = list === undefined ? await findSql(source, given, file) : undefined
   const request = { sql, list, database, prefix, limit, seconds }
   const format = FORMATS.find((name) => options[name])
@@ -175,9 +180,7 @@ export function addQueryCommand(program: Command): void {
     .addOption(
       new Option('--jsonl', 'print each row as a line of JSON, as `client --lines` takes it').conflicts('json')
     )
-    .option('--json', 'print JSON')
-    .addHelpText('after', ABOUT)
-    .action(runQuery)
+  addIdentityOption(query).option('--json', 'print JSON').addHelpText('after', ABOUT).action(runQuery)
   placeDirs(query, () => ({ first: 0, after: null, isMissing: (words) => lacksSource(words, query.opts()) }))
   // Commander would take such SQL for an option, unless a space comes first.
   const parseOptions = query.parseOptions.bind(query)

@@ -70,6 +70,16 @@ function formatBackup({ backup }: NodeStatus): string[] {
   ]
 }
 
+function formatCopy({ backup }: NodeStatus): string[] {
+  if (backup === undefined) return []
+  if (backup.copy === undefined) return backup.last === null ? [] : ['none recorded on another machine']
+  const { destination, last, failure } = backup.copy
+  return [
+    last === null ? 'none has arrived' : `${formatTime(last.atMs)}, ledger ${last.seq}, read back from ${last.path}`,
+    ...(failure === null ? [] : [`failed ${formatTime(failure.atMs)}, to ${destination}: ${failure.reason}`])
+  ]
+}
+
 function formatReason(reason: string | undefined): string {
   return reason === undefined ? '' : ` (${reason})`
 }
@@ -113,6 +123,7 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
       status.pendingChanges.map((change) => `${describeApproval(change.wish)}: ${describeSupport(change, names)}`)
     ],
     ['last backup', formatBackup(status)],
+    ['last copy', formatCopy(status)],
     ['for users', status.userUrls],
     ['for peers', status.addresses],
     ['public key', status.publicKey],

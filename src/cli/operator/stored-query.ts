@@ -34,10 +34,15 @@ async function ask(
 }
 
 /** Returns whether the limit has left rows out. The path `-` is standard input. */
-export function queryBackup(path: string, request: QueryRequest, reader: QueryReader): Promise<boolean> {
+export function queryBackup(
+  path: string,
+  identities: string[],
+  request: QueryRequest,
+  reader: QueryReader
+): Promise<boolean> {
   return withInputFile(path, (file) =>
     inPrivateFolder(request, async (folder, signal) =>
-      ask(folder, await extractState(file, folder, signal), request, reader, signal)
+      ask(folder, await extractState(file, folder, signal, identities), request, reader, signal)
     )
   )
 }

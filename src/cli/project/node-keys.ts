@@ -3,6 +3,7 @@ import { lstatSync } from 'node:fs'
 import { forEachFile, readPart } from '../../governance/programs/files.js'
 import { findSecretKeys, HOLDS_NODE_KEY, isNodeKey } from '../../governance/programs/secret-keys.js'
 import { beginsLikeArchive } from '../../operator/backup/archive.js'
+import { readEncryptionMark } from '../../operator/backup/encryption.js'
 import { CliError } from '../errors.js'
 
 /** Enough for an archive's first line, also behind the header of gzip. */
@@ -29,11 +30,20 @@ export async function refuseNodeKeys(places: string[], known?: Uint8Array[]): Pr
   )
 }
 
-/** Lists the backups and ledger exports among these files, ascending. Even without a key, they hold the users' data. */
+/**
+ * Lists the backups and ledger exports among these files, ascending. Even without a key, they hold the users' data.
+ * Throws CliError for an encrypted backup with a key, because what peers have fetched stays with them for good.
+ */
 export async function findArchives(places: string[]): Promise<string[]> {
   const found: string[] = []
   await forEachFile(places, async (place) => {
-    if (lstatSync(place).isFile() && beginsLikeArchive(await readPart(place, 0, HEAD_BYTES))) found.push(place)
+    if (!lstatSync(place).isFile()) return
+    const head = await readPart(place, 0, HEAD_BYTES)
+    if (readEncryptionMark(head)?.holdsKeys)
+      throw new CliError(
+        `${place} is an encrypted backup that ${HOLDS_NODE_KEY}. Every peer could keep it, and vote as the node if its identity ever leaks: keep backups outside the program and its data`
+      )
+    if (beginsLikeArchive(head)) found.push(place)
   })
   return found.sort()
 }

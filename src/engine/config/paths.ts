@@ -34,6 +34,12 @@ export function contractPaths(dir: string) {
     backups: at('hist', 'backups'),
     /** Says when the last backup succeeded, and whether one has failed since. */
     lastBackup: at('hist', 'last-backup'),
+    /** Says the same of the copies on another machine, and which of them have been read back. */
+    lastCopy: at('hist', 'last-copy'),
+    /** The command that copies backups locks this file. */
+    copyLock: at('hist', 'copy.lock'),
+    /** Remembers which folders for backups lie on other disks. */
+    backupDisks: at('hist', 'backup-disks'),
     /** The unit of the nightly backup writes this file when it fails. */
     failedBackup: at('hist', 'failed-backup'),
     /** The variables with which the node last started, for commands that run without them. */

@@ -48,6 +48,10 @@ export interface BackupRequest {
   keep?: number | undefined
   /** False leaves the key pair out; true unless given. */
   keys?: boolean | undefined
+  /** The public keys of age to which the backup is encrypted. */
+  recipients?: string[] | undefined
+  /** With `keep`, false deletes older backups only if the new one needs their room; true unless given. */
+  prune?: boolean | undefined
 }
 
 export interface BackupResult {
@@ -66,6 +70,8 @@ export interface BackupResult {
   notes: string[]
   /** How many backups are kept, if the disk has room for fewer than `keep`. */
   roomFor?: number | undefined
+  /** The SHA-256 of the file, if it is encrypted. */
+  sha256?: string
 }
 
 export interface BackupStatus {
@@ -73,6 +79,15 @@ export interface BackupStatus {
   last: ({ atMs: number } & Pick<BackupResult, 'seq' | 'bytes' | 'path' | 'roomFor'>) | null
   /** The last attempt, if it failed. */
   failure: { atMs: number; reason: string } | null
+  /** The copies of `backup --copy-to`. It is absent if none was ever tried. */
+  copy?: {
+    /** Where the last attempt went, without any credentials. */
+    destination: string
+    /** The last backup that was read back whole from a destination, and its place there. */
+    last: ({ atMs: number } & Pick<BackupResult, 'seq' | 'bytes' | 'path'>) | null
+    /** The last attempt, if it failed. */
+    failure: { atMs: number; reason: string } | null
+  }
 }
 
 /** The place of a state in the chain. Each ledger agrees on the state that the previous ledger's execution left. */

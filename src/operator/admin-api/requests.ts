@@ -79,6 +79,8 @@ const seq = v.pipe(v.number(), v.safeInteger(), v.minValue(1), v.maxValue(MAX_SE
 const BACKUP = v.strictObject({
   path,
   keys: v.optional(v.boolean()),
+  recipients: v.optional(v.pipe(v.array(v.string()), v.minLength(1))),
+  prune: v.optional(v.boolean()),
   keep: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1)))
 })
 const EXPORT = v.strictObject({ path, from: v.optional(seq), to: v.optional(seq) })

@@ -1,10 +1,11 @@
 /**
  * The container format that backups and ledger exports share: a sequence of typed frames with a checksum at its end.
  * Both directions stream, so a file may be larger than memory. A file appears under its name only when it is complete,
- * and a reader verifies the checksum before it returns any frame. See protocols/backup.md.
+ * and a reader verifies the checksum before it returns any frame. Either can encrypt or decrypt on the way, so that an
+ * encrypted file never lies on a disk in the clear. See protocols/backup.md.
  */
 
-import { randomBytes } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import { type FileHandle, open, rename, stat, unlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { constants, gunzipSync } from 'node:zlib'
@@ -14,6 +15,7 @@ import { ReserveError, spareBytes } from '../../base/system/disk-reserve.js'
 import { syncDir } from '../../base/util/durable-file.js'
 import { exists, readPieces, readRange } from '../../base/util/files.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
+import { type Cipher, createCipher, decrypt, type Encryption, isEncrypted, readEncryptionMark } from './encryption.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 
 /**
@@ -36,6 +38,10 @@ const FIRST_LINE = /^hp-p2p (ledgers|backup) ([1-9][0-9]{0,8})\n/
 const FIRST_LINE_MAX = 32
 /** Bytes that are written or read in one call. */
 const PIECE_BYTES = 1024 * 1024
+/** Bytes that are encrypted in one call. */
+const CIPHER_BYTES = 256 * 1024
+/** Enough to tell the kind of a file. */
+const HEAD_BYTES = 1024
 
 export interface Frame {
   type: number
@@ -47,13 +53,22 @@ export interface Written {
   bytes: number
   /** The BLAKE3-256 digest of all bytes before the last frame, which stores it. */
   digest: Hash
+  /** The SHA-256 of an encrypted file. */
+  sha256?: string
 }
 
-/** True for the first bytes of a backup or an export, also of one that gzip has packed. */
+export interface WriteOptions {
+  /** The disks of this node keep their reserve. */
+  nodeDir?: string | undefined
+  version?: number | undefined
+  encryption?: Encryption | undefined
+}
+
+/** True for the first bytes of a backup or an export, also of one that gzip has packed or `backup` has encrypted. */
 export function beginsLikeArchive(head: Buffer): boolean {
   try {
     const text = head[0] === 0x1f ? gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }) : head
-    return FIRST_LINE.test(text.toString('latin1', 0, FIRST_LINE_MAX))
+    return FIRST_LINE.test(text.toString('latin1', 0, FIRST_LINE_MAX)) || readEncryptionMark(text) !== null
   } catch {
     return false
   }
@@ -76,12 +91,15 @@ export class ArchiveWriter {
   readonly #nodeDir: string | undefined
   readonly #file: FileHandle
   readonly #hasher = createHasher()
+  readonly #cipher: Cipher | undefined
+  readonly #encrypted = createHash('sha256')
   #pending: Uint8Array[] = []
   #pendingBytes = 0
   #bytes = 0
   #fits = true
 
-  private constructor(path: string, draft: string, file: FileHandle, nodeDir: string | undefined) {
+  private constructor(path: string, draft: string, file: FileHandle, nodeDir: string | undefined, cipher?: Cipher) {
+    this.#cipher = cipher
     this.#path = path
     this.#draft = draft
     this.#nodeDir = nodeDir
@@ -92,8 +110,7 @@ export class ArchiveWriter {
   static async create(
     path: string,
     kind: ArchiveKind,
-    nodeDir?: string,
-    version: number = VERSIONS.plain
+    { nodeDir, version = VERSIONS.plain, encryption }: WriteOptions = {}
   ): Promise<ArchiveWriter> {
     const place = resolve(path)
     const draft = `${place}.${randomBytes(6).toString('hex')}.part`
@@ -101,7 +118,8 @@ export class ArchiveWriter {
       if (await exists(place)) {
         throw new ArchiveError('exists', `${place} is there already: name another file or remove it`)
       }
-      const writer = new ArchiveWriter(place, draft, await open(draft, 'wx', 0o600), nodeDir)
+      const cipher = encryption && (await createCipher(encryption))
+      const writer = new ArchiveWriter(place, draft, await open(draft, 'wx', 0o600), nodeDir, cipher)
       writer.#add(Buffer.from(`hp-p2p ${kind} ${version}\n`))
       return writer
     } catch (error) {
@@ -126,8 +144,10 @@ export class ArchiveWriter {
     const hash = this.#hasher.digest()
     this.#push(Buffer.concat([frameHead(END, HASH_BYTES), hash]))
     await this.#flush()
+    if (this.#cipher && this.#fits) await this.#store(await this.#cipher.final())
+    const bytes = this.#cipher?.sizeOf(this.#bytes) ?? this.#bytes
     if (!this.#fits)
-      throw new ReserveError(dirname(this.#path), this.#bytes, {
+      throw new ReserveError(dirname(this.#path), bytes, {
         what: 'the file',
         nodeDir: this.#nodeDir,
         otherwise: 'name a path on another disk'
@@ -143,7 +163,8 @@ export class ArchiveWriter {
     } catch (error) {
       throw toArchiveError(error, `${this.#path} cannot be written`)
     }
-    return { path: this.#path, bytes: this.#bytes, digest: hash.toString('hex') }
+    const written = { path: this.#path, bytes, digest: hash.toString('hex') }
+    return this.#cipher ? { ...written, sha256: this.#encrypted.digest('hex') } : written
   }
 
   /** Removes the partial file. */
@@ -167,7 +188,15 @@ export class ArchiveWriter {
     const bytes = Buffer.concat(this.#pending)
     this.#pending = []
     this.#pendingBytes = 0
-    if (!this.#fits) return
+    // One frame may be large, and the node must not pause for all of its encryption.
+    for (let at = 0; at < bytes.length && this.#fits; at += CIPHER_BYTES) {
+      if (this.#cipher === undefined) return await this.#store(bytes)
+      await this.#store(await this.#cipher.update(bytes.subarray(at, at + CIPHER_BYTES)))
+    }
+  }
+
+  async #store(bytes: Buffer): Promise<void> {
+    if (this.#cipher) this.#encrypted.update(bytes)
     try {
       this.#fits = spareBytes(dirname(this.#path), this.#nodeDir) >= bytes.length
       if (!this.#fits) return await this.#file.truncate(0)
@@ -183,10 +212,9 @@ export async function writeArchive<T>(
   path: string,
   kind: ArchiveKind,
   write: (archive: ArchiveWriter) => Promise<T>,
-  nodeDir?: string,
-  version?: number
+  options?: WriteOptions
 ): Promise<Written & { result: T }> {
-  const archive = await ArchiveWriter.create(path, kind, nodeDir, version)
+  const archive = await ArchiveWriter.create(path, kind, options)
   try {
     const result = await write(archive)
     return { ...(await archive.finish()), result }
@@ -196,34 +224,53 @@ export async function writeArchive<T>(
   }
 }
 
+/** Starts to read an archive's bytes from the beginning. */
+type Content = () => AsyncGenerator<Buffer>
+
+interface Outline {
+  /** Where the last frame begins. */
+  end: number
+  firstLineBytes: number
+  digest: Buffer
+}
+
 /** Reads an archive in pieces. The digest of the whole file is verified before any frame is returned. */
 export class ArchiveReader {
   private constructor(
     readonly path: string,
     private readonly file: FileHandle,
     readonly bytes: number,
-    private readonly firstLineBytes: number,
-    private readonly digest: Buffer,
+    private readonly content: Content,
+    private readonly outline: Outline,
     private readonly signal: AbortSignal | undefined
   ) {}
 
   /**
    * @param signal aborts this call and all later reads
-   * @throws ArchiveError 'io', 'no-archive', 'newer-version' or 'damaged'
+   * @param identities the secret keys of age with which an encrypted backup is opened
+   * @throws ArchiveError 'io', 'no-archive', 'newer-version', 'key' or 'damaged'
    */
-  static async open(path: string, kind: ArchiveKind, signal?: AbortSignal): Promise<ArchiveReader> {
+  static async open(
+    path: string,
+    kind: ArchiveKind,
+    signal?: AbortSignal,
+    identities: string[] = []
+  ): Promise<ArchiveReader> {
     const place = resolve(path)
-    let file: FileHandle | null = null
+    let opened: FileHandle | null = null
     try {
       const found = await stat(place)
       if (!found.isFile()) throw new ArchiveError('no-archive', `${place} is not a file`)
-      file = await open(place, 'r')
+      const file = await open(place, 'r')
+      opened = file
       const { size } = await file.stat()
-      const firstBytes = await checkFirstLine(file, place, kind)
-      const hash = await checkWhole(file, place, size, firstBytes, signal)
-      return new ArchiveReader(place, file, size, firstBytes, hash, signal)
+      const head = await readRange(file, 0, HEAD_BYTES)
+      if (kind === 'ledgers' && readEncryptionMark(head) !== null) throw otherKindError(place, kind)
+      const stored = () => readPieces(file, size, PIECE_BYTES)
+      const content = kind === 'backup' && isEncrypted(head) ? () => decrypt(place, stored(), identities) : stored
+      return new ArchiveReader(place, file, size, content, await checkWhole(content, place, kind, signal), signal)
     } catch (error) {
-      await file?.close()
+      await opened?.close()
       throw toArchiveError(error, `${place} cannot be read`)
     }
   }
@@ -235,10 +282,18 @@ export class ArchiveReader {
    * @throws ArchiveError 'damaged', also if the file has changed since it was opened
    */
   async *frames(maxBytes: (type: number) => number | undefined): AsyncGenerator<Frame> {
-    const end = this.bytes - END_BYTES
-    const input = new PieceReader(this.file, this.firstLineBytes, end)
+    const pieces = this.content()
+    try {
+      yield* this.#readFrames(new PieceReader(pieces, this.outline.end), maxBytes)
+    } finally {
+      await pieces.return(undefined)
+    }
+  }
+
+  async *#readFrames(input: PieceReader, maxBytes: (type: number) => number | undefined): AsyncGenerator<Frame> {
+    const { end, firstLineBytes, digest } = this.outline
     const hasher = createHasher()
-    hasher.update(await readRange(this.file, 0, this.firstLineBytes))
+    hasher.update((await input.take(firstLineBytes)) ?? new Uint8Array())
     while (input.at < end) {
       this.signal?.throwIfAborted()
       const head = await input.take(FRAME_HEAD_BYTES)
@@ -253,7 +308,7 @@ export class ArchiveReader {
       hasher.update(payload)
       yield { type, payload }
     }
-    if (!hasher.digest().equals(this.digest)) throw this.damaged('it was changed while it was read')
+    if (!hasher.digest().equals(digest)) throw this.damaged('it was changed while it was read')
   }
 
   damaged(what: string): ArchiveError {
@@ -265,15 +320,20 @@ export class ArchiveReader {
   }
 }
 
-async function checkFirstLine(file: FileHandle, path: string, kind: ArchiveKind): Promise<number> {
-  const found = FIRST_LINE.exec((await readRange(file, 0, FIRST_LINE_MAX)).toString('latin1'))
-  const wanted = kind === 'ledgers' ? 'file of `hp-p2p ledger export`' : 'file of `hp-p2p backup`'
-  if (found === null) throw new ArchiveError('no-archive', `${path} is no ${wanted}`)
+const describeKind = (kind: ArchiveKind): string =>
+  kind === 'ledgers' ? 'file of `hp-p2p ledger export`' : 'file of `hp-p2p backup`'
+
+function otherKindError(path: string, wanted: ArchiveKind): ArchiveError {
+  const instead = wanted === 'ledgers' ? '`hp-p2p restore` reads it' : '`hp-p2p ledger import` reads it'
+  return new ArchiveError('no-archive', `${path} is no ${describeKind(wanted)}: ${instead}`)
+}
+
+/** Returns the length of that line. */
+function checkFirstLine(head: Buffer, path: string, kind: ArchiveKind): number {
+  const found = FIRST_LINE.exec(head.toString('latin1', 0, FIRST_LINE_MAX))
+  if (found === null) throw new ArchiveError('no-archive', `${path} is no ${describeKind(kind)}`)
   const [line, has, version] = found as unknown as [string, ArchiveKind, string]
-  if (has !== kind) {
-    const instead = has === 'backup' ? '`hp-p2p restore` reads it' : '`hp-p2p ledger import` reads it'
-    throw new ArchiveError('no-archive', `${path} is no ${wanted}: ${instead}`)
-  }
+  if (has !== kind) throw otherKindError(path, kind)
   if (Number(version) > NEWEST[kind]) {
     const message = `${path} has version ${version}, this program reads ${NEWEST[kind]}: use the newer hp-p2p that wrote it`
     throw new ArchiveError('newer-version', message)
@@ -281,66 +341,64 @@ async function checkFirstLine(file: FileHandle, path: string, kind: ArchiveKind)
   return line.length
 }
 
-/** The file must end with the digest of all preceding bytes. */
+/** The content must end with the digest of all preceding bytes. Its size is known only at its end. */
 async function checkWhole(
-  file: FileHandle,
+  content: Content,
   path: string,
-  size: number,
-  firstBytes: number,
+  kind: ArchiveKind,
   signal: AbortSignal | undefined
-): Promise<Buffer> {
-  const cut = new ArchiveError('damaged', `${path} is damaged: its end is missing, it was not copied or written whole.`)
-  const end = size - END_BYTES
-  if (end < firstBytes) throw cut
-  const last = await readRange(file, end, END_BYTES)
-  if (last.readUInt8() !== END || last.readUInt32BE(1) !== HASH_BYTES) throw cut
+): Promise<Outline> {
   const hasher = createHasher()
-  for await (const piece of readPieces(file, end, PIECE_BYTES)) {
+  let firstLineBytes: number | undefined
+  let last: Buffer = Buffer.alloc(0)
+  let end = 0
+  for await (const piece of content()) {
     signal?.throwIfAborted()
-    hasher.update(piece)
+    firstLineBytes ??= checkFirstLine(piece, path, kind)
+    const unhashed = piece.length < END_BYTES ? [Buffer.concat([last, piece])] : [last, piece]
+    const final = unhashed.pop() as Buffer
+    for (const bytes of [...unhashed, final.subarray(0, -END_BYTES)]) {
+      hasher.update(bytes)
+      end += bytes.length
+    }
+    last = final.subarray(-END_BYTES)
   }
-  const hash = last.subarray(FRAME_HEAD_BYTES)
-  if (!hasher.digest().equals(hash)) {
+  firstLineBytes ??= checkFirstLine(last, path, kind)
+  if (end < firstLineBytes || last.readUInt8() !== END || last.readUInt32BE(1) !== HASH_BYTES)
+    throw new ArchiveError('damaged', `${path} is damaged: its end is missing, it was not copied or written whole.`)
+  const digest = Buffer.from(last.subarray(FRAME_HEAD_BYTES))
+  if (!hasher.digest().equals(digest)) {
     throw new ArchiveError('damaged', `${path} is damaged: its bytes were altered since it was written.`)
   }
-  return hash
+  return { end, firstLineBytes, digest }
 }
 
-/** Reads a file from `at` up to `end` through one buffer. */
+/** Cuts pieces of any size into the lengths that a reader asks for, up to `end`. */
 class PieceReader {
-  at: number
-  readonly #file: FileHandle
-  readonly #end: number
-  readonly #buffer: Buffer
+  at = 0
   #piece: Buffer = Buffer.alloc(0)
 
-  constructor(file: FileHandle, at: number, end: number) {
-    this.#file = file
-    this.at = at
-    this.#end = end
-    this.#buffer = Buffer.allocUnsafe(Math.min(PIECE_BYTES, end - at))
-  }
+  constructor(
+    private readonly pieces: AsyncIterator<Buffer>,
+    private readonly end: number
+  ) {}
 
   /** Returns a copy of exactly `length` bytes, or null if fewer are left. */
   async take(length: number): Promise<Buffer | null> {
-    if (length > this.#end - this.at) return null
+    if (length > this.end - this.at) return null
     const bytes = Buffer.allocUnsafe(length)
     let done = 0
     while (done < length) {
-      if (this.#piece.length === 0) await this.#fill()
-      if (this.#piece.length === 0) return null
+      if (this.#piece.length === 0) {
+        const next = await this.pieces.next()
+        if (next.done) return null
+        this.#piece = next.value
+      }
       const taken = this.#piece.copy(bytes, done)
       this.#piece = this.#piece.subarray(taken)
       this.at += taken
       done += taken
     }
     return bytes
-  }
-
-  async #fill(): Promise<void> {
-    const length = Math.min(PIECE_BYTES, this.#end - this.at)
-    if (length <= 0) return
-    const { bytesRead } = await this.#file.read(this.#buffer, 0, length, this.at)
-    this.#piece = this.#buffer.subarray(0, bytesRead)
   }
 }

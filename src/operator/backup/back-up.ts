@@ -10,6 +10,8 @@ import { type BackupOptions, type BackupParts, writeBackup } from './write-backu
 export interface BackupOrder extends BackupOptions {
   /** With this, the path is a folder, which keeps so many backups. */
   keep?: number | undefined
+  /** False leaves the older backups to the caller, who has yet to copy this one. The default is true. */
+  prune?: boolean | undefined
 }
 
 /** @throws ArchiveError; ReserveError */
@@ -25,7 +27,14 @@ export async function backUp(parts: BackupParts, path: string, order: BackupOrde
     // The rotation makes the folder, and even an empty one would change the state.
     if (order.keys !== false) await checkBackupFolder(dir, path)
     const { publicKey } = (await loadConfig(dir, { checkFiles: false, needsKey: false })).keys
-    return await rotateBackups({ folder: resolve(path), nodeDir: dir, keep, publicKey, signal }, write)
+    const rotation = { folder: resolve(path), nodeDir: dir, keep, publicKey, signal }
+    const isEncrypted = (order.recipients ?? []).length > 0
+    return await rotateBackups(rotation, {
+      write,
+      isEncrypted,
+      holdsKeys: order.keys !== false,
+      prunes: order.prune !== false
+    })
   }
   // The console's backups are lost with the node's directory, so they must not silence the alerts on the real ones.
   if (resolve(path) === resolve(contractPaths(dir).backups)) return await run()

@@ -6,7 +6,8 @@ import { explainNoRoom } from '../../engine/state/index.js'
  * `newer-version`: a newer version wrote the file. `damaged`: the file is truncated or altered. `not-proven`: its
  * ledgers do not follow from its genesis. `other-network`: the local ledgers have another genesis. `no-fit`: its
  * ledgers and the local ledgers do not form one chain. `missing`: the requested data is not kept. `busy`: another
- * backup is being written.
+ * backup is being written. `key`: a key of age is invalid, missing or wrong. `not-copied`: a backup has not reached its
+ * destination.
  */
 export type ArchiveErrorCode =
   | 'io'
@@ -19,6 +20,8 @@ export type ArchiveErrorCode =
   | 'no-fit'
   | 'missing'
   | 'busy'
+  | 'key'
+  | 'not-copied'
 
 export class ArchiveError extends Error {
   override readonly name = 'ArchiveError'

@@ -58,7 +58,7 @@ export async function exportLedgers(
         `a file holds ledgers without a gap, and ${describeRanges(ranges)} are kept here`
       )
     const write = (archive: ArchiveWriter) => writeLedgerFrames(archive, range, { first, last }, options)
-    const { result: _, ...written } = await writeArchive(path, 'ledgers', write, options.nodeDir)
+    const { result: _, ...written } = await writeArchive(path, 'ledgers', write, { nodeDir: options.nodeDir })
     return { ...written, first, last, ...(apart.length > 0 && { apart }) }
   } finally {
     unpin()

@@ -6,7 +6,7 @@ import { contractPaths } from '../../engine/config/index.js'
 import { ArchiveError } from './errors.js'
 
 /** Resolves the links in a path whose last names may not exist yet. */
-async function resolveLinks(path: string): Promise<string> {
+export async function resolveLinks(path: string): Promise<string> {
   return await realpath(path).catch(async () =>
     path === dirname(path) ? path : join(await resolveLinks(dirname(path)), basename(path))
   )

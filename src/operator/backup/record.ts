@@ -1,21 +1,34 @@
-/** Remembers a node's last backup, for `status`, `doctor` and the metrics. It is a file, because commands write it too. */
+/**
+ * Remembers a node's last backup and its last copy elsewhere, for `status`, `doctor` and the metrics. These are files,
+ * because commands write them too.
+ */
 import { readFileSync, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { basename } from 'node:path'
 import * as v from 'valibot'
 import { replaceFile } from '../../base/util/durable-file.js'
+import { isAbsence } from '../../base/util/files.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { contractPaths } from '../../engine/config/index.js'
 import type { BackupResult, BackupStatus } from '../admin-api/index.js'
 import { ArchiveError } from './errors.js'
 
 const atMs = v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15))
+const SUCCESS = { atMs, seq: v.number(), bytes: v.number(), path: v.string() }
+const FAILURE = v.nullable(v.object({ atMs, reason: v.string() }))
 const RECORD = v.object({
-  last: v.nullable(
-    v.object({ atMs, seq: v.number(), bytes: v.number(), path: v.string(), roomFor: v.optional(v.number()) })
-  ),
-  failure: v.nullable(v.object({ atMs, reason: v.string() }))
+  last: v.nullable(v.object({ ...SUCCESS, roomFor: v.optional(v.number()) })),
+  failure: FAILURE
 })
+const COPY_RECORD = v.object({
+  destination: v.string(),
+  last: v.nullable(v.object(SUCCESS)),
+  failure: FAILURE,
+  /** The names that have been read back from the destination. */
+  verified: v.array(v.string())
+})
+
+export type CopyRecord = v.InferOutput<typeof COPY_RECORD>
 
 /** A failure that is recorded at most this long before that of the unit is the same one. */
 const SAME_FAILURE_MS = 60_000
@@ -27,6 +40,32 @@ function readRecord(dir: string): BackupStatus {
   } catch {
     return { last: null, failure: null }
   }
+}
+
+/** The node must be able to read what a command of root has written. Other users cannot enter hist/. */
+const writeRecord = (path: string, record: BackupStatus | CopyRecord): Promise<void> =>
+  replaceFile(path, JSON.stringify(record), { concurrent: true, mode: 0o644 })
+
+/** Returns null if no copy was ever tried. */
+export function readCopyRecord(dir: string): CopyRecord | null {
+  const path = contractPaths(dir).lastCopy
+  try {
+    return v.parse(COPY_RECORD, JSON.parse(readFileSync(path, 'utf8')))
+  } catch (error) {
+    if (isAbsence(error)) return null
+    const failure = { atMs: Date.now(), reason: `${path} cannot be read, and the next copy replaces it` }
+    return { destination: 'an unknown place', last: null, failure, verified: [] }
+  }
+}
+
+export const saveCopyRecord = (dir: string, record: CopyRecord): Promise<void> =>
+  writeRecord(contractPaths(dir).lastCopy, record)
+
+/** Adds what a later pruning has found to the record of that backup. */
+export async function recordRoom(dir: string, { path, roomFor }: BackupResult): Promise<void> {
+  const { last, failure } = readRecord(dir)
+  if (roomFor !== undefined && last?.path === path)
+    await writeRecord(contractPaths(dir).lastBackup, { last: { ...last, roomFor }, failure }).catch(() => {})
 }
 
 /** Reads what cfg/hp-p2p-backup@.service leaves when it fails. On a full disk, that file is empty. */
@@ -42,13 +81,18 @@ function readUnitFailure(dir: string): BackupStatus['failure'] {
   }
 }
 
-/** Returns the last backup that succeeded, and the last failure since. */
+/** Returns the last backup that succeeded, the last failure since, and the same of the copies. */
 export function readBackupStatus(dir: string): BackupStatus {
   const { last, failure } = readRecord(dir)
+  const copy = readCopyRecord(dir)
   const ofUnit = readUnitFailure(dir)
   // hp-p2p's own record of a failure has the better reason.
-  const knownMs = Math.max(last?.atMs ?? 0, failure === null ? 0 : failure.atMs + SAME_FAILURE_MS)
-  return { last, failure: ofUnit !== null && ofUnit.atMs > knownMs ? ofUnit : failure }
+  const failuresMs = [failure, copy?.failure].map((each) => (each ? each.atMs + SAME_FAILURE_MS : 0))
+  const knownMs = Math.max(last?.atMs ?? 0, ...failuresMs)
+  const status = { last, failure: ofUnit !== null && ofUnit.atMs > knownMs ? ofUnit : failure }
+  return copy === null
+    ? status
+    : { ...status, copy: { destination: copy.destination, last: copy.last, failure: copy.failure } }
 }
 
 /** Runs `backUp`, and records how it ended. An interruption or a name that is taken is no failure to warn of. */
@@ -57,9 +101,7 @@ export async function recordBackup(
   backUp: () => Promise<BackupResult>,
   signal?: AbortSignal
 ): Promise<BackupResult> {
-  // The node must be able to read what a command of root has written. Other users cannot enter hist/.
-  const save = (status: BackupStatus) =>
-    replaceFile(contractPaths(dir).lastBackup, JSON.stringify(status), { concurrent: true, mode: 0o644 })
+  const save = (status: BackupStatus) => writeRecord(contractPaths(dir).lastBackup, status)
   const result = await backUp().catch(async (error: unknown) => {
     const isHarmless = signal?.aborted || (error instanceof ArchiveError && ['exists', 'busy'].includes(error.code))
     const failure = { atMs: Date.now(), reason: messageOf(error) }

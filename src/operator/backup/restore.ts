@@ -42,6 +42,8 @@ const NO_PRIVATE_FILES =
 export interface RestoreOptions extends LedgerProgress, ProgramCheck {
   /** Also restores the ledgers beyond the saved state. The node must then execute them with their agreed results. */
   replay?: boolean | undefined
+  /** The secret keys of age, for an encrypted backup. */
+  identities?: string[] | undefined
 }
 
 export interface RestoreReport {
@@ -76,13 +78,13 @@ export interface RestoreReport {
  * Creates a contract directory from a backup. The ledgers, the state and hp.cfg are verified in a temporary directory,
  * which is then renamed into place. A failure leaves nothing behind.
  *
- * @throws ArchiveError 'exists' if `dir` has content or is a mount point; 'no-archive', 'damaged', 'not-proven' or 'io'
+ * @throws ArchiveError 'exists' if `dir` has content or is a mount point; 'no-archive', 'key', 'damaged', 'not-proven' or 'io'
  * @throws ConfigError for an invalid hp.cfg
  */
 export async function restoreBackup(path: string, dir: string, options: RestoreOptions = {}): Promise<RestoreReport> {
   const place = await findPlace(resolve(dir))
   await checkPlace(place)
-  const archive = await ArchiveReader.open(path, 'backup', options.signal)
+  const archive = await ArchiveReader.open(path, 'backup', options.signal, options.identities)
   const frames = new FrameQueue(archive.frames(frameBytes))
   const draft = `${place}.${randomBytes(6).toString('hex')}.part`
   try {

@@ -6,17 +6,30 @@
  * - Before the new backup exists, old ones are deleted only if that makes it fit.
  * - Only files with this node's names are deleted, so a folder may hold other files, and other nodes' backups.
  */
-import { lstat, open, readdir, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { createReadStream } from 'node:fs'
+import { lstat, open, readdir, rename, rm } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { PublicKey } from '../../base/model/index.js'
 import { ReserveError, spareBytes } from '../../base/system/disk-reserve.js'
-import { syncUpwards } from '../../base/util/durable-file.js'
-import { exists, makeDirs, readRange, withOpen } from '../../base/util/files.js'
+import { syncDir, syncUpwards } from '../../base/util/durable-file.js'
+import { makeDirs, readRange, withOpen } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
 import type { BackupResult } from '../admin-api/index.js'
 import { ArchiveReader } from './archive.js'
 import { ArchiveError, toArchiveError } from './errors.js'
+import { requireMounted } from './mounts.js'
+import {
+  draftName,
+  encryptedName,
+  fitsChecksum,
+  isDatedAfter,
+  isOwn,
+  isUnfinished,
+  newStem,
+  readEncryptedName,
+  sortByAge
+} from './names.js'
 
 export interface Rotation {
   folder: string
@@ -26,14 +39,20 @@ export interface Rotation {
   signal?: AbortSignal | undefined
 }
 
-type Write = (path: string) => Promise<BackupResult>
+interface NewBackup {
+  write(path: string): Promise<BackupResult>
+  isEncrypted: boolean
+  holdsKeys: boolean
+  /** If false, the caller ends the rotation with `pruneBackups`. */
+  prunes: boolean
+}
 
 interface Copy {
+  name: string
   path: string
   bytes: number
 }
 
-const TIME = '\\d{8}T\\d{6}Z'
 /** A node grows between one attempt at a backup and the next. */
 const GROWTH = 1.1
 /** The manifest is a backup's first frame, and says within so many bytes whether the keys follow. */
@@ -41,19 +60,18 @@ const HEAD_BYTES = 1024
 /** ZFS and Btrfs report the space of a deleted file as free only some seconds later. */
 const FREEING = { polls: 60, ms: 500 }
 
-const tagOf = ({ publicKey }: Rotation): string => publicKey.slice(0, 8)
-
 /** One process at a time owns a node's directory, so this suffices as a lock. */
 const busy = new Set<string>()
 
 /** @throws ArchiveError; ReserveError */
-export async function rotateBackups(rotation: Rotation, write: Write): Promise<BackupResult> {
+export async function rotateBackups(rotation: Rotation, backup: NewBackup): Promise<BackupResult> {
   const { folder, publicKey } = rotation
   if (busy.has(publicKey))
     throw new ArchiveError('busy', 'another backup is being written: try again when it has ended')
   busy.add(publicKey)
   try {
-    return await rotate(rotation, write)
+    const { made, countBefore } = await addBackup(rotation, backup)
+    return backup.prunes ? await pruneBackups(rotation, made, countBefore) : made
   } catch (error) {
     throw toArchiveError(error, `backups cannot be kept in ${folder}`)
   } finally {
@@ -61,38 +79,61 @@ export async function rotateBackups(rotation: Rotation, write: Write): Promise<B
   }
 }
 
-async function rotate(rotation: Rotation, write: Write): Promise<BackupResult> {
-  const { folder, nodeDir, keep, signal } = rotation
+async function addBackup(rotation: Rotation, backup: NewBackup): Promise<{ made: BackupResult; countBefore: number }> {
+  const { folder, nodeDir, publicKey, signal } = rotation
+  const ofDisk = await requireMounted(folder, nodeDir)
   await makeDirs(folder, 0o700)
   await syncUpwards(folder)
-  await remove(await list(folder, `${TIME}-${tagOf(rotation)}\\.hpb\\.\\w+\\.part`))
-  // The timer of release 0.6 wrote names without a key.
-  const listCopies = () => list(folder, `${TIME}(-${tagOf(rotation)})?\\.hpb`)
-  const before = await listCopies()
-  const path = await newPath(rotation)
-  const result = await write(path).catch(async (error: unknown) => {
+  await remove(await list(folder, (name) => isUnfinished(name, publicKey)))
+  const stem = await findFreeStem(rotation)
+  const before = sortByAge(await listBackups(rotation), stem)
+  let path = join(folder, backup.isEncrypted ? draftName(stem) : `${stem}.hpb`)
+  const result = await backup.write(path).catch(async (error: unknown) => {
     if (!(error instanceof ReserveError) || !(await makeRoom(rotation, before, error.neededBytes))) throw error
-    return await write(path)
+    return await backup.write(path)
   })
+  if (result.sha256 !== undefined) {
+    path = join(folder, encryptedName(stem, result.sha256, backup.holdsKeys))
+    await rename(result.path, path)
+    await syncDir(folder)
+  }
   if (!(await isWhole(path, signal))) {
     await rm(path, { force: true })
     throw new ArchiveError('damaged', `${path} did not read back as it was written: check that disk for faults`)
   }
-  // The room for the next backup is freed now, because until then the node needs it to grow.
-  const older = (await listCopies()).filter((copy) => copy.path !== path)
-  const withKey = (await holdsKey(path)) ? undefined : await findLastWithKey(older, signal)
+  return { made: { ...result, path, notes: [...ofDisk, ...result.notes] }, countBefore: before.length }
+}
+
+/**
+ * Deletes the backups that the one just `made` has outdated.
+ *
+ * @param countBefore how many there were before any had to make room for it
+ */
+export async function pruneBackups(
+  rotation: Rotation,
+  made: BackupResult,
+  countBefore?: number
+): Promise<BackupResult> {
+  const { folder, nodeDir, keep, signal } = rotation
+  const newest = basename(made.path)
+  const older = sortByAge(await listBackups(rotation), newest).filter(({ name }) => name !== newest)
+  const withKey = (await holdsKey(made.path)) ? undefined : await findLastWithKey(older, signal)
   const others = older.filter((copy) => copy !== withKey)
+  // The room for the next backup is freed now, because until then the node needs it to grow.
   const surplus = Math.max(
     older.filter((copy, index) => copy !== withKey && index < older.length + 1 - keep).length,
-    countToFree(others, GROWTH * result.bytes - spareBytes(folder, nodeDir))
+    countToFree(others, GROWTH * made.bytes - spareBytes(folder, nodeDir))
   )
   await remove(others.slice(0, surplus))
-  const notes = [...result.notes]
+  const notes = [...made.notes]
   if (withKey !== undefined) notes.push(`${withKey.path} is kept, because it is the newest backup with the node's key`)
+  const future = older.findLast(({ name }) => isDatedAfter(name, newest))
+  if (future !== undefined)
+    notes.push(`${future.path} is dated in the future, so it counts as the oldest: check this machine's clock`)
   const kept = older.length + 1 - surplus
-  if (kept >= Math.min(keep, before.length + 1)) return { ...result, notes }
+  if (kept >= Math.min(keep, (countBefore ?? older.length) + 1)) return { ...made, notes }
   const note = `the disk of ${folder} has room for only ${formatCount(kept, 'backup')} of ${keep}, so older ones are deleted`
-  return { ...result, notes: [...notes, note], roomFor: kept }
+  return { ...made, notes: [...notes, note], roomFor: kept }
 }
 
 /** Returns false, and deletes nothing, if the backup cannot fit beside the last good one and the last with the key. */
@@ -121,16 +162,21 @@ function countToFree(copies: Copy[], bytes: number): number {
 
 /** Throws for a file that cannot be read, because that may be a good one. */
 async function isWhole(path: string, signal: AbortSignal | undefined): Promise<boolean> {
+  if (readEncryptedName(path) !== null) return await fitsChecksum(path, createReadStream(path, { signal }))
   try {
     await (await ArchiveReader.open(path, 'backup', signal)).close()
     return true
   } catch (error) {
     if (error instanceof ArchiveError && (error.code === 'damaged' || error.code === 'no-archive')) return false
+    // Somebody has encrypted the file, and left its name.
+    if (error instanceof ArchiveError && error.code === 'key') return false
     throw error
   }
 }
 
 async function holdsKey(path: string): Promise<boolean> {
+  const encrypted = readEncryptedName(path)
+  if (encrypted !== null) return encrypted.holdsKeys
   const head = await withOpen(open(path), (file) => readRange(file, 0, HEAD_BYTES))
   return /"keys":(true|false)/.exec(head.toString('latin1'))?.[1] === 'true'
 }
@@ -141,21 +187,23 @@ async function findLastWithKey(copies: Copy[], signal: AbortSignal | undefined):
   return undefined
 }
 
-async function newPath(rotation: Rotation): Promise<string> {
+/** Two backups of one second would have no order. */
+async function findFreeStem({ folder, publicKey }: Rotation): Promise<string> {
   for (;;) {
-    const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '')
-    const path = join(rotation.folder, `${time}-${tagOf(rotation)}.hpb`)
-    if (!(await exists(path))) return path
+    const stem = newStem(publicKey)
+    if (!(await readdir(folder)).some((name) => name.startsWith(`${stem}.`))) return stem
     await delay(1000 - (Date.now() % 1000))
   }
 }
 
-/** The oldest comes first. */
-async function list(folder: string, pattern: string): Promise<Copy[]> {
+export const listBackups = ({ folder, publicKey }: Rotation): Promise<Copy[]> =>
+  list(folder, (name) => isOwn(name, publicKey))
+
+async function list(folder: string, isMeant: (name: string) => boolean): Promise<Copy[]> {
   const copies: Copy[] = []
-  for (const name of (await readdir(folder)).filter((each) => new RegExp(`^${pattern}$`).test(each)).sort()) {
+  for (const name of (await readdir(folder)).filter(isMeant)) {
     const found = await lstat(join(folder, name))
-    if (found.isFile()) copies.push({ path: join(folder, name), bytes: found.size })
+    if (found.isFile()) copies.push({ name, path: join(folder, name), bytes: found.size })
   }
   return copies
 }

@@ -34,8 +34,13 @@ function frameBytes(type: number): number | undefined {
  *
  * @throws ArchiveError; ReserveError
  */
-export async function extractState(path: string, folder: string, signal?: AbortSignal): Promise<StoredState> {
-  const archive = await ArchiveReader.open(path, 'backup', signal)
+export async function extractState(
+  path: string,
+  folder: string,
+  signal?: AbortSignal,
+  identities?: string[]
+): Promise<StoredState> {
+  const archive = await ArchiveReader.open(path, 'backup', signal, identities)
   const frames = new FrameQueue(archive.frames(frameBytes))
   try {
     const manifest = await frames.take(BACKUP_FRAMES.manifest)

@@ -56,6 +56,8 @@ export interface BackupOptions extends LedgerProgress, ProgramCheck {
   patienceMs?: number | undefined
   /** False leaves out the key pair and the private files. A restore then creates a new pair. The default is true. */
   keys?: boolean | undefined
+  /** The public keys of age to which the file is encrypted. Without any, it is in the clear. */
+  recipients?: string[] | undefined
   /** The observers that are connected to a running node. */
   observers?: PublicKey[] | undefined
 }
@@ -96,7 +98,7 @@ export async function writeBackup(
     pinned = await state.pin()
     if (pinned === undefined) throw new ArchiveError('missing', NO_AGREED_STATE)
     const result = await writePinned(parts, path, options, pinned, tip.seq)
-    return { ...result, notes: [...ofPlace, ...result.notes] }
+    return { ...result, notes: [...(result.sha256 ? [] : ofPlace), ...result.notes] }
   } catch (error) {
     if (!(error instanceof StateError)) throw error
     if (error.code !== 'snapshot-damaged') throw new ArchiveError('io', error.message, { cause: error })
@@ -190,9 +192,18 @@ async function writePinned(
     return notes
   }
   const version = keys && !privateFiles.isEmpty ? VERSIONS.privateFiles : VERSIONS.plain
-  const written = await writeArchive(path, 'backup', write, dir, version)
+  const { recipients = [] } = options
+  const encryption = recipients.length > 0 ? { recipients, holdsKeys: keys } : undefined
+  const { sha256, ...written } = await writeArchive(path, 'backup', write, { nodeDir: dir, version, encryption })
   const place = { seq, timeMs, hasOpenInputs: hasWork(header), tip: last }
-  return { path: written.path, bytes: written.bytes, ...place, stateRoot: root, notes: written.result }
+  return {
+    path: written.path,
+    bytes: written.bytes,
+    ...place,
+    stateRoot: root,
+    notes: written.result,
+    ...(sha256 && { sha256 })
+  }
 }
 
 /** Writes the ledgers that are kept before gaps. No peer can repair them, so damage there must not prevent all backups. */

@@ -14,7 +14,7 @@ import { describeExecution } from '../admin-api/execution-words.js'
 import type { DoctorCheck, DoctorReport, NodeStatus } from '../admin-api/index.js'
 import { examineChain } from '../after-restore.js'
 import { describeTimeAhead } from '../agreed-time.js'
-import { examineBackups } from '../backups.js'
+import { examineBackups, examineCopies } from '../backups.js'
 import { adviseOnProgram, describeUnmetNeeds } from '../deploys.js'
 import type { NodeView } from '../node-view.js'
 import { recoveryWarnings } from '../resilience/survey.js'
@@ -56,7 +56,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       ...(await examineNetwork(node)),
       ...examineRisks(node),
       ...examineStrayErrors(node.strayErrors),
-      ...(status.backup ? [examineBackups(status.backup)] : []),
+      ...(status.backup ? [examineBackups(status.backup), ...examineCopies(status.backup)] : []),
       examineState(node),
       await examineContract(node, status),
       ...examineResults(status, dir),

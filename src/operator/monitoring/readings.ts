@@ -56,6 +56,12 @@ export function createSampler(node: NodeView, admin: AdminSource): () => Promise
         toSeconds(status.backup?.last?.atMs ?? 0)
       ],
       ['backup_failed', '1 if the last attempt at a backup failed.', Boolean(status.backup?.failure)],
+      [
+        'backup_copy_timestamp_seconds',
+        'When the last backup arrived at the destination of `--copy-to`, and was read back; 0 if none has.',
+        toSeconds(status.backup?.copy?.last?.atMs ?? 0)
+      ],
+      ['backup_copy_failed', '1 if the last attempt to copy a backup failed.', Boolean(status.backup?.copy?.failure)],
       ['ledger_store_bytes', 'Size of hist/ledgers, measured once a minute.', storeBytes],
       ['state_bytes', "Size of the contract's state.", state.bytes],
       ['state_files', "Files in the contract's state.", state.files]

@@ -51,9 +51,11 @@ describe('root', NEEDS_USERS, () => {
 
   it('restores a nightly backup for the caller, and names the next step', async () => {
     const folder = machine.folder('lib/hp-p2p-backups/shop', ACCOUNT, 0o700)
-    fs.copyFileSync(machine.at('node.hpb'), `${folder}/night.hpb`)
+    fs.copyFileSync(machine.at('node.hpb.age'), `${folder}/night.hpb.age`)
     giveTo(ACCOUNT, folder)
-    const { out, err } = await sudo('restore /var/lib/hp-p2p-backups/shop/night.hpb shop')
+    const { out, err } = await sudo(
+      'restore /var/lib/hp-p2p-backups/shop/night.hpb.age shop --identity ../operator-key.txt'
+    )
     expect(out, err).toContain('Next: `sudo hp-p2p service install shop`')
     expect([fs.readdirSync(machine.at('operator')), ownersOf(machine.at('operator'))]).toEqual([['shop'], [OPERATOR]])
   })

@@ -1,24 +1,13 @@
-import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { pino } from 'pino'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { temporaryUse, whileSpare } from '../../../../src/base/system/disk-reserve.js'
 import { measureDisk } from '../../../../src/base/system/disk-room.js'
 import { DirectoryCopy } from '../../../../src/cli/debug/replay/copy.js'
 import { STDIO, withInputFile } from '../../../../src/cli/named-file.js'
-import {
-  contractPaths,
-  createContractDir,
-  expireLocalBackups,
-  loadConfig,
-  newScratchPath
-} from '../../../../src/engine/config/index.js'
-import { LedgerStore } from '../../../../src/engine/ledger/index.js'
-import { createGenesis } from '../../../../src/engine/replication/genesis.js'
-import { StateStore } from '../../../../src/engine/state/index.js'
+import { contractPaths, expireLocalBackups, loadConfig, newScratchPath } from '../../../../src/engine/config/index.js'
 import {
   type BackupParts,
   backUp,
@@ -28,6 +17,7 @@ import {
 } from '../../../../src/operator/backup/index.js'
 import { extractState } from '../../../../src/operator/backup/stored-state.js'
 import { examineBackups } from '../../../../src/operator/backups.js'
+import { openNewNode } from './stopped-node.js'
 
 const STATE_BYTES = 1_500_000
 const NO_ROOM = /does not fit on the disk .* must stay free for the node/
@@ -51,16 +41,7 @@ beforeEach(async () => {
   root = fs.mkdtempSync(join(tmpdir(), 'hp-small-disk-'))
   disk = join(root, 'disk')
   fs.mkdirSync(disk)
-  const paths = contractPaths(join(root, 'node'))
-  await createContractDir(paths.dir, { binary: '/bin/cat' })
-  fs.writeFileSync(join(paths.state, 'data'), randomBytes(STATE_BYTES))
-  const log = pino({ level: 'silent' })
-  const state = await StateStore.open({ stateDir: paths.state, metaDir: paths.snapshot, log })
-  await state.commit((await state.scan()).root)
-  const ledgers = await LedgerStore.open(paths.ledgers, { log })
-  const { contractId, consensus } = await loadConfig(paths.dir)
-  await ledgers.putGenesis(createGenesis(contractId, consensus, state.committedRoot))
-  node = { dir: paths.dir, state, ledgers }
+  node = await openNewNode(join(root, 'node'), STATE_BYTES)
 
   room = 100
   mostUsed = 0
@@ -119,6 +100,15 @@ it('keeps the new backup although the clock has gone back', async () => {
   await night()
   vi.setSystemTime(0)
   expect([await night(1)]).toEqual(listed())
+})
+
+it('gives up backups that are dated in the future before any other', async () => {
+  const nowMs = Date.now()
+  vi.setSystemTime(nowMs + 9000 * 86_400_000)
+  for (let count = 0; count < 2; count++) await night(2)
+  vi.setSystemTime(nowMs)
+  expect((await backUp(node, disk, { keep: 2 })).notes).toContainEqual(expect.stringContaining('dated in the future'))
+  expect([readBackupStatus(node.dir).last?.path.slice(disk.length + 1), await night(2)]).toEqual(listed())
 })
 
 it('makes room at the cost of a damaged backup, and not of the last good one', async () => {

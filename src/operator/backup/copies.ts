@@ -1,0 +1,159 @@
+/**
+ * Copies a folder's encrypted backups to a destination, for `backup --copy-to`. The command does this, and not the
+ * node, so that the destination's credentials never reach a process that serves the network. The invariants:
+ * - A backup has arrived only when it has been read back from the destination, with the checksum in its name.
+ * - Nothing is deleted, here or there, until all backups that the destination should keep have arrived.
+ * - The destination keeps its own newest backups, whatever this machine has. So an empty folder here empties nothing.
+ * - Only files with this node's names are deleted, and never the newest with its key.
+ */
+import { createReadStream } from 'node:fs'
+import { open } from 'node:fs/promises'
+import { basename, resolve } from 'node:path'
+import { tryLock } from '../../base/system/file-lock.js'
+import { withOpen } from '../../base/util/files.js'
+import { formatCount } from '../../base/util/format.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { contractPaths, loadConfig } from '../../engine/config/index.js'
+import type { BackupResult } from '../admin-api/index.js'
+import { ArchiveError } from './errors.js'
+import { fitsChecksum, isOwnEncrypted, readEncryptedName, sortByAge } from './names.js'
+import type { Destination } from './rclone.js'
+import { type CopyRecord, readCopyRecord, recordRoom, saveCopyRecord } from './record.js'
+import { listBackups, pruneBackups, type Rotation } from './rotation.js'
+
+export interface CopyOrder {
+  folder: string
+  keep: number
+  open(signal: AbortSignal): Destination
+}
+
+export interface CopySteps {
+  /** Makes an encrypted backup in the folder, and deletes no older ones. */
+  write(): Promise<BackupResult>
+  /** Runs the work after that, and lets the operator interrupt it. */
+  untilSignal<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T>
+}
+
+export interface CopiedBackup extends BackupResult {
+  /** Where the backup has arrived. */
+  copy: string
+}
+
+/**
+ * @throws ArchiveError 'not-copied' if the backup was made, and has not arrived; 'busy'; whatever `write` throws
+ */
+export async function backUpAndCopy(
+  dir: string,
+  order: CopyOrder,
+  { write, untilSignal }: CopySteps
+): Promise<CopiedBackup> {
+  const { publicKey } = (await loadConfig(dir, { checkFiles: false, needsKey: false })).keys
+  // Two commands could each delete the other's backup.
+  return await withOpen(open(contractPaths(dir).copyLock, 'a', 0o644), async ({ fd }) => {
+    if (!tryLock(fd, 'exclusive'))
+      throw new ArchiveError('busy', 'another backup is being copied: try again when it has ended')
+    const made = await write()
+    return await untilSignal(async (signal) => {
+      const rotation = { folder: resolve(order.folder), nodeDir: dir, keep: order.keep, publicKey, signal }
+      const { copy, notes } = await new Copying(rotation, order.open(signal), made).run()
+      const pruned = await pruneBackups(rotation, { ...made, notes: [...made.notes, ...notes] })
+      await recordRoom(dir, pruned)
+      return { ...pruned, copy }
+    })
+  })
+}
+
+class Copying {
+  readonly #record: CopyRecord
+  readonly #newest: string
+  readonly #notes: string[] = []
+
+  constructor(
+    private readonly rotation: Rotation,
+    private readonly destination: Destination,
+    private readonly made: BackupResult
+  ) {
+    const before = readCopyRecord(rotation.nodeDir)
+    const verified = before?.destination === destination.name ? before.verified : []
+    this.#record = { destination: destination.name, last: before?.last ?? null, failure: null, verified }
+    this.#newest = basename(made.path)
+  }
+
+  async run(): Promise<{ copy: string; notes: string[] }> {
+    const { destination, rotation, made } = this
+    const copy = `${destination.name}${/[:/]$/.test(destination.name) ? '' : '/'}${this.#newest}`
+    const surplus = await this.#copyAll(copy).catch(async (error: unknown) => {
+      this.#record.failure = { atMs: Date.now(), reason: messageOf(error) }
+      await saveCopyRecord(rotation.nodeDir, this.#record).catch(() => {})
+      throw new ArchiveError(
+        'not-copied',
+        `${made.path} is written, but the copy to ${destination.name} has failed, so the next run makes up for it: ${messageOf(error)}`,
+        { cause: error }
+      )
+    })
+    await saveCopyRecord(rotation.nodeDir, this.#record).catch((error: unknown) => {
+      this.#notes.push(`\`hp-p2p status\` will not show this copy: ${messageOf(error)}`)
+    })
+    await this.#removeAll(surplus)
+    return { copy, notes: this.#notes }
+  }
+
+  /** Returns the names that the destination need not keep. */
+  async #copyAll(copy: string): Promise<string[]> {
+    const { destination, rotation, made } = this
+    const isOwn = ({ name }: { name: string }) => isOwnEncrypted(name, rotation.publicKey)
+    const there = new Map((await destination.list()).filter(isOwn).map(({ name, bytes }) => [name, bytes]))
+    const here = new Map((await listBackups(rotation)).filter(isOwn).map((each) => [each.name, each]))
+    if (!here.has(this.#newest)) throw new Error('this command does not see that file where the node has written it')
+    this.#record.verified = this.#record.verified.filter((name) => there.has(name))
+    const names = [...new Set([...there.keys(), ...here.keys()])].map((name) => ({ name }))
+    const surplus: string[] = []
+    let [kept, hasKeys] = [0, false]
+    for (const { name } of sortByAge(names, this.#newest).reverse()) {
+      const holdsKeys = readEncryptedName(name)?.holdsKeys === true
+      if (kept >= rotation.keep && (hasKeys || !holdsKeys)) {
+        if (there.has(name)) surplus.push(name)
+        continue
+      }
+      const local = here.get(name)
+      if (local !== undefined && !(await this.#bring(local, there.get(name)))) continue
+      if (name === this.#newest) this.#record.last = { atMs: Date.now(), seq: made.seq, bytes: made.bytes, path: copy }
+      kept++
+      hasKeys ||= holdsKeys
+    }
+    return surplus.reverse()
+  }
+
+  /** Returns whether the destination has this backup now. One that is damaged here must not hold up all later ones. */
+  async #bring(local: { name: string; path: string; bytes: number }, bytesThere: number | undefined): Promise<boolean> {
+    const { name, path, bytes } = local
+    const { verified } = this.#record
+    if (bytesThere === bytes && verified.includes(name)) return true
+    const hasArrived = () => fitsChecksum(name, this.destination.read(name))
+    if (bytesThere === undefined || !(await hasArrived())) {
+      if (!(await fitsChecksum(name, createReadStream(path, { signal: this.rotation.signal })))) {
+        if (name === this.#newest) throw new Error('that file has changed since: check its disk for faults')
+        this.#notes.push(`${path} is damaged, and is not copied: check that disk for faults`)
+        return false
+      }
+      await this.destination.put(path, name)
+      if (!(await hasArrived())) throw new Error(`${name} does not read back from there as it was sent`)
+    }
+    if (!verified.includes(name)) verified.push(name)
+    return true
+  }
+
+  /** A destination may refuse this on purpose, so that nobody who breaks into the node can delete its backups. */
+  async #removeAll(names: string[]): Promise<void> {
+    for (const [done, name] of names.entries()) {
+      try {
+        await this.destination.remove(name)
+      } catch (error) {
+        this.rotation.signal?.throwIfAborted()
+        const left = formatCount(names.length - done, 'older backup')
+        this.#notes.push(`${this.destination.name} still has ${left}: ${messageOf(error)}`)
+        return
+      }
+    }
+  }
+}

@@ -1,0 +1,64 @@
+/**
+ * The names of the backups that `--keep` makes, and the order in which they give way, here and at a destination.
+ *
+ *     TIME-KEY.hpb
+ *     TIME-KEY.CHECKSUM.hpb.age
+ *     TIME-KEY.CHECKSUM.no-keys.hpb.age
+ *
+ * A node cannot decrypt its backups, and a destination shows only names. So the name of an encrypted one says all that
+ * a rotation must know: how the file's SHA-256 begins, and whether it holds the node's key.
+ */
+import { createHash } from 'node:crypto'
+import type { PublicKey } from '../../base/model/index.js'
+
+const TIME = '\\d{8}T\\d{6}Z'
+const TIME_LENGTH = 16
+const CHECKSUM_LENGTH = 16
+const ENCRYPTED = `\\.([0-9a-f]{${CHECKSUM_LENGTH}})(\\.no-keys)?\\.hpb\\.age`
+
+const tagOf = (publicKey: PublicKey): string => publicKey.slice(0, 8)
+
+export const timeOf = (name: string): string => name.slice(0, TIME_LENGTH)
+
+export const newStem = (publicKey: PublicKey): string =>
+  `${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}-${tagOf(publicKey)}`
+
+/** An encrypted backup has this name until its checksum is known. */
+export const draftName = (stem: string): string => `${stem}.hpb.age.part`
+
+export const encryptedName = (stem: string, sha256: string, holdsKeys: boolean): string =>
+  `${stem}.${sha256.slice(0, CHECKSUM_LENGTH)}${holdsKeys ? '' : '.no-keys'}.hpb.age`
+
+export const isUnfinished = (name: string, publicKey: PublicKey): boolean =>
+  new RegExp(`^${TIME}-${tagOf(publicKey)}\\.hpb(\\.\\w+)+\\.part$`).test(name)
+
+export const isOwnEncrypted = (name: string, publicKey: PublicKey): boolean =>
+  new RegExp(`^${TIME}-${tagOf(publicKey)}${ENCRYPTED}$`).test(name)
+
+/** The timer of release 0.6 wrote names without a key. */
+export const isOwn = (name: string, publicKey: PublicKey): boolean =>
+  new RegExp(`^${TIME}(-${tagOf(publicKey)})?\\.hpb$`).test(name) || isOwnEncrypted(name, publicKey)
+
+/** Returns null for a backup in the clear. */
+export function readEncryptedName(name: string): { checksum: string; holdsKeys: boolean } | null {
+  const found = new RegExp(`${ENCRYPTED}$`).exec(name)
+  return found === null ? null : { checksum: found[1] as string, holdsKeys: found[2] === undefined }
+}
+
+/** True if these are the bytes that the name of an encrypted backup stands for. */
+export async function fitsChecksum(name: string, pieces: AsyncIterable<Uint8Array>): Promise<boolean> {
+  const hash = createHash('sha256')
+  for await (const piece of pieces) hash.update(piece)
+  return hash.digest('hex').slice(0, CHECKSUM_LENGTH) === readEncryptedName(name)?.checksum
+}
+
+export const isDatedAfter = (name: string, newest: string): boolean => timeOf(name) > timeOf(newest)
+
+/**
+ * Puts the oldest first. A name that is dated after the `newest` backup comes from a wrong clock, then or now. It counts
+ * as older than all others, because it would otherwise outlast every later backup.
+ */
+export function sortByAge<T extends { name: string }>(copies: T[], newest: string): T[] {
+  const keyOf = ({ name }: T) => `${isDatedAfter(name, newest) ? 0 : 1}${name}`
+  return copies.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
+}

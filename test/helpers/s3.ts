@@ -1,0 +1,60 @@
+/** The real rclone and age of conda-forge, and an S3 server on the loopback, which is `rclone serve s3`. */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { onCleanup } from './cluster.js'
+import { findFreePort, HOST } from './ports.js'
+import { installFromCondaForge } from './sqlite-builds.js'
+import { waitUntil } from './wait.js'
+
+export const S3_KEY = { id: 'backups', secret: 'not-a-real-secret' }
+
+export const installTool = async (name: 'rclone' | 'age'): Promise<string> =>
+  join(await installFromCondaForge(name), 'bin')
+
+export const serveS3 = (folder: string, port: number): string[] => [
+  ...['serve', 's3', folder, '--addr', `${HOST}:${port}`, '--auth-key', `${S3_KEY.id},${S3_KEY.secret}`],
+  ...['--config', '/dev/null', '--dir-cache-time', '0']
+]
+
+/** The remote `offsite`, as `rclone config` saves it. */
+export const describeRemote = (port: number, secret = S3_KEY.secret): string => `[offsite]
+type = s3
+provider = Other
+endpoint = http://${HOST}:${port}
+access_key_id = ${S3_KEY.id}
+secret_access_key = ${secret}
+`
+
+/** Serves each folder in `folder` as a bucket. */
+export class S3Server {
+  #child: ChildProcess | undefined
+
+  private constructor(
+    readonly folder: string,
+    readonly port: number
+  ) {}
+
+  static async start(folder: string): Promise<S3Server> {
+    await mkdir(join(folder, 'bucket'), { recursive: true })
+    const server = new S3Server(folder, await findFreePort())
+    onCleanup(() => server.stop())
+    await server.start()
+    return server
+  }
+
+  async start(): Promise<void> {
+    this.#child = spawn(join(await installTool('rclone'), 'rclone'), serveS3(this.folder, this.port), {
+      stdio: 'ignore'
+    })
+    await waitUntil('the S3 server', () => fetch(`http://${HOST}:${this.port}`).catch(() => null))
+  }
+
+  async stop(): Promise<void> {
+    const child = this.#child
+    if (child?.exitCode !== null || child.signalCode !== null) return
+    child.kill('SIGKILL')
+    await once(child, 'exit')
+  }
+}

@@ -1,0 +1,23 @@
+import { randomBytes } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { contractPaths, createContractDir, loadConfig } from '../../../../src/engine/config/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/index.js'
+import { createGenesis } from '../../../../src/engine/replication/genesis.js'
+import { StateStore } from '../../../../src/engine/state/index.js'
+import type { BackupParts } from '../../../../src/operator/backup/index.js'
+
+/** Makes a node at its genesis, with so many random bytes in state/data. The caller closes its stores. */
+export async function openNewNode(dir: string, stateBytes: number): Promise<BackupParts> {
+  const paths = contractPaths(dir)
+  await createContractDir(paths.dir, { binary: '/bin/cat' })
+  writeFileSync(join(paths.state, 'data'), randomBytes(stateBytes))
+  const log = pino({ level: 'silent' })
+  const state = await StateStore.open({ stateDir: paths.state, metaDir: paths.snapshot, log })
+  await state.commit((await state.scan()).root)
+  const ledgers = await LedgerStore.open(paths.ledgers, { log })
+  const { contractId, consensus } = await loadConfig(paths.dir)
+  await ledgers.putGenesis(createGenesis(contractId, consensus, state.committedRoot))
+  return { dir: paths.dir, state, ledgers }
+}
