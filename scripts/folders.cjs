@@ -145,7 +145,7 @@ const layers = {
   'src/users': {
     order: [
       ['reads/service', 'requests/service'],
-      ['events/service', 'hotpocket/service', 'http/service']
+      ['events/service', 'hotpocket/service', 'http/service', 'webhooks/service']
     ],
     jobs: {
       server: 'Listens, authenticates users, and applies the limits that all protocols share',
@@ -155,7 +155,8 @@ const layers = {
       requests: 'Gives each signed request its outcome, however late it is resent, and makes receipts',
       reads: 'Runs the contract for reads, on replicas of the agreed state',
       events: 'Gives subscribers the events of settled and stored ledgers',
-      integrations: 'Keeps the users for whom this node acts, with their tokens and webhooks'
+      integrations: 'Keeps the users for whom this node acts, with their tokens and webhooks',
+      webhooks: "Delivers an integration's events to its URL, and runs the responses as its requests"
     }
   }
 }

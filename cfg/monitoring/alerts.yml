@@ -131,6 +131,30 @@ groups:
           summary: "{{ $labels.instance }} refuses more than one input per second"
           description: "Users send invalid inputs, or more inputs than the limits allow."
 
+      - alert: HpWebhookLags
+        expr: >-
+          (hp_p2p_webhook_lag_seconds > 300 unless hp_p2p_webhook_stopped == 1)
+          * on (job, instance, integration) group_left (error) hp_p2p_webhook_info
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has events for {{ $labels.integration }} that wait for {{ $value | humanizeDuration }}"
+          description: "The webhook's last error is {{ $labels.error }}. `hp-p2p status` says more."
+
+      - alert: HpWebhookStopped
+        expr: (hp_p2p_webhook_stopped == 1) * on (job, instance, integration) group_left (error) hp_p2p_webhook_info
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} sends no more events to {{ $labels.integration }}"
+          description: "The cause is {{ $labels.error }}. `hp-p2p status` says how to resume the webhook."
+
+      - alert: HpWebhookReplyRefused
+        expr: increase(hp_p2p_webhook_replies_refused_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has sent a reply of {{ $labels.integration }} that the contract refused"
+          description: "`hp-p2p status` and the node's log have the contract's reason."
+
       - alert: HpClockOff
         expr: abs(hp_p2p_clock_offset_seconds) > 2
         for: 5m

@@ -14,7 +14,8 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   scale: () => import('./scale.js'),
   slow: () => import('./slow.js'),
   steady: () => import('./bank/steady.js'),
-  store: () => import('./store.js')
+  store: () => import('./store.js'),
+  webhooks: () => import('./webhooks.js')
 }
 
 const name = process.argv[2] ?? ''

@@ -12,6 +12,7 @@ import type { Logger } from 'pino'
 import { Signer } from '../base/crypto/index.js'
 import { SCHEDULE_FOLDER } from '../base/model/jobs.js'
 import { wireOf } from '../base/model/wire.js'
+import { measureSizedDisk } from '../base/system/disk-room.js'
 import { StrayErrors } from '../base/util/stray-errors.js'
 import { isDiskFull } from '../base/util/thrown.js'
 import { knowsLiveBatches } from '../consensus/dedup-log.js'
@@ -85,6 +86,7 @@ import { ContractReads } from '../users/reads/service/contract-reads.js'
 import { createSignedRequests } from '../users/requests/service/index.js'
 import type { Requests } from '../users/requests/types.js'
 import { Gateway } from '../users/server/service/gateway.js'
+import { Webhooks } from '../users/webhooks/service/webhooks.js'
 import { networkOptions } from './network-options.js'
 import { isVitalError } from './vital-errors.js'
 
@@ -284,6 +286,17 @@ async function assemble(
     findCutOff
   })
 
+  const webhooks = await Webhooks.open({
+    ...baseFor('webhooks'),
+    integrations,
+    events: subscriptions,
+    requests,
+    results,
+    readsFrames: http.readsFrames,
+    freeBytes: () => measureSizedDisk(contractPaths(config.dir).hist)?.freeBytes ?? Number.POSITIVE_INFINITY
+  })
+  lifecycle.onStop('webhooks', () => webhooks.stop())
+
   nonVotingReasons.connect({ network, driver, executor, programs, backlog })
 
   // The driver and the chain were built before the parts that they call, so they are connected now. The listeners run
@@ -337,8 +350,9 @@ async function assemble(
   ]
   strayErrors.tolerate({ isFatal: isVitalError, onFlood: (ms) => network.shutOutUntrusted(ms) })
   await joinedId.whenProven(async () => {
-    if (!signal.aborted && !lifecycle.isDraining && !forks.isAbandoned)
-      await gateway.listen(source, { reads, hotPocket: hpPort, http, calls })
+    if (signal.aborted || lifecycle.isDraining || forks.isAbandoned) return
+    webhooks.start()
+    await gateway.listen(source, { reads, hotPocket: hpPort, http, calls })
   })
   lifecycle.onStop('user server', () => gateway.stop())
   lifecycle.onStop('subscriptions', () => events.hub.stop())
@@ -370,6 +384,7 @@ async function assemble(
     invitations,
     guests,
     integrations,
+    webhooks,
     pool,
     reads,
     driver,

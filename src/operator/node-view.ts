@@ -37,6 +37,7 @@ import type { Network } from '../network/index.js'
 import type { IntegrationStore } from '../users/integrations/store.js'
 import type { ContractReads } from '../users/reads/service/contract-reads.js'
 import type { Gateway } from '../users/server/service/gateway.js'
+import type { Webhooks } from '../users/webhooks/service/webhooks.js'
 import type { QuorumStatus } from './admin-api/index.js'
 import type { OwnNonVotingReasons } from './own-non-voting-reasons.js'
 
@@ -56,6 +57,7 @@ export interface NodeView {
   readonly invitations: Invitations
   readonly guests: Guests
   readonly integrations: IntegrationStore
+  readonly webhooks: Webhooks
   readonly nonVotingReasons: OwnNonVotingReasons
   readonly wire: WireUpgrade
   readonly state: StateStore

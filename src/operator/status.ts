@@ -34,6 +34,7 @@ import { describeDiverged, setupWarnings } from './setup-warnings.js'
 import { findSlow } from './slow-validators.js'
 import { describeStandstill, findStandstill, type Standstill } from './standstill.js'
 import { findStateRoot } from './state-diff.js'
+import { createWebhookOperations, warnOfWebhooks } from './webhooks.js'
 
 /** A node that has closed no ledger since its start counts as 'starting' for this long. */
 const STALL_MS = 3000
@@ -66,6 +67,7 @@ export function createAdminSource(node: NodeView): AdminSource {
     query: (request, signal) => queries.start(request, signal),
     integrations: operateIntegrations(node.integrations, () => node.ledgers.tip().seq, node.log),
     verify: async () => await verifyKept(node.ledgers),
+    ...createWebhookOperations(node),
     ...createOperations(node)
   }
 }
@@ -77,6 +79,7 @@ function statusOf(node: NodeView): NodeStatus {
   const reach = network.reachability()
   const served = gateway.server?.status()
   const { cutOff } = node.reads
+  const webhooks = node.webhooks.status()
   // The standstill is computed once, so that the sync state and the warnings cannot disagree.
   const standstill = findStandstill(node)
   // Seen from an abandoned chain, healthy validators look faulty, and every remedy for them would be wrong.
@@ -125,6 +128,7 @@ function statusOf(node: NodeView): NodeStatus {
     pendingChanges: pendingChanges(node),
     backup: readBackupStatus(config.dir),
     uptimeS: Math.floor((Date.now() - node.startedAtMs) / 1000),
+    ...(webhooks.length > 0 && { webhooks }),
     userUrls: [served?.address ?? [], served?.hotPocketAddress ?? []].flat(),
     addresses: network.addresses(),
     reach: { state: reach.state, relayed: reach.relays.flatMap(({ addresses }) => addresses) },
@@ -135,6 +139,7 @@ function statusOf(node: NodeView): NodeStatus {
           ...recoveryWarnings(node),
           ...config.warnings,
           ...setupWarnings(node),
+          ...warnOfWebhooks(webhooks),
           ...warningsOf(node, standstill)
         ]
   }

@@ -37,6 +37,8 @@ export const LINES: Record<string, string> = {
   'integration add': 'DIR erp --webhook http://127.0.0.1:9/in --topic none',
   'integration ls': 'DIR',
   'integration renew': 'DIR erp --header @FILE',
+  'integration skip': 'DIR erp',
+  'integration resume': 'DIR erp --from 1',
   'integration remove': 'DIR erp',
   'unl ls': 'DIR',
   'unl add': 'DIR abab',

@@ -1,4 +1,4 @@
-import { copyFile, mkdir, rm, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
@@ -24,6 +24,8 @@ export interface BankOptions {
   packageDir?: string
   /** A SQLite database with the open accounts, with which the network begins. */
   database?: string
+  /** Each transfer of the bank `node` emits an event. */
+  emits?: boolean
 }
 
 /** Gives the project the state that the bank has after its migration. */
@@ -41,6 +43,10 @@ export async function createBankCluster(site: Site, options: BankOptions): Promi
   )
   const contract = join(site.dir, 'bank')
   await writeBank(contract, name, 0, join(packageDir, 'dist/cli/bin.cjs'))
+  if (options.emits) {
+    const source = join(contract, 'bin/contract.mjs')
+    await writeFile(source, (await readFile(source, 'utf8')).replace('EMITS = false', 'EMITS = true'))
+  }
   if (database !== undefined) await seedState(join(contract, 'state'), database)
   const { urlOf, ...devnet } = await createDevnet(site, { packageDir, contract, sandbox: 'on' })
   // Each node now has its own copy.

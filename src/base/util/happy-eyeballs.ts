@@ -21,7 +21,8 @@ interface Steps {
 }
 
 /**
- * Returns the option `createConnection` for a WebSocket of the ws library. It falls back to the proxy in `HTTPS_PROXY`.
+ * Returns the option `createConnection` for a WebSocket of the ws library, or for an HTTP agent. It falls back to the
+ * proxy in `HTTPS_PROXY`.
  *
  * @param signal ends the attempts that are still open
  */
@@ -41,7 +42,7 @@ export function happyEyeballs(
     const target = { ...options, host, port: Number(options.port) }
     const socket = await (mayUseProxy ? connectOrTunnel(target, directly, signal, onProxyFailure) : directly(signal))
     onStep?.()
-    if (!/^wss:/i.test(url)) return socket
+    if (!/^(wss|https):/i.test(url)) return socket
     return layerOver(socket, connectTls({ servername: isIP(host) ? '' : host, ...options, socket }))
   }
   // The net module would take the path of the URL for that of a unix socket.

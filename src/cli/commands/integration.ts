@@ -18,6 +18,7 @@ import { orOffline, withLedgersIfAny } from '../operator/node-api.js'
 import { collect, type JsonOption, requireContractDir } from '../options.js'
 import { formatTime, printLine, printNote, printValue } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
+import { addWebhookCommands } from './webhook.js'
 
 interface WebhookOptions extends JsonOption {
   webhook?: string
@@ -188,4 +189,5 @@ export function addIntegrationCommands(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p integration remove ./node1 erp')
     .action(runRemove)
+  addWebhookCommands(integration)
 }

@@ -1,12 +1,14 @@
 /** `hp-p2p id`, `status` and `health` print a node's identity, its status, and the result of its health probes. */
 import type { Command } from 'commander'
 import { bareIdOf } from '../../base/model/network-id.js'
+import type { WebhookStatus } from '../../base/model/webhook.js'
 import { formatCount } from '../../base/util/format.js'
 import { loadConfig } from '../../engine/config/index.js'
 import type { NodeNames } from '../../engine/config/names.js'
 import { describeExecution } from '../../operator/admin-api/execution-words.js'
 import { AdminError, adminRequest, answerProbe, type Finding, type NodeStatus } from '../../operator/admin-api/index.js'
 import { describeResilience } from '../../operator/admin-api/resilience-words.js'
+import { adviseOnWebhook, describeWebhook } from '../../operator/admin-api/webhook-words.js'
 import { describeUndone } from '../deploy/undone.js'
 import { describeApproval, describeSupport } from '../operator/approvals.js'
 import { identify } from '../operator/identity.js'
@@ -80,6 +82,11 @@ function formatCopy({ backup }: NodeStatus): string[] {
   ]
 }
 
+function formatWebhook(webhook: WebhookStatus): string[] {
+  const advice = adviseOnWebhook(webhook)
+  return [`${webhook.name} (${webhook.origin}) ${describeWebhook(webhook)}`, ...(advice ? [`-> ${advice}`] : [])]
+}
+
 function formatReason(reason: string | undefined): string {
   return reason === undefined ? '' : ` (${reason})`
 }
@@ -112,6 +119,7 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
     ['peers', String(status.peers)],
     ['users', `${status.users} connected, ${formatCount(status.pendingInputs, 'input')} waiting`],
     ['HTTP', status.http === undefined ? [] : formatHttp(status.http)],
+    ['webhooks', (status.webhooks ?? []).flatMap(formatWebhook)],
     ['pace', `${pace.ledgersPerMinute.toFixed(1)} ledgers a minute, the last in ${formatMs(pace.lastLedgerMs)}`],
     ['round time', `${pace.minRoundtimeMs} to ${pace.roundtimeMs} ms`],
     ['execution', formatExecution(status)],

@@ -73,7 +73,7 @@ export class LedgerStore extends LedgerReader {
   #history: History
   #writes: Promise<unknown> = Promise.resolve()
   #pruning: Promise<void> | null = null
-  #heldFrom = Number.POSITIVE_INFINITY
+  readonly #holds = { execution: Number.POSITIVE_INFINITY, webhooks: Number.POSITIVE_INFINITY }
   #pins = 0
   /** The first ledger when this process last erased the pruned ones. */
   #erasedBelow = 1
@@ -341,9 +341,13 @@ export class LedgerStore extends LedgerReader {
     })
   }
 
-  /** Protects the ledgers from `seq` on against pruning, because they await execution. Infinity releases them. */
-  holdFrom(seq: number): void {
-    this.#heldFrom = seq
+  /** Protects the ledgers from `seq` on against pruning, because they await execution or delivery. Infinity releases them. */
+  holdFrom(seq: number, holder: 'execution' | 'webhooks' = 'execution'): void {
+    this.#holds[holder] = seq
+  }
+
+  get #heldFrom(): number {
+    return Math.min(this.#holds.execution, this.#holds.webhooks)
   }
 
   /** Suspends pruning for a reader of a long range, until the reader calls the returned function. */

@@ -42,6 +42,8 @@ import type {
   NodeId,
   NodeStatus,
   PeerRow,
+  ResumeRequest,
+  SkipRequest,
   StateView,
   VerifyResult
 } from './types.js'
@@ -93,6 +95,8 @@ export interface AdminPosts {
   '/v1/ledgers/requests': { body: RequestSearch; answer: RequestsFound }
   '/v1/ledgers/search': { body: LedgerSearch; answer: LedgersFound }
   '/v1/state/diff': { body: StateDiffRequest; answer: StateDiffView }
+  '/v1/webhooks/skip': { body: SkipRequest; answer: { skipped: string } }
+  '/v1/webhooks/resume': { body: ResumeRequest; answer: { from: number } }
 }
 
 interface CallOptions {

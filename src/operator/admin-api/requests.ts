@@ -84,6 +84,8 @@ const BACKUP = v.strictObject({
   keep: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1)))
 })
 const EXPORT = v.strictObject({ path, from: v.optional(seq), to: v.optional(seq) })
+const SKIP = v.strictObject({ name: v.string(), event: v.optional(v.string()) })
+const RESUME = v.strictObject({ name: v.string(), from: v.optional(seq) })
 const STATE_DIFF = v.strictObject({ peer, files: v.optional(v.boolean()) })
 const wholeNumber = (most: number) => v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(most))
 const withoutZero = v.pipe(v.string(), v.regex(/^[^\0]*$/, 'must not hold a zero byte'))
@@ -170,6 +172,10 @@ export function searchRequests(source: Pick<AdminSource, 'searchRequests'>, sear
 export function integrationsOf({ integrations }: AdminSource): IntegrationOperations {
   if (integrations === undefined) throw new AdminError('not-found', 'this node has no integrations')
   return integrations
+}
+
+function refuseWebhooks(): never {
+  throw new AdminError('not-found', 'this node has no webhooks')
 }
 
 export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
@@ -287,6 +293,18 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     '/v1/state/diff',
     operation("Compares this node's state with a peer's.", STATE_DIFF, (source, request) => source.stateDiff(request))
+  ],
+  [
+    '/v1/webhooks/skip',
+    operation("Gives up the event at which an integration's webhook fails.", SKIP, (source, request) =>
+      (source.skipEvent ?? refuseWebhooks)(request)
+    )
+  ],
+  [
+    '/v1/webhooks/resume',
+    operation('Makes a webhook try again at once, or begin again with the ledger `from`.', RESUME, (source, request) =>
+      (source.resumeWebhook ?? refuseWebhooks)(request)
+    )
   ]
 ])
 

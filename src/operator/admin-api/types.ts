@@ -6,6 +6,7 @@
 
 import type { Hash, PublicKey } from '../../base/model/index.js'
 import type { ProgramFault } from '../../base/model/program-fault.js'
+import type { WebhookStatus } from '../../base/model/webhook.js'
 import type { ContentView, LedgerSummary, LedgerView } from '../../engine/ledger/views.js'
 import type { Agreement, DifferenceStatus } from '../../engine/replication/differences/types.js'
 import type { IntegrationOperations } from './integrations.js'
@@ -150,6 +151,8 @@ export interface NodeStatus {
   /** Older nodes do not send this field. */
   backup?: BackupStatus
   uptimeS: number
+  /** Absent if the node has none. */
+  webhooks?: WebhookStatus[]
   /** The WebSocket URLs on which the node listens for users. */
   userUrls: string[]
   /** Multiaddrs for peers. */
@@ -309,6 +312,21 @@ export interface AdminSource extends AdminReads, AdminOperations {
   searchLedgers?(search: LedgerSearch): Promise<LedgersFound>
   searchRequests?(search: RequestSearch): Promise<RequestsFound>
   integrations?: IntegrationOperations
+  skipEvent?(request: SkipRequest): Promise<{ skipped: string }>
+  resumeWebhook?(request: ResumeRequest): Promise<{ from: number }>
+}
+
+export interface SkipRequest {
+  /** The integration's name. */
+  name: string
+  /** The id of the event. The default is whichever is failing. */
+  event?: string | undefined
+}
+
+export interface ResumeRequest {
+  name: string
+  /** The ledger with which to begin again. The default is to stay in place. */
+  from?: number | undefined
 }
 
 /** Asks for the ledgers that hold inputs of one user. */

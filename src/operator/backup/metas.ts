@@ -1,10 +1,11 @@
-/** The small values of the ledger store that a backup carries: the operator's approvals, and the lists of guests. */
+/** The small values of the ledger store that a backup carries: approvals, guests, and the progress of webhooks. */
 import type { PublicKey } from '../../base/model/index.js'
 import { prefixOf } from '../../base/model/network-id.js'
+import { WEBHOOKS_META } from '../../base/model/webhook.js'
 
 /** A restore only lists these. The operator may have withdrawn any of them since the backup. */
 export const APPROVALS_META = 'wishes'
-const OWN = [APPROVALS_META, 'guests', 'guests-pruned', 'inviter']
+const OWN = [APPROVALS_META, 'guests', 'guests-pruned', 'inviter', WEBHOOKS_META]
 const OF_VALIDATOR = /^guests\.[0-9a-f]{1,64}$/
 
 /** More than a node lets connect. */

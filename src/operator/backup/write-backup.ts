@@ -12,6 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { hasWork } from '../../base/codec/index.js'
 import type { Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
+import { WEBHOOKS_META } from '../../base/model/webhook.js'
 import { listIfThere, readPieces, withOpen } from '../../base/util/files.js'
 import { VERSION } from '../../base/util/package.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
@@ -93,11 +94,13 @@ export async function writeBackup(
   const unpin = await ledgers.pin()
   let pinned: PinnedState | undefined
   try {
+    // A cursor that is read later would be beyond the saved ledgers, and a restored node would take that for a fork.
+    const webhooks = await ledgers.getMeta(WEBHOOKS_META)
     const tip = ledgers.tipLink().header
     await awaitCommit(parts, hasWork(tip) ? tip.seq + 1 : tip.seq, options)
     pinned = await state.pin()
     if (pinned === undefined) throw new ArchiveError('missing', NO_AGREED_STATE)
-    const result = await writePinned(parts, path, options, pinned, tip.seq)
+    const result = await writePinned(parts, path, options, pinned, tip.seq, webhooks)
     return { ...result, notes: [...(result.sha256 ? [] : ofPlace), ...result.notes] }
   } catch (error) {
     if (!(error instanceof StateError)) throw error
@@ -136,7 +139,8 @@ async function writePinned(
   path: string,
   options: BackupOptions,
   pinned: PinnedState,
-  closed: number
+  closed: number,
+  webhooks: Uint8Array | null
 ): Promise<BackupResult> {
   const { root, tree } = pinned
   // Of the ledger before the first, only the header is kept, so a restored node could not execute it.
@@ -184,7 +188,7 @@ async function writePinned(
     notes.push(...(await writeEarlier(archive, ledgers, options)))
     await writeLedgerFrames(archive, ledgers, { first: Math.min(ledgers.first(), last + 1), last }, options)
     for (const name of savedMetas((await ledgers.configAt(seq + 1))?.unl ?? [])) {
-      const value = await ledgers.getMeta(name)
+      const value = name === WEBHOOKS_META ? webhooks : await ledgers.getMeta(name)
       if (value === null) continue
       const text = JSON.stringify({ name, value: Buffer.from(value).toString('base64') })
       await archive.write(BACKUP_FRAMES.meta, Buffer.from(text))

@@ -19,6 +19,7 @@ import { adviseOnProgram, describeUnmetNeeds } from '../deploys.js'
 import type { NodeView } from '../node-view.js'
 import { recoveryWarnings } from '../resilience/survey.js'
 import { describeDiverged, hasLostState, setupWarnings } from '../setup-warnings.js'
+import { examineWebhooks } from '../webhooks.js'
 import { check } from './check.js'
 import {
   examineFileSystem,
@@ -54,6 +55,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       ...setupWarnings(node).map((words) => check('role', 'warning', words)),
       examineKey(node),
       ...(await examineNetwork(node)),
+      ...examineWebhooks(status.webhooks),
       ...examineRisks(node),
       ...examineStrayErrors(node.strayErrors),
       ...(status.backup ? [examineBackups(status.backup), ...examineCopies(status.backup)] : []),

@@ -5,6 +5,7 @@
 
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { WebhookStatus } from '../../base/model/webhook.js'
 import { measureSizedDisk } from '../../base/system/disk-room.js'
 import { statOrNull } from '../../base/util/files.js'
 import { contractPaths } from '../../engine/config/index.js'
@@ -46,6 +47,7 @@ export function createSampler(node: NodeView, admin: AdminSource): () => Promise
       ...readProgress(node, status),
       ...readValidators(node, status),
       ...readResilience(status),
+      ...readWebhooks(status),
       ...readPeers(node),
       ...readUsers(node),
       ['disk_free_bytes', 'Available space on the file system of hist/.', disk?.freeBytes ?? null],
@@ -182,6 +184,26 @@ function readResilience({ resilience }: NodeStatus): Reading[] {
       'Nodes whose loss would halt the network. voter: the quorum needs its vote. relay: validators reach each other only through it.',
       by('as', { voter: count('voter'), relay: count('relay') })
     ]
+  ]
+}
+
+function readWebhooks({ webhooks = [] }: NodeStatus): Reading[] {
+  const each = (read: (webhook: WebhookStatus) => Value): Series[] =>
+    webhooks.map((webhook) => [{ integration: webhook.name }, read(webhook)])
+  const attempts = webhooks.flatMap(({ name: integration, delivered, failed }): Series[] => [
+    [{ integration, result: 'delivered' }, delivered],
+    [{ integration, result: 'failed' }, failed]
+  ])
+  return [
+    ['webhook_lag_seconds', 'Age of the oldest event that waits for the webhook.', each(({ lagMs }) => lagMs / 1000)],
+    ['webhook_stopped', '1 if the webhook waits for its operator.', each(({ state }) => state === 'stopped')],
+    [
+      'webhook_info',
+      "Always 1. `error` is the code of the webhook's last error, or `none`.",
+      webhooks.map(({ name, lastError }) => [{ integration: name, error: lastError?.code ?? 'none' }, 1])
+    ],
+    ['webhook_attempts_total', 'Attempts to deliver an event.', attempts],
+    ['webhook_replies_refused_total', 'Replies that the contract has refused.', each(({ refused }) => refused)]
   ]
 }
 

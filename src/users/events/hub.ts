@@ -74,7 +74,7 @@ export class EventHub implements SubscriptionHost {
   /** Returns a refusal, or null if the subscription is open. */
   subscribe(subscriber: Subscriber): Refusal | null {
     const { address, user, lifeMs, patterns, signal } = subscriber
-    const slots = Math.ceil(patterns.length / TOPICS_PER_SLOT)
+    const slots = subscriber.isOwn ? 0 : Math.ceil(patterns.length / TOPICS_PER_SLOT)
     const refusal = this.#findRefusal(address, slots)
     if (refusal !== null || signal.aborted) return refusal
     if (this.#open.size === 0) {
@@ -134,6 +134,7 @@ export class EventHub implements SubscriptionHost {
     const { connections, connectionsPerAddress } = this.#options.limits
     const busy = (reason: string): Refusal => ({ code: 'busy', reason, isFinal: false })
     if (this.#isStopped) return STOPPING
+    if (slots === 0) return null
     if ((this.#slotsOf.get(address) ?? 0) + slots > SLOTS_PER_CONNECTION * connectionsPerAddress)
       return busy('this address has too many subscriptions: close some')
     if (this.#slots + slots > SLOTS_PER_CONNECTION * connections)

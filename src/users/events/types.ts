@@ -51,6 +51,8 @@ export interface StreamFormat {
 export interface Subscriber {
   /** The IPv4 address or IPv6 /64, by which scheduling and limits count. */
   address: string
+  /** The node's own subscription counts against no limit, so that strangers cannot crowd it out. */
+  isOwn?: boolean
   /** The key that the subscriber has proven. Without one, it gets only public events. */
   user?: PublicKey | undefined
   /** The subscription ends after this time, because the proof of its user expires. */

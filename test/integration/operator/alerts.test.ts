@@ -67,6 +67,23 @@ const CASES: [alert: string, series: Record<string, [healthy: string, faulty?: s
   ['HpBackupCopyFailed', { hp_p2p_backup_copy_failed: ['0+0', '1+0'] }],
   ['HpBackupCopyOld', { hp_p2p_backup_copy_timestamp_seconds: ['0+0', '-180000+0'] }],
   ['HpUnexpectedErrors', { hp_p2p_unexpected_errors_total: ['3+0', '3+1'] }],
+  [
+    'HpWebhookLags',
+    {
+      'hp_p2p_webhook_lag_seconds{integration="erp"}': ['2+0', '0+60'],
+      'hp_p2p_webhook_stopped{integration="erp"}': ['0+0'],
+      'hp_p2p_webhook_info{integration="erp",error="timeout"}': ['1+0']
+    }
+  ],
+  [
+    'HpWebhookStopped',
+    {
+      'hp_p2p_webhook_lag_seconds{integration="erp"}': ['2+0', '0+60'],
+      'hp_p2p_webhook_stopped{integration="erp"}': ['0+0', '1+0'],
+      'hp_p2p_webhook_info{integration="erp",error="pruned"}': ['1+0']
+    }
+  ],
+  ['HpWebhookReplyRefused', { hp_p2p_webhook_replies_refused_total: ['3+0', '3+1'] }],
   ['HpClockOff', { hp_p2p_clock_offset_seconds: ['0.1+0', '-5+0'] }],
   ['HpDiskLow', { hp_p2p_disk_free_bytes: ['5e10+0', '4e9+0'], hp_p2p_disk_size_bytes: ['1e11+0'] }]
 ]

@@ -53,7 +53,7 @@ export interface HttpParts extends ProgramParts {
   log: Logger
 }
 
-export function createHttpService(parts: HttpParts): HttpService {
+export function createHttpService(parts: HttpParts): HttpService & Pick<ApiNode, 'readsFrames'> {
   const { config, networkId, ledgers, chain, users, requests, reads, integrations } = parts
   const program = new ProgramInForce(parts)
   const undatedKeys = new UndatedKeys(ledgers)
@@ -106,5 +106,11 @@ export function createHttpService(parts: HttpParts): HttpService {
   }
   const adapter = createAdapterFallback(node, calls, hasAdapter, nameCaller, new WritingReads(parts.log))
   const fallbacks: HttpFallback[] = [files, adapter, deepLinks]
-  return { routes, fallbacks, admit: (exchange, serve) => tokens.admit(exchange, serve), findCutOff: parts.findCutOff }
+  return {
+    routes,
+    fallbacks,
+    admit: (exchange, serve) => tokens.admit(exchange, serve),
+    readsFrames: node.readsFrames,
+    findCutOff: parts.findCutOff
+  }
 }

@@ -1,0 +1,42 @@
+/** What a node tells its operator about a webhook. Nothing in it is a secret: it has no path, header or response. */
+
+/** The ledger store's value that says how far each webhook has come. Backups carry it. */
+export const WEBHOOKS_META = 'webhooks'
+
+/** A webhook lags, and its operator is warned, once an event has waited for this long. */
+export const WEBHOOK_LAG_MS = 60_000
+
+/** The first three are the gaps of a subscription. With `gone`, the receiver has asked for no more events. */
+export const WEBHOOK_STOPS = ['pruned', 'missing', 'forked', 'gone'] as const
+
+export interface WebhookFault {
+  /** One of a few short words, such as `timeout`, `status_500` or `ECONNREFUSED`, and so fit for a metric's label. */
+  code: string
+  reason: string
+  atMs: number
+}
+
+export interface WebhookStatus {
+  /** The integration's name. */
+  name: string
+  /** The URL without its path and query. */
+  origin: string
+  /** `failing`: the last attempt has failed, and another follows. `stopped`: no event is sent. */
+  state: 'ok' | 'failing' | 'stopped'
+  /** All events of the ledgers up to this one are delivered or skipped. */
+  seq: number
+  /** The age of the oldest event that waits, or 0. */
+  lagMs: number
+  /** The id of the event that is being delivered. */
+  event: string | null
+  /** The counts since the node's start. `refused` counts the replies that the contract has refused. */
+  delivered: number
+  failed: number
+  refused: number
+  /** The last fault since the node's start, which may be over. */
+  lastError: WebhookFault | null
+  /** After a gap or a fork: the first ledger with which delivery can go on. */
+  resumeFrom: number | null
+  /** While the webhook lags, its ledgers are kept beyond `history` until this time. 0 if they are no longer. */
+  keptUntilMs: number | null
+}

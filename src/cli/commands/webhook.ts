@@ -1,0 +1,41 @@
+/** The subcommands of `hp-p2p integration` with which an operator gets a webhook past a fault. They need a running node. */
+
+import { type Command, InvalidArgumentError } from 'commander'
+import { adminPost, MAX_SEQ } from '../../operator/admin-api/index.js'
+import { type JsonOption, requireContractDir } from '../options.js'
+import { printLine, printValue } from '../terminal/output.js'
+
+function parseLedger(text: string): number {
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= MAX_SEQ) return Number(text)
+  throw new InvalidArgumentError("It must be a ledger's number, from 1.")
+}
+
+async function runSkip(dir: string, name: string, event: string | undefined, { json }: JsonOption): Promise<void> {
+  await requireContractDir(dir)
+  const answer = await adminPost(dir, '/v1/webhooks/skip', { name, event })
+  if (json) printValue(answer)
+  else printLine(`${answer.skipped} is skipped, and the webhook of ${name} goes on with the next event`)
+}
+
+async function runResume(dir: string, name: string, { from, json }: JsonOption & { from?: number }): Promise<void> {
+  await requireContractDir(dir)
+  const answer = await adminPost(dir, '/v1/webhooks/resume', { name, from })
+  if (json) printValue(answer)
+  else printLine(`the webhook of ${name} goes on with ledger ${answer.from}`)
+}
+
+export function addWebhookCommands(integration: Command): void {
+  integration
+    .command('skip <dir> <name> [event]')
+    .description('Give up the one event at which a webhook fails. With its id, no other event can be skipped.')
+    .option('--json', 'print JSON')
+    .addHelpText('after', '\nExample:\n  hp-p2p integration skip ./node1 erp evt_812_1798299049507_0')
+    .action(runSkip)
+  integration
+    .command('resume <dir> <name>')
+    .description('Make a webhook try again now, or begin again at a ledger.')
+    .option('--from <ledger>', 'send the events from this ledger on, even if they were sent before', parseLedger)
+    .option('--json', 'print JSON')
+    .addHelpText('after', '\nExample:\n  hp-p2p integration resume ./node1 erp --from 812')
+    .action(runResume)
+}

@@ -1,0 +1,35 @@
+/** The words in which `status`, `doctor` and the console describe a webhook. */
+import { WEBHOOK_LAG_MS, type WebhookStatus } from '../../base/model/webhook.js'
+import { describeSpan } from '../../base/util/duration.js'
+
+const formatTime = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+/, '')
+
+export const needsOperator = ({ state, lagMs }: WebhookStatus): boolean =>
+  state === 'stopped' || lagMs >= WEBHOOK_LAG_MS
+
+/** Continues a sentence that begins with the webhook. */
+export function describeWebhook(webhook: WebhookStatus): string {
+  const { state, seq, lagMs, event, lastError, keptUntilMs } = webhook
+  const kept =
+    keptUntilMs === null
+      ? ''
+      : keptUntilMs === 0
+        ? "; its ledgers are no longer kept beyond the node's history"
+        : `; its ledgers are kept at least until ${formatTime(keptUntilMs)}`
+  if (state === 'stopped') return `has stopped after ledger ${seq}: ${lastError?.reason}${kept}`
+  const lag = describeSpan(lagMs)
+  if (state === 'failing') return `is ${lag} behind, and fails at ${event}: ${lastError?.reason}${kept}`
+  const last = lastError === null ? '' : `; last error at ${formatTime(lastError.atMs)}: ${lastError.reason}`
+  return `${lagMs < 1000 ? 'is up to date' : `is ${lag} behind`}${last}${kept}`
+}
+
+/** Holds no text of the receiver or the contract. */
+export function adviseOnWebhook({ name, state, event, lastError, resumeFrom }: WebhookStatus): string | null {
+  const resume = `hp-p2p integration resume ${name}`
+  if (state === 'failing')
+    return `remove the cause, and \`${resume}\` tries again at once; \`hp-p2p integration skip ${name} ${event}\` gives this event up`
+  if (state === 'ok') return null
+  if (lastError?.code === 'gone') return `run \`${resume}\` once the receiver takes events again`
+  const first = lastError?.code === 'missing' ? 'connect a node that has them, or ' : ''
+  return `${first}bring the receiver up to date by other means, and run \`${resume} --from ${resumeFrom ?? 'LEDGER'}\``
+}

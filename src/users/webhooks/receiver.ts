@@ -1,0 +1,159 @@
+/**
+ * Calls a webhook's URL, one request at a time, on a connection that is kept open.
+ *
+ * The receiver is not trusted. Whatever it does, a call takes a bounded time and reads a bounded number of bytes. A
+ * redirect is a failure, so only the operator chooses where events go. No error quotes the response, or the path or
+ * query of the URL.
+ */
+import http, { type ClientRequest, type IncomingMessage } from 'node:http'
+import https from 'node:https'
+import type { Socket } from 'node:net'
+import { happyEyeballs } from '../../base/util/happy-eyeballs.js'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
+import type { WebhookSettings } from '../integrations/types.js'
+import { DeliveryError, type WebhookResponse } from './types.js'
+
+export const CALL_LIMITS = {
+  /** For the whole call. The specification recommends 15 to 30 s. */
+  timeoutMs: 30_000,
+  bodyBytes: 64 * 1024,
+  /** This also counts what is no body, such as interim responses and the framing of chunks. */
+  wireBytes: 512 * 1024,
+  /** A body that nobody needs is read within these limits, only to keep the connection. */
+  discardMs: 250,
+  discardBytes: 16 * 1024,
+  /** Less than the 5 s after which many servers close an idle connection. */
+  idleMs: 4000,
+  retryAfterMs: 3_600_000
+}
+
+interface Message {
+  headers: Record<string, string>
+  body: Buffer
+}
+
+export class Receiver {
+  readonly #url: URL
+  readonly #transport: typeof http | typeof https
+  readonly #agent: http.Agent
+  /** Ends the attempts to connect of the call that is under way. */
+  #connecting: AbortController | null = null
+  #proxyFailure: unknown = null
+
+  constructor(
+    private readonly settings: Pick<WebhookSettings, 'url' | 'method' | 'reply'>,
+    private readonly limits = CALL_LIMITS
+  ) {
+    this.#url = new URL(settings.url)
+    const isSecure = this.#url.protocol === 'https:'
+    this.#transport = isSecure ? https : http
+    this.#agent = new this.#transport.Agent({ keepAlive: true, maxFreeSockets: 1, timeout: limits.idleMs })
+    // As with curl, HTTPS_PROXY is only for https. The proxy could read the API key in any other request.
+    const steps = { mayUseProxy: isSecure, onProxyFailure: (error: unknown) => (this.#proxyFailure = error) }
+    const createConnection = (...given: unknown[]): unknown => {
+      this.#connecting = new AbortController()
+      return Reflect.apply(happyEyeballs(this.#url.href, this.#connecting.signal, steps), null, given)
+    }
+    Object.assign(this.#agent, { createConnection })
+  }
+
+  /** @throws DeliveryError unless the status is 2xx */
+  call({ headers, body }: Message, signal: AbortSignal): Promise<WebhookResponse> {
+    const { limits, settings } = this
+    this.#proxyFailure = null
+    return new Promise((resolve, reject) => {
+      const request = this.#transport.request(this.#url, { method: settings.method, headers, agent: this.#agent })
+      const pieces: Buffer[] = []
+      let [wireBytes, bodyBytes, status] = [0, 0, 0]
+      let isOver = false
+      const end = (error?: DeliveryError): void => {
+        if (isOver) return
+        isOver = true
+        clearTimeout(timer)
+        signal.removeEventListener('abort', abort)
+        request.socket?.off('data', count).on('data', dropSocket)
+        if (error !== undefined) this.#cut(request)
+        // Without a reply, the status says all, whatever becomes of the body.
+        if (error === undefined || (status !== 0 && !settings.reply)) resolve({ status, body: Buffer.concat(pieces) })
+        else reject(error)
+      }
+      const abort = (): void => end(new DeliveryError('aborted', 'the call was ended'))
+      const expire = (): void => end(this.#describeSilence(request, status))
+      const count = ({ length }: Buffer): void => {
+        wireBytes += length
+        if (wireBytes > (status !== 0 && !settings.reply ? limits.discardBytes : limits.wireBytes))
+          end(this.#describeExcess())
+      }
+      let timer = setTimeout(expire, limits.timeoutMs)
+      signal.addEventListener('abort', abort)
+      request.on('socket', (socket: Socket) => socket.off('data', dropSocket).on('data', count))
+      request.on('error', (error) => end(describeError(error, request)))
+      request.on('close', () => status === 0 && end(new DeliveryError('closed', 'the receiver closes the connection')))
+      request.on('response', (response) => {
+        response.on('error', () => end(new DeliveryError('closed', 'the response breaks off')))
+        const { statusCode = 0 } = response
+        if (statusCode < 200 || statusCode > 299) return end(this.#describeStatus(response))
+        status = statusCode
+        if (!settings.reply) {
+          clearTimeout(timer)
+          timer = setTimeout(expire, limits.discardMs)
+        }
+        response.on('end', () => end())
+        response.on('data', (piece: Buffer) => {
+          bodyBytes += piece.length
+          if (bodyBytes > limits.bodyBytes) end(this.#describeExcess())
+          else if (settings.reply) pieces.push(piece)
+        })
+      })
+      if (signal.aborted) abort()
+      else request.end(body)
+    })
+  }
+
+  close(): void {
+    this.#agent.destroy()
+  }
+
+  #cut(request: ClientRequest): void {
+    request.destroy()
+    this.#connecting?.abort()
+    this.#connecting = null
+  }
+
+  #describeSilence({ socket }: ClientRequest, status: number): DeliveryError {
+    const lack = socket === null ? 'no connection' : status === 0 ? 'no response' : 'no end of the response'
+    const proxy = socket === null && this.#proxyFailure !== null ? `, and ${messageOf(this.#proxyFailure)}` : ''
+    return new DeliveryError('timeout', `there is ${lack} within ${this.limits.timeoutMs / 1000} s${proxy}`)
+  }
+
+  #describeExcess(): DeliveryError {
+    return new DeliveryError('too_large', `the response has more than ${this.limits.bodyBytes / 1024} KiB`)
+  }
+
+  #describeStatus({ statusCode: status = 0, headers }: IncomingMessage): DeliveryError {
+    const hint = status >= 300 && status < 400 ? ', and redirects are not followed' : ''
+    const after = headers['retry-after'] ?? ''
+    const afterMs = /^\d+$/.test(after) ? Number(after) * 1000 : Date.parse(after) - Date.now() || 0
+    const reason = `the receiver answers with the status ${status}${hint}`
+    return new DeliveryError(`status_${status}`, reason, Math.min(afterMs, this.limits.retryAfterMs))
+  }
+}
+
+/** Node.js would read and discard whatever comes on an idle connection, without end. */
+function dropSocket(this: Socket): void {
+  this.destroy()
+}
+
+function describeError(error: Error, request: ClientRequest): DeliveryError {
+  const code = String(errorCodeOf(error) ?? 'failed')
+  // The receiver may have closed the idle connection just as the request went out.
+  if (request.reusedSocket && (code === 'ECONNRESET' || code === 'EPIPE'))
+    return new DeliveryError('stale', 'the receiver closes the connection')
+  if (code.startsWith('HPE_')) return new DeliveryError('malformed', 'the response is not HTTP')
+  if (/wrong version number|packet length too long/.test(error.message))
+    return new DeliveryError('not_tls', 'the receiver does not speak TLS on this port')
+  const isUnknownIssuer = /SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/.test(code)
+  const hint = isUnknownIssuer ? " (to trust a firm's own CA, start the node with NODE_EXTRA_CA_CERTS)" : ''
+  // The names in a certificate are the receiver's own text.
+  return new DeliveryError(code, `${error.message.replace(/[^ -~]+/g, ' ').slice(0, 300)}${hint}`)
+}

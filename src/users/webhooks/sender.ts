@@ -1,0 +1,209 @@
+/**
+ * Delivers the events of one webhook, one after another, and repeats each until it succeeds.
+ *
+ * Invariant: the cursor passes an event only after the receiver has answered 2xx and the reply has run, or because the
+ * operator says so. It never passes a gap: the sender stops there. The cursor is stored a moment after it has moved, so
+ * a crash repeats the last events, and loses none.
+ */
+import type { Logger } from 'pino'
+import { type Cursor, parseCursor } from '../../base/codec/events/cursor.js'
+import type { WebhookFault, WebhookStatus } from '../../base/model/webhook.js'
+import { pause } from '../../base/util/pause.js'
+import type { EventService } from '../events/types.js'
+import type { Integration, Webhook } from '../integrations/types.js'
+import { encodeDelivery, encodeReply } from './messages.js'
+import { Receiver } from './receiver.js'
+import { follow } from './stream.js'
+import { DeliveryError, type Progress, type Replier, type WebhookEvent } from './types.js'
+
+/** Later events wait for a failing one, so the pause stays far shorter than the hours that the specification suggests. */
+const BACK_OFF = { firstMs: 500, mostMs: 120_000, jitter: 0.2 }
+/** Outputs that no peer had may come back with that peer. The event log asks again after a minute. */
+const RESUBSCRIBE_MS = { missing: 61_000, refused: 1000 }
+/** A backlog is read in chunks. The lag must not seem to vanish between two of them. */
+const LINGER_MS = 1000
+/** A fault that lasts is logged this often. */
+const LOG_MS = 600_000
+const REFUSAL_LENGTH_MAX = 200
+
+const INTERNAL = { code: 'internal', message: 'the node has failed, and its log says why' }
+const STOP_REASONS = {
+  pruned: 'this node does not keep the ledgers with its next events',
+  missing: 'neither this node nor its peers have its next events',
+  forked: 'its last ledger is not in this chain: a restore or a recovery has undone it, with any events that it had',
+  gone: 'the receiver answers with the status 410, and so asks for no more events'
+}
+
+export type WebhookIntegration = Integration & { readonly webhook: Webhook }
+
+export interface SenderOptions {
+  events: Pick<EventService, 'subscribe'>
+  createReplier(integration: Integration): Replier
+  /** `progress` has changed. */
+  onProgress(): void
+  log: Logger
+  backOff?: typeof BACK_OFF
+}
+
+export class Sender {
+  /** The event that is being delivered, the cursor after it, and how many attempts have failed. */
+  pending: { event: WebhookEvent; cursor: string; failures: number } | null = null
+  /** False until an event has been delivered, or none has been found to wait. */
+  hasAdvanced = false
+  readonly #counts = { delivered: 0, failed: 0, refused: 0 }
+  #lastError: WebhookFault | null = null
+  #lastDelivery = { lagMs: 0, atMs: 0 }
+  #logged = { code: '', atMs: 0 }
+  /** While the next events are missing: the first ledger after them. */
+  afterMissing: number | null = null
+  #run: { ending: AbortController; done: Promise<void> } | null = null
+
+  constructor(
+    public integration: WebhookIntegration,
+    public progress: Progress,
+    private readonly options: SenderOptions
+  ) {}
+
+  get cursor(): Cursor {
+    return parseCursor(this.progress.cursor) as Cursor
+  }
+
+  get stop(): Progress['stop'] {
+    return this.progress.stop ?? (this.afterMissing === null ? undefined : 'missing')
+  }
+
+  get lagMs(): number {
+    const sinceMs = this.pending?.event.timeMs ?? (this.stop && this.cursor.timeMs)
+    if (typeof sinceMs === 'number') return Math.max(0, Date.now() - sinceMs)
+    return performance.now() - this.#lastDelivery.atMs < LINGER_MS ? this.#lastDelivery.lagMs : 0
+  }
+
+  status(): Omit<WebhookStatus, 'resumeFrom' | 'keptUntilMs'> {
+    const { stop, pending, cursor, integration } = this
+    const atMs = this.#lastError?.atMs ?? this.progress.lagsSinceMs ?? Date.now()
+    return {
+      name: integration.name,
+      origin: new URL(integration.webhook.url).origin,
+      state: stop ? 'stopped' : pending?.failures ? 'failing' : 'ok',
+      seq: pending ? pending.event.seq - 1 : cursor.count === null ? cursor.seq : cursor.seq - 1,
+      lagMs: this.lagMs,
+      event: pending?.event.id ?? null,
+      ...this.#counts,
+      lastError: stop ? { code: stop, reason: STOP_REASONS[stop], atMs } : this.#lastError
+    }
+  }
+
+  /** The sender must be halted. */
+  start(): void {
+    const ending = new AbortController()
+    this.pending = null
+    this.afterMissing = null
+    this.#run = { ending, done: this.#work(ending.signal) }
+  }
+
+  /** Ends the call that is under way. `pending` stays as it is. */
+  async halt(): Promise<void> {
+    this.#run?.ending.abort()
+    await this.#run?.done
+    this.#run = null
+  }
+
+  async #work(signal: AbortSignal): Promise<void> {
+    const { integration, options } = this
+    const receiver = new Receiver(integration.webhook)
+    const replier = integration.webhook.reply ? options.createReplier(integration) : null
+    while (!signal.aborted && this.progress.stop === undefined) {
+      await this.#follow(receiver, replier, signal).catch((error: unknown) => this.#fail(error))
+      if (this.progress.stop === undefined) await pause(RESUBSCRIBE_MS[this.stop ? 'missing' : 'refused'], signal)
+    }
+    receiver.close()
+  }
+
+  async #follow(receiver: Receiver, replier: Replier | null, signal: AbortSignal): Promise<void> {
+    const { publicKey: user, webhook } = this.integration
+    const choice = { user, patterns: webhook.topics, cursor: this.progress.cursor }
+    for await (const message of follow(this.options.events, choice, signal)) {
+      if (message.type === 'gap') return this.#stopAt(message.code, message.cursor)
+      if (message.type !== 'event' && message.type !== 'progress') continue
+      // While the hub waits for missing outputs, its heartbeat repeats the cursor before them.
+      if (message.type === 'event' || message.cursor !== this.progress.cursor) this.afterMissing = null
+      if (message.type === 'event') {
+        this.pending = { ...message, failures: 0 }
+        if (!(await this.#deliver(this.pending, receiver, replier, signal))) return
+        this.#lastDelivery = { lagMs: this.lagMs, atMs: performance.now() }
+        this.pending = null
+      }
+      this.hasAdvanced ||= message.type === 'event' || message.isLive
+      this.progress.cursor = message.cursor
+      this.options.onProgress()
+    }
+  }
+
+  /** Returns false if the sender was halted or has stopped. */
+  async #deliver(
+    pending: NonNullable<Sender['pending']>,
+    receiver: Receiver,
+    replier: Replier | null,
+    signal: AbortSignal
+  ): Promise<boolean> {
+    const { event } = pending
+    const { webhook, name } = this.integration
+    const { firstMs, mostMs, jitter } = this.options.backOff ?? BACK_OFF
+    const startMs = Date.now()
+    while (!signal.aborted) {
+      try {
+        const response = await receiver.call(encodeDelivery(webhook, event, Date.now()), signal)
+        const refusal = replier && (await replier.reply(event, encodeReply(webhook, event, response), signal))
+        if (refusal !== null) this.#noteRefusal(event, refusal)
+        else if (pending.failures > 0 && this.#logged.atMs >= startMs)
+          this.options.log.info(`the webhook of ${name} delivers again`)
+        this.#counts.delivered++
+        return true
+      } catch (error) {
+        if (signal.aborted) break
+        const { code = '', retryAfterMs = 0 } = error instanceof DeliveryError ? error : {}
+        // The next call opens a new connection, and so cannot fail in this way again.
+        if (code === 'stale') continue
+        this.#counts.failed++
+        const pauseMs = Math.min(mostMs, firstMs * 2 ** pending.failures++) * (1 - jitter * Math.random())
+        if (code === 'status_410') {
+          this.#stopAt('gone')
+          break
+        }
+        this.#fail(error)
+        await pause(Math.max(pauseMs, retryAfterMs), signal)
+      }
+    }
+    return false
+  }
+
+  #stopAt(code: NonNullable<Progress['stop']>, afterGap = ''): void {
+    if (code === 'missing') this.afterMissing = (parseCursor(afterGap) ?? this.cursor).seq + 1
+    else this.progress.stop = code
+    this.options.onProgress()
+    this.#note(code, STOP_REASONS[code], 'has stopped')
+  }
+
+  #fail(error: unknown): void {
+    const { code, message } = error instanceof DeliveryError ? error : INTERNAL
+    if (code === INTERNAL.code && this.#logged.code !== code)
+      this.options.log.error({ err: error }, 'A webhook could not be served.')
+    this.#note(code, message, 'fails, and is tried again')
+  }
+
+  #noteRefusal({ id }: WebhookEvent, refusal: string): void {
+    this.#counts.refused++
+    const quoted = JSON.stringify(refusal.slice(0, REFUSAL_LENGTH_MAX))
+    this.#note('refused', `the contract has refused the reply to ${id}: ${quoted}`, 'goes on')
+  }
+
+  #note(code: string, reason: string, consequence: string): void {
+    const atMs = Date.now()
+    this.#lastError = { code, reason, atMs }
+    // A receiver that alternates between faults must not fill the log either.
+    const quietMs = code === this.#logged.code ? LOG_MS : this.stop ? 0 : LOG_MS / 60
+    if (atMs - this.#logged.atMs < quietMs) return
+    this.#logged = { code, atMs }
+    this.options.log.warn(`the webhook of ${this.integration.name} ${consequence}: ${reason}`)
+  }
+}

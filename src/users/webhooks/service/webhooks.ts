@@ -1,0 +1,275 @@
+/**
+ * Runs a sender for each integration that has a webhook, stores their progress, and keeps the ledgers that they need.
+ *
+ * The progress is a value of the ledger store. It is written without a sync, and so costs the ledgers next to nothing.
+ * Pruning is held back at the *stored* cursors, and writes to the same log after them. So whatever a power cut takes
+ * back, the ledgers after the surviving cursors survive too.
+ *
+ * The hold is bounded, since `history` promises to erase data and to save the disk. It ends when a webhook has lagged
+ * for a week, and while the disk is almost full. A sender whose events are then pruned stops at the gap.
+ */
+import type { Logger } from 'pino'
+import * as v from 'valibot'
+import { parseCursor } from '../../../base/codec/events/cursor.js'
+import type { PublicKey } from '../../../base/model/index.js'
+import { WEBHOOK_LAG_MS, WEBHOOK_STOPS, WEBHOOKS_META, type WebhookStatus } from '../../../base/model/webhook.js'
+import { DAY_MS } from '../../../base/util/duration.js'
+import { messageOf } from '../../../base/util/thrown.js'
+import type { LedgerStore } from '../../../engine/ledger/index.js'
+import { type MetaStore, readStored } from '../../../engine/replication/stored-json.js'
+import { IntegrationError } from '../../integrations/records.js'
+import type { IntegrationStore } from '../../integrations/store.js'
+import type { Integration } from '../../integrations/types.js'
+import { Sender, type SenderOptions, type WebhookIntegration } from '../sender.js'
+import type { Progress } from '../types.js'
+import { Replies, type RepliesOptions } from './replies.js'
+
+export const HOLD = { mostMs: 7 * DAY_MS, freeBytes: 2 ** 30 }
+const SAVE_MS = 100
+const REVIEW_MS = 5000
+
+const STORED = v.record(
+  v.string(),
+  v.object({
+    cursor: v.pipe(
+      v.string(),
+      v.check((text) => parseCursor(text) !== null)
+    ),
+    stop: v.optional(v.picklist(WEBHOOK_STOPS)),
+    lagsSinceMs: v.optional(v.number())
+  })
+)
+
+export interface WebhooksOptions extends RepliesOptions, Pick<SenderOptions, 'events' | 'backOff'> {
+  ledgers: RepliesOptions['ledgers'] & MetaStore & Pick<LedgerStore, 'first' | 'firstSince' | 'holdFrom' | 'history'>
+  integrations: Pick<IntegrationStore, 'list' | 'get' | 'onChange'>
+  /** The free space on the disk of the ledgers. */
+  freeBytes(): number
+  log: Logger
+}
+
+const hasWebhook = (integration: Integration): integration is WebhookIntegration => integration.webhook !== undefined
+
+export class Webhooks {
+  readonly #senders = new Map<PublicKey, Sender>()
+  /** The ledger of each stored cursor. */
+  #storedSeqs = new Map<Sender, number>()
+  /** For each forked sender, the first ledger that is newer than all that it has seen. */
+  readonly #afterFork = new WeakMap<Sender, number>()
+  #lastChange: Promise<unknown> = Promise.resolve()
+  #saveTimer: NodeJS.Timeout | undefined
+  #reviewTimer: NodeJS.Timeout | undefined
+  #isDiskLow = false
+  #isRunning = false
+  #unsubscribe = (): void => {}
+
+  private constructor(private readonly options: WebhooksOptions) {}
+
+  /** Must be called before the first ledger is pruned. */
+  static async open(options: WebhooksOptions): Promise<Webhooks> {
+    const webhooks = new Webhooks(options)
+    const stored = await readStored(options.ledgers, WEBHOOKS_META, STORED)
+    for (const each of options.integrations.list().filter(hasWebhook)) webhooks.#add(each, stored?.[each.publicKey])
+    await webhooks.#review()
+    webhooks.#reviewTimer = setInterval(() => webhooks.#later(() => webhooks.#review()), REVIEW_MS).unref()
+    webhooks.#unsubscribe = options.integrations.onChange(({ before, after }) =>
+      webhooks.#later(() => webhooks.#replace(before, after))
+    )
+    return webhooks
+  }
+
+  start(): void {
+    this.#later(async () => {
+      this.#isRunning = true
+      for (const sender of this.#senders.values()) sender.start()
+    })
+  }
+
+  async stop(): Promise<void> {
+    this.#unsubscribe()
+    clearInterval(this.#reviewTimer)
+    await this.#inTurn(async () => {
+      this.#isRunning = false
+      await Promise.all([...this.#senders.values()].map((sender) => sender.halt()))
+      if (this.#saveTimer !== undefined) await this.#save(false).catch((error: unknown) => this.#report(error))
+    })
+  }
+
+  status(): WebhookStatus[] {
+    return [...this.#senders.values()].map((sender) => this.#statusOf(sender))
+  }
+
+  /**
+   * Gives up the event that is failing.
+   *
+   * @param id the event that the operator has seen fail. It may have been delivered since.
+   * @throws IntegrationError
+   */
+  skip(name: string, id?: string): Promise<{ skipped: string }> {
+    return this.#inTurn(async () => {
+      const sender = this.#find(name)
+      const { pending, stop } = sender
+      if (stop !== undefined && stop !== 'gone') throw this.#cannotPass(sender)
+      if (pending === null || pending.failures === 0)
+        throw new IntegrationError(`No event of ${name} is failing now, so none was skipped.`)
+      if (id !== undefined && id !== pending.event.id)
+        throw new IntegrationError(`The event of ${name} that fails now is ${pending.event.id}, so none was skipped.`)
+      await this.#restart(sender, pending.cursor)
+      this.options.log.info(`the operator has skipped the event ${pending.event.id} of the webhook of ${name}`)
+      return { skipped: pending.event.id }
+    })
+  }
+
+  /**
+   * Tries again at once, or begins again with the ledger `from`.
+   *
+   * @throws IntegrationError
+   */
+  resume(name: string, from?: number): Promise<{ from: number }> {
+    return this.#inTurn(async () => {
+      const { ledgers, log } = this.options
+      const sender = this.#find(name)
+      const [first, next] = [Math.max(1, ledgers.first()), ledgers.tip().seq + 1]
+      if (from === undefined && (sender.stop === 'pruned' || sender.stop === 'forked')) throw this.#cannotPass(sender)
+      if (from !== undefined && (from < first || from > next))
+        throw new IntegrationError(`--from must be a ledger from ${first}, the oldest here, to ${next}, the next one.`)
+      const place = from ?? sender.status().seq + 1
+      await this.#restart(sender, from === undefined ? undefined : String(from - 1))
+      log.info(`the operator has resumed the webhook of ${name} at ledger ${place}`)
+      return { from: place }
+    })
+  }
+
+  #find(name: string): Sender {
+    const sender = this.#senders.get(this.options.integrations.get(name).publicKey)
+    if (sender === undefined) throw new IntegrationError(`The integration ${name} has no webhook.`)
+    return sender
+  }
+
+  #cannotPass(sender: Sender): IntegrationError {
+    const { name, lastError, resumeFrom } = this.#statusOf(sender)
+    const command = `hp-p2p integration resume ${name} --from ${resumeFrom ?? 'LEDGER'}`
+    return new IntegrationError(
+      `The webhook of ${name} has stopped, because ${lastError?.reason}. Bring the receiver up to date by other means, and run \`${command}\`.`
+    )
+  }
+
+  #statusOf(sender: Sender): WebhookStatus {
+    const { ledgers } = this.options
+    const { stop, progress } = sender
+    const starts = { pruned: 0, missing: sender.afterMissing, gone: null, forked: this.#afterFork.get(sender) ?? null }
+    const start = stop === undefined ? null : starts[stop]
+    const isHolding = progress.lagsSinceMs !== undefined && ledgers.history !== 'full'
+    return {
+      ...sender.status(),
+      resumeFrom: start === null ? null : Math.max(start, ledgers.first()),
+      keptUntilMs: isHolding ? this.#holdsUntilMs(sender) : null
+    }
+  }
+
+  #add(integration: WebhookIntegration, stored?: Progress): Sender {
+    const { ledgers, events, backOff, log } = this.options
+    // A directory that has begun a new chain may have fewer ledgers than when the webhook was added.
+    const progress = stored ?? { cursor: String(Math.min(integration.webhook.afterSeq, ledgers.tip().seq)) }
+    const sender = new Sender(integration, progress, {
+      events,
+      log,
+      ...(backOff && { backOff }),
+      createReplier: ({ seed }) => new Replies(seed, this.options),
+      onProgress: () => this.#saveSoon()
+    })
+    this.#senders.set(integration.publicKey, sender)
+    this.#storedSeqs.set(sender, sender.cursor.seq)
+    if (stored === undefined) this.#saveSoon()
+    return sender
+  }
+
+  async #replace(before: Integration | undefined, after: Integration | undefined): Promise<void> {
+    const sender = before && this.#senders.get(before.publicKey)
+    await sender?.halt()
+    if (after !== undefined && hasWebhook(after)) {
+      if (sender !== undefined) sender.integration = after
+      // The new settings may name another receiver.
+      if (sender?.progress.stop === 'gone') sender.progress.stop = undefined
+      const current = sender ?? this.#add(after)
+      if (this.#isRunning) current.start()
+    } else if (before === undefined || !this.#senders.delete(before.publicKey)) return
+    await this.#save(true)
+  }
+
+  /** @param cursor the default is to stay in place */
+  async #restart(sender: Sender, cursor?: string): Promise<void> {
+    await sender.halt()
+    sender.progress = { ...sender.progress, stop: undefined, ...(cursor !== undefined && { cursor }) }
+    this.#afterFork.delete(sender)
+    this.#hold()
+    await this.#save(true).finally(() => this.#isRunning && sender.start())
+  }
+
+  /** Notes which webhooks lag, and ends the holds that have lasted too long. */
+  async #review(): Promise<void> {
+    const { ledgers, freeBytes } = this.options
+    this.#isDiskLow = this.#senders.size > 0 && freeBytes() < HOLD.freeBytes
+    for (const sender of this.#senders.values()) {
+      const { progress, stop, cursor, lagMs } = sender
+      const lags = stop !== undefined || lagMs >= WEBHOOK_LAG_MS
+      // After a start, a sender takes a while to find the event at which it was stuck.
+      if (lags ? progress.lagsSinceMs === undefined : progress.lagsSinceMs !== undefined && sender.hasAdvanced) {
+        progress.lagsSinceMs = lags ? Date.now() : undefined
+        this.#saveSoon()
+      }
+      if (stop === 'forked' && !this.#afterFork.has(sender))
+        this.#afterFork.set(sender, Math.min(cursor.seq, await ledgers.firstSince(cursor.timeMs ?? 0)))
+    }
+    this.#hold()
+  }
+
+  /** Returns 0 if the sender holds no ledgers. */
+  #holdsUntilMs({ progress: { lagsSinceMs } }: Sender): number {
+    if (lagsSinceMs === undefined) return Number.POSITIVE_INFINITY
+    return this.#isDiskLow || Date.now() >= lagsSinceMs + HOLD.mostMs ? 0 : lagsSinceMs + HOLD.mostMs
+  }
+
+  #hold(): void {
+    const seqs = [...this.#senders.values()]
+      .filter((sender) => this.#holdsUntilMs(sender) > 0)
+      .flatMap((sender) => [sender.cursor.seq, this.#storedSeqs.get(sender) ?? 0, this.#afterFork.get(sender) ?? []])
+    this.options.ledgers.holdFrom(Math.min(...seqs.flat()), 'webhooks')
+  }
+
+  #saveSoon(): void {
+    this.#saveTimer ??= setTimeout(() => this.#later(() => this.#saveAndReview()), SAVE_MS).unref()
+  }
+
+  async #saveAndReview(): Promise<void> {
+    if (this.#saveTimer === undefined) return
+    if ([...this.#senders.values()].some((each) => each.stop === 'forked' && !this.#afterFork.has(each)))
+      await this.#review()
+    await this.#save(false)
+  }
+
+  async #save(sync: boolean): Promise<void> {
+    clearTimeout(this.#saveTimer)
+    this.#saveTimer = undefined
+    const seqs = new Map([...this.#senders.values()].map((sender) => [sender, sender.cursor.seq]))
+    const all = Object.fromEntries([...this.#senders].map(([key, { progress }]) => [key, progress]))
+    await this.options.ledgers.putMeta(WEBHOOKS_META, Buffer.from(JSON.stringify(all)), { sync })
+    this.#storedSeqs = seqs
+    this.#hold()
+  }
+
+  #later(change: () => Promise<void>): void {
+    this.#inTurn(change).catch((error: unknown) => this.#report(error))
+  }
+
+  /** Events are then delivered again after a restart, which is no reason to stop the node. */
+  #report(error: unknown): void {
+    this.options.log.warn(`the progress of the webhooks cannot be stored: ${messageOf(error)}`)
+  }
+
+  #inTurn<Result>(change: () => Promise<Result>): Promise<Result> {
+    const result = this.#lastChange.then(change)
+    this.#lastChange = result.catch(() => {})
+    return result
+  }
+}

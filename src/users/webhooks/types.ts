@@ -1,0 +1,50 @@
+/** The interfaces between a webhook's sender, its receiver, and the node. See protocols/webhooks.md. */
+import type { WEBHOOK_STOPS } from '../../base/model/webhook.js'
+
+export interface WebhookEvent {
+  /** The same at every attempt and at every node. */
+  id: string
+  topic: string
+  /** The JSON that the contract emitted. It is never parsed, which would round large numbers. */
+  value: Buffer
+  seq: number
+  index: number
+  timeMs: number
+}
+
+/** A response with a status of 2xx. Its body is empty unless the webhook replies. */
+export interface WebhookResponse {
+  status: number
+  body: Buffer
+}
+
+/** An attempt has failed. The message is shown to the operator, and must hold no secret. */
+export class DeliveryError extends Error {
+  constructor(
+    readonly code: string,
+    message: string,
+    readonly retryAfterMs = 0
+  ) {
+    super(message)
+  }
+}
+
+/** What a node remembers of a webhook across restarts. */
+export interface Progress {
+  /** Every matching event up to this cursor is delivered, or was skipped by the operator. */
+  cursor: string
+  /** Why nothing is sent until the operator resumes. */
+  stop?: (typeof WEBHOOK_STOPS)[number] | undefined
+  /** Since when the webhook has lagged without a break. */
+  lagsSinceMs?: number | undefined
+}
+
+export interface Replier {
+  /**
+   * Runs the message as the reply to this event, unless a reply to it has taken effect. Events must come in order.
+   *
+   * @returns the contract's reason if it has refused the reply, and otherwise null
+   * @throws DeliveryError
+   */
+  reply(event: WebhookEvent, message: Uint8Array, signal: AbortSignal): Promise<string | null>
+}

@@ -1,0 +1,156 @@
+/** Senders on a real event hub and a real store of integrations. The ledger store is a stand-in. */
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
+import type { WebhookStatus } from '../../../../src/base/model/webhook.js'
+import { adviseOnWebhook } from '../../../../src/operator/admin-api/webhook-words.js'
+import { IntegrationStore } from '../../../../src/users/integrations/store.js'
+import { HOLD, Webhooks, type WebhooksOptions } from '../../../../src/users/webhooks/service/webhooks.js'
+import { makeTempDir } from '../../../helpers/cluster.js'
+import { startReceiver } from '../../../helpers/webhook-receiver.js'
+import { MemoryArchive, startNode } from '../events/rig.js'
+
+const until = (check: () => unknown) => vi.waitFor(check, { timeout: 20_000, interval: 5 })
+
+afterEach(() => void vi.useRealTimers())
+
+async function prepare(archive = new MemoryArchive()) {
+  const dir = await makeTempDir()
+  await mkdir(join(dir, 'cfg'))
+  const receiver = await startReceiver()
+  const integrations = await IntegrationStore.open(dir)
+  const { integration } = await integrations.add('erp', { url: receiver.url, topics: ['a/*'] }, 0)
+  const disk = { meta: null as Uint8Array | null, heldFrom: Number.NaN, freeBytes: 1e12 }
+  const start = async () => {
+    // Strangers hold every subscription that this node allows.
+    const node = startNode(archive, { limits: { connections: 0, connectionsPerAddress: 0 } })
+    const ledgers = {
+      history: 200,
+      first: () => archive.firstSeq,
+      tip: () => ({ seq: archive.ledgers.length - 1 }),
+      firstSince: async (timeMs: number) => Math.ceil(timeMs / 1000),
+      holdFrom: (seq: number) => (disk.heldFrom = seq),
+      getMeta: async () => disk.meta,
+      putMeta: async (_name: string, value: Uint8Array) => (disk.meta = value)
+    }
+    const webhooks = await Webhooks.open({
+      ledgers,
+      integrations,
+      events: node.hub,
+      freeBytes: () => disk.freeBytes,
+      backOff: { firstMs: 2, mostMs: 20, jitter: 0 },
+      log: pino({ level: 'silent' })
+    } as unknown as WebhooksOptions)
+    webhooks.start()
+    onTestFinished(() => webhooks.stop())
+    const status = () => webhooks.status()[0] as WebhookStatus
+    const reaches = (wanted: object) => until(() => expect(status()).toMatchObject(wanted))
+    return { ...node, webhooks, status, reaches }
+  }
+  return { archive, receiver, integrations, user: integration.publicKey, disk, start }
+}
+
+it('delivers its topics and private events in order, and repeats each until it succeeds', async () => {
+  const { receiver, user, start } = await prepare()
+  receiver.respond = (response) => response.writeHead(receiver.got.length % 3 === 0 ? 204 : 500).end()
+  const { close, reaches } = await start()
+  close(`a/x 1\nb/x 0\n~${user} a/y 2\n~${'0'.repeat(64)} a/y 0\n`)
+  close('a/z {"text":",\\"seq\\":9,\\"index\\":9"}\n')
+  await reaches({ state: 'ok', seq: 2, delivered: 3, failed: 6, lastError: { code: 'status_500' } })
+  const thrice = (each: unknown) => [each, each, each]
+  expect(receiver.values()).toEqual([1, 2, { text: ',"seq":9,"index":9' }].flatMap(thrice))
+  expect(receiver.got.map(({ id }) => id)).toEqual(['evt_1_1000_0', 'evt_1_1000_2', 'evt_2_2000_0'].flatMap(thrice))
+})
+
+it('skips only the event that fails, goes on after a restart, and begins again at a ledger', async () => {
+  const { receiver, start } = await prepare()
+  receiver.respond = (response, { data }) => response.writeHead(data === 2 ? 422 : 200).end()
+  const first = await start()
+  await expect(first.webhooks.skip('erp')).rejects.toThrow('No event of erp is failing')
+  first.close('a/x 1\na/x 2\na/x 3\n')
+  await first.reaches({ state: 'failing', event: 'evt_1_1000_1', seq: 0 })
+  await first.webhooks.stop()
+  const { webhooks, reaches } = await start()
+  await reaches({ state: 'failing', delivered: 0 })
+  await expect(webhooks.skip('erp', 'evt_1_1000_0')).rejects.toThrow('none was skipped')
+  expect(await webhooks.skip('erp', 'evt_1_1000_1')).toEqual({ skipped: 'evt_1_1000_1' })
+  await reaches({ state: 'ok', seq: 1 })
+  expect(receiver.values().filter((value) => value !== 2)).toEqual([1, 3])
+  receiver.respond = (response) => response.end()
+  await expect(webhooks.resume('erp', 3)).rejects.toThrow('to 2, the next one')
+  await webhooks.resume('erp', 1)
+  await reaches({ delivered: 4 })
+  expect(receiver.values().slice(-3)).toEqual([1, 2, 3])
+})
+
+it('stops at a 410 until it is resumed, and takes a new URL and its removal at once', async () => {
+  const { receiver, integrations, disk, start } = await prepare()
+  receiver.respond = (response) => response.writeHead(410).end()
+  const { close, webhooks, reaches } = await start()
+  close('a/x 1\n')
+  await reaches({ state: 'stopped', lastError: { code: 'gone' }, failed: 1 })
+  receiver.respond = () => {}
+  await webhooks.resume('erp')
+  await until(() => expect(receiver.values()).toEqual([1, 1]))
+  const other = await startReceiver()
+  await integrations.renew('erp', { url: other.url }, 1)
+  await reaches({ state: 'ok', delivered: 1 })
+  expect(other.values()).toEqual([1])
+  await integrations.remove('erp')
+  await until(() => expect([webhooks.status(), disk.heldFrom]).toEqual([[], Number.POSITIVE_INFINITY]))
+})
+
+it.for([
+  ['pruned', '1-1000', 3],
+  ['forked', '3-2500', 3]
+] as const)('stops at the gap %s, also after a restart, and its advice loses no more', async ([code, cursor, from]) => {
+  const { archive, receiver, user, disk, start } = await prepare()
+  archive.ledgers.push('a/x 1\n', 'a/x 2\n', 'a/x 3\n', 'a/x 4\n')
+  if (code === 'pruned') archive.firstSeq = 3
+  disk.meta = Buffer.from(JSON.stringify({ [user]: { cursor } }))
+  const stopped = { state: 'stopped', lastError: { code }, resumeFrom: from }
+  const first = await start()
+  await first.reaches(stopped)
+  await first.webhooks.stop()
+  const { webhooks, status, reaches } = await start()
+  expect(status()).toMatchObject(stopped)
+  expect(adviseOnWebhook(status())).toContain(`resume erp --from ${from}`)
+  await expect(webhooks.skip('erp')).rejects.toThrow(`--from ${from}`)
+  await expect(webhooks.resume('erp')).rejects.toThrow(`--from ${from}`)
+  expect(receiver.got).toEqual([])
+  await webhooks.resume('erp', from)
+  await reaches({ state: 'ok', seq: 4 })
+  expect(receiver.values()).toEqual([3, 4])
+})
+
+it('holds its ledgers for a week of lag, across restarts, unless the disk is almost full', async () => {
+  vi.useFakeTimers({ toFake: ['Date', 'setInterval', 'clearInterval'] })
+  const { receiver, disk, start } = await prepare()
+  receiver.respond = (response, { data }) => response.writeHead(data === 1 ? 200 : 503).end()
+  const review = async (heldFrom: number) => {
+    vi.advanceTimersByTime(5000)
+    await until(() => expect(disk.heldFrom).toBe(heldFrom))
+  }
+  const first = await start()
+  for (const value of [1, 2]) first.close(`a/x ${value}\n`)
+  await first.reaches({ state: 'failing', seq: 1 })
+  await review(1)
+  await first.reaches({ keptUntilMs: expect.any(Number) })
+  const { keptUntilMs } = first.status()
+  disk.freeBytes = HOLD.freeBytes - 1
+  await review(Number.POSITIVE_INFINITY)
+  disk.freeBytes = HOLD.freeBytes
+  await first.webhooks.stop()
+  const { reaches } = await start()
+  expect(disk.heldFrom).toBe(1)
+  await reaches({ state: 'failing', keptUntilMs })
+  vi.setSystemTime(Date.now() + HOLD.mostMs)
+  await review(Number.POSITIVE_INFINITY)
+  await reaches({ keptUntilMs: 0 })
+  receiver.respond = (response) => response.end()
+  await until(async () => {
+    vi.advanceTimersByTime(5000)
+    expect(disk.heldFrom).toBe(2)
+  })
+})
