@@ -47,7 +47,7 @@ export async function readSecretKeyFile(path: string, dir: string): Promise<KeyP
     const real = await realpath(path)
     for (const folder of [bin, state]) {
       if (isWithin(real, await realpath(folder).catch(() => folder)))
-        throw new WrongValue(`lies in ${folder}, which every peer can fetch: move it away`)
+        throw new WrongValue(`lies in ${folder}, which every peer can fetch: keep the key elsewhere`)
     }
     // Opening a named pipe would otherwise wait for a writer.
     return await withOpen(open(path, constants.O_RDONLY | constants.O_NONBLOCK), async (file) => {

@@ -129,7 +129,7 @@ export async function readSettings(dir: string, options: SettingsOptions = {}): 
   if (values.pubkey !== undefined && expected !== keys.publicKey) {
     const holder = settings.keyFile ?? variableOf('seckey')
     const source = variableOf('pubkey') in variables ? variableOf('pubkey') : 'the pubkey of hp.cfg'
-    const remedy = 'give the node its own key, or change to this one with `hp-p2p rekey`'
+    const remedy = 'give this node its own key'
     throw configError('key-pair', 'seckey', `${holder} holds the key of ${keys.publicKey}, not of ${source}: ${remedy}`)
   }
   return { ...settings, values: withKey(values, keys) }
