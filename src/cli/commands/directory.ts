@@ -12,7 +12,7 @@ import type { History } from '../../base/model/history.js'
 import { DirectoryError } from '../../base/system/directory-error.js'
 import { withCommandLock } from '../../base/system/directory-lock.js'
 import { makeDurable } from '../../base/util/durable-file.js'
-import { removeAll } from '../../base/util/files.js'
+import { exists, removeAll } from '../../base/util/files.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import {
   CONFIG_KEY_NAMES,
@@ -223,6 +223,10 @@ async function runRekey(dir: string, options: JsonOption): Promise<void> {
     const result = await (await loadRekey()).rekeyContractDir(dir)
     const config = await loadConfig(dir, { checkFiles: false })
     const id = identify(config)
+    if (await exists(contractPaths(dir).integrations))
+      printNote(
+        'note: the node keeps its integrations, with their tokens and webhooks. In a copy, remove those that the original serves: see `hp-p2p integration ls`.'
+      )
     if (options.json) return printValue({ dir, oldPublicKey: result.oldPublicKey, ...id, dropped: result.dropped })
     printFields([
       ['public key', id.publicKey],

@@ -10,6 +10,8 @@ export function contractPaths(dir: string) {
     config: at('cfg', 'hp.cfg'),
     /** The name of hp.cfg while `service install` moves the node, so that neither copy can run. */
     movingConfig: at('cfg', 'hp.cfg.moving'),
+    /** The users for whom the node acts, with their keys. */
+    integrations: at('cfg', 'integrations.json'),
     hist: at('hist'),
     state: at('state'),
     log: at('log'),

@@ -17,6 +17,7 @@ import type { Hash, Ledger, PublicKey } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import { HttpError } from '../http/errors.js'
 import type { Requests } from '../requests/types.js'
+import type { IntegrationStore } from './store.js'
 import type { Integration, IntegrationOutcome, IntegrationRequest } from './types.js'
 
 /** The series of a key without a time repeats with this period. It leaves room within the longest life of a batch. */
@@ -37,14 +38,20 @@ export interface KeyMemory {
   find(name: string): Promise<{ expiryMs: number | undefined; timeMs: number }>
 }
 
-/** Lists what a `KeyMemory` must learn from a ledger: the name and the expiry of each key without a time. */
-export function undatedKeysIn({ inputs }: Ledger, isIntegration: (user: PublicKey) => boolean): [string, number][] {
-  return inputs.flatMap((input): [string, number][] => {
-    if (input.kind !== 'batch' || input.batch.claim === undefined) return []
-    const { nonce, expiryMs } = input.batch
-    const isUndated = expiryMs % 2 === 1 && Number.parseInt(nonce.slice(0, 2), 16) >= UNDATED
-    return isUndated && isIntegration(input.user) ? [[nameOf(input.user, nonce), expiryMs]] : []
-  })
+/** Says what a `KeyMemory` must learn from the ledgers: the name and the expiry of each key without a time. */
+export function keysOf(store: Pick<IntegrationStore, 'list'>) {
+  const isOwn = (user: PublicKey): boolean => store.list().some(({ publicKey }) => publicKey === user)
+  return {
+    in: ({ inputs }: Ledger) =>
+      inputs.flatMap((input): [string, number][] => {
+        if (input.kind !== 'batch' || input.batch.claim === undefined) return []
+        const { nonce, expiryMs } = input.batch
+        const isUndated = expiryMs % 2 === 1 && Number.parseInt(nonce.slice(0, 2), 16) >= UNDATED
+        return isUndated && isOwn(input.user) ? [[nameOf(input.user, nonce), expiryMs]] : []
+      }),
+    // A node that has just joined may lack the last hour, and its new integration should not wait for that to pass.
+    sinceMs: () => Math.min(...store.list().map(({ addedMs }) => addedMs))
+  }
 }
 
 const nameOf = (user: PublicKey, nonce: string): string => `${user} ${nonce.slice(0, 2 * ID_BYTES)}`

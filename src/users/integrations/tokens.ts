@@ -14,8 +14,8 @@ import type { Integration } from './types.js'
 const WHOLE_TOKEN = new RegExp(`${TOKEN_PREFIX}[0-9a-f]{64}`, 'i')
 /** Also a token that is cut off, quoted, or sent with another scheme. */
 const MEANS_TOKEN = new RegExp(`(^|[\\s"'<])${TOKEN_PREFIX}`, 'i')
-/** What a script sends if its variable is empty, or holds the webhook's secret. */
-const LOST_TOKEN = /^bearer( +(null|undefined|None|whsec_.*))?$/i
+/** What a script sends if its variable is empty or was not expanded, or holds the webhook's secret. */
+const LOST_TOKEN = /^bearer( +(null|undefined|None|\$\{?\w+\}?|whsec_.*))?$/i
 const FORM = 'send it once, and only as "Authorization: Bearer TOKEN"'
 
 export function badToken(reason: string): HttpError {
@@ -29,7 +29,7 @@ function hidesToken(value: string): boolean {
 }
 
 export class Tokens {
-  /** The exchanges that are being served, with the integration for which each runs. */
+  /** The exchanges that are being served for an integration. */
   readonly #open = new Set<Exchange>()
 
   constructor(private readonly store: Pick<IntegrationStore, 'findByToken' | 'list' | 'onChange'>) {
@@ -60,9 +60,7 @@ export class Tokens {
     if (isMisplaced || WHOLE_TOKEN.test(url))
       throw badToken(`this request has an integration's token in a wrong place: ${FORM}`)
     if (!isMeant) {
-      const isLost =
-        LOST_TOKEN.test(given ?? '') && exchange.path.startsWith(API_PREFIX) && this.store.list().length > 0
-      if (!isLost) return undefined
+      if (given === undefined || !exchange.path.startsWith(API_PREFIX) || !this.#lacksToken(given)) return undefined
       throw badToken(`Authorization has no token after "Bearer": an integration's token begins with ${TOKEN_PREFIX}`)
     }
     const [, token] = /^bearer +(\w+)$/i.exec(given) ?? []
@@ -75,5 +73,11 @@ export class Tokens {
     if (exchange.header('hp-user') !== undefined || exchange.header('hp-signature') !== undefined)
       throw badRequest('a request has one user: send either the token, or HP-User and HP-Signature')
     return integration
+  }
+
+  /** True if a caller has plainly meant to send a token. Such a call would otherwise run as a stranger. */
+  #lacksToken(authorization: string): boolean {
+    const isLost = LOST_TOKEN.test(authorization)
+    return this.store.list().some(({ publicKey }) => isLost || authorization.endsWith(publicKey))
   }
 }

@@ -18,7 +18,7 @@ import type { UserInputs } from '../../../engine/replication/inputs/user-inputs.
 import type { Programs } from '../../../governance/deploy/programs.js'
 import { createEventsRoute } from '../../events/by-http.js'
 import type { EventService } from '../../events/types.js'
-import { IntegrationRequests, undatedKeysIn } from '../../integrations/batches.js'
+import { IntegrationRequests, keysOf } from '../../integrations/batches.js'
 import type { IntegrationStore } from '../../integrations/store.js'
 import { Tokens } from '../../integrations/tokens.js'
 import { createUploadRoute } from '../../integrations/upload.js'
@@ -81,9 +81,7 @@ export function createHttpService(parts: HttpParts): HttpService & Pick<ApiNode,
     now: () => users.batches.nowMs
   }
   // Integrations have a memory of their own, which strangers cannot fill.
-  const keysOfIntegrations = new UndatedKeys(ledgers, UNDATED_KEYS, (ledger) =>
-    undatedKeysIn(ledger, (user) => integrations.list().some(({ publicKey }) => publicKey === user))
-  )
+  const keysOfIntegrations = new UndatedKeys(ledgers, UNDATED_KEYS, keysOf(integrations))
   const asIntegration = new IntegrationRequests(networkId, requests, keysOfIntegrations)
   const tokens = new Tokens(integrations)
   const calls = new HttpCalls(node, asIntegration)

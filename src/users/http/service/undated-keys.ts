@@ -53,6 +53,14 @@ const undatedBatchesIn = ({ inputs }: Ledger): [PublicKey, number][] =>
       : []
   )
 
+/** Says which keys to remember. */
+export interface RememberedKeys {
+  /** Lists the name and the expiry of each. */
+  in(ledger: Ledger): [string, number][]
+  /** No ledger before this time has any, so the node may lack those. */
+  sinceMs(): number
+}
+
 /** Reads the stored ledgers only when a caller brings such a key, so other networks pay nothing. */
 export class UndatedKeys {
   readonly #expiries: BoundedMap<string, number>
@@ -60,11 +68,10 @@ export class UndatedKeys {
   #read = { seq: -1, timeMs: 0 }
   #reading: Promise<boolean> | null = null
 
-  /** @param keysIn lists the name and the expiry of each key that is to be remembered of a ledger */
   constructor(
     private readonly ledgers: SearchedLedgers,
     private readonly limits = UNDATED_KEYS,
-    private readonly keysIn: (ledger: Ledger) => [string, number][] = undatedBatchesIn
+    private readonly keys: RememberedKeys = { in: undatedBatchesIn, sinceMs: () => 0 }
   ) {
     this.#expiries = new BoundedMap(limits.count)
   }
@@ -123,12 +130,13 @@ export class UndatedKeys {
     let ageMs = 0
     while (header.seq > this.#read.seq && header.taken !== undefined && ageMs <= memoryMs && found.length < count) {
       const before = await ledgers.header(header.seq - 1)
+      if (before === null && header.timeMs < this.keys.sinceMs()) break
       if (before === null) return false
       // A ledger without batches repeats the previous link to the deduplication log, so its body need not be read.
       if (before.taken?.hash !== header.taken.hash) {
         const stored = await ledgers.get(header.seq)
         if (stored === null) return false
-        for (const each of this.keysIn(stored.ledger)) found.push(each)
+        for (const each of this.keys.in(stored.ledger)) found.push(each)
       }
       ageMs += Math.min(pauseMs, header.timeMs - before.timeMs)
       header = before

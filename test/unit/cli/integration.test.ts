@@ -1,0 +1,72 @@
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { contractPaths, createContractDir } from '../../../src/engine/config/index.js'
+import type { IssuedIntegration } from '../../../src/operator/admin-api/integrations.js'
+import { IntegrationStore } from '../../../src/users/integrations/store.js'
+import { callCli, callJson } from '../../helpers/call-cli.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+
+const WEBHOOK = ['--webhook', 'https://erp.example/SECRET?SECRET', '--topic', 'orders/*']
+
+async function makeNode() {
+  const dir = join(await makeTempDir(), 'node')
+  await createContractDir(dir, { binary: '/bin/true' })
+  const run = (verb: string, ...words: string[]) => callCli(['integration', verb, dir, ...words])
+  const issue = (verb: string, ...words: string[]) => callJson<IssuedIntegration>(['integration', verb, dir, ...words])
+  return { dir, file: contractPaths(dir).integrations, run, issue }
+}
+
+it('a stopped node keeps an integration without its token, and lists it without its secrets', async () => {
+  const { dir, file, run, issue } = await makeNode()
+  writeFileSync(`${dir}.txt`, '\uFEFFX-Api-Key: SECRET\r\n\r\nAccept: text/csv\r\n')
+  const added = await issue('add', 'erp', ...WEBHOOK, '--header', `@${dir}.txt`, '--method', 'put', '--reply')
+  expect(added).toMatchObject({ token: expect.stringMatching(/^hpt_/), secret: expect.stringMatching(/^whsec_/) })
+  expect([readFileSync(file, 'utf8').includes(added.token), statSync(file).mode & 0o777]).toEqual([false, 0o600])
+  for (const { stdout } of [await run('ls'), await run('ls', '--json')]) {
+    expect(stdout).toContain(added.publicKey)
+    expect(stdout).not.toMatch(/SECRET|whsec_|hpt_|seed|Hash/)
+  }
+
+  const renewed = await issue('renew', 'erp', '--topic', 'a,b')
+  const store = await IntegrationStore.open(dir)
+  expect([store.findByToken(added.token), renewed.secret === added.secret]).toEqual([undefined, false])
+  const headers = { 'x-api-key': 'SECRET', accept: 'text/csv' }
+  expect(store.findByToken(renewed.token)).toMatchObject({
+    publicKey: added.publicKey,
+    webhook: { url: WEBHOOK[1], topics: ['a', 'b'], method: 'PUT', reply: true, headers, secret: renewed.secret }
+  })
+  expect([(await run('remove', 'erp')).code, (await run('remove', 'erp')).code]).toEqual([0, 1])
+})
+
+it.each([
+  [['a b'], 'name has up to 64'],
+  [['a', '--reply'], 'need --webhook'],
+  [['a', '--webhook', 'https://erp.example/SECRET'], 'needs --topic'],
+  [['a', '--webhook', 'erp.example/SECRET', '--topic', 'a'], 'begins with https://'],
+  [['a', '--webhook', 'https://me:SECRET@erp.example', '--topic', 'a'], 'no user or password'],
+  [['a', ...WEBHOOK, '--method', 'TRACE'], 'must be one of'],
+  [['a', ...WEBHOOK, '--header', 'SECRET'], '"Name: value"'],
+  [['a', ...WEBHOOK, '--header', 'X-Key: SECRET\r\nHost: a'], 'printable ASCII'],
+  [['a', ...WEBHOOK, '--header', 'Webhook-Id: SECRET'], 'sets the header webhook-id itself']
+])('add refuses %j without quoting a secret', async (words, reason) => {
+  const { dir, run } = await makeNode()
+  const { stderr } = await run('add', ...words)
+  expect([stderr.includes(reason), stderr.includes('SECRET')], stderr).toEqual([true, false])
+  expect((await IntegrationStore.open(dir)).list()).toEqual([])
+})
+
+it('the store takes concurrent changes, opens with many, and refuses a damaged file without quoting it', async () => {
+  const { dir, file, run } = await makeNode()
+  const store = await IntegrationStore.open(dir)
+  const webhook = { url: WEBHOOK[1], topics: Array.from({ length: 32 }, (_, index) => `t${index}`) }
+  await Promise.all(Array.from({ length: 20 }, (_, index) => store.add(`a${index}`, webhook, 5)))
+  expect((await IntegrationStore.open(dir)).list()).toEqual(store.list())
+  const whole = readFileSync(file, 'utf8')
+  for (const text of ['', whole.replace('"url": "', '"url": '), whole.replace(/"seed": "../, '"seed": "')]) {
+    writeFileSync(file, text)
+    const { code, stderr } = await run('add', 'other')
+    expect([code, readFileSync(file, 'utf8')]).toEqual([1, text])
+    expect(stderr).toMatch(/^(?!.*SECRET).*integrations.json cannot be read/)
+  }
+})

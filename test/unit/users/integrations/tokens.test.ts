@@ -1,0 +1,123 @@
+import { randomUUID } from 'node:crypto'
+import { describe, expect, it } from 'vitest'
+import { verifySignature } from '../../../../src/base/crypto/index.js'
+import { createEventsRoute } from '../../../../src/users/events/by-http.js'
+import type { EventService, Subscriber } from '../../../../src/users/events/types.js'
+import { createAdapterFallback } from '../../../../src/users/http/service/web-adapter.js'
+import { WritingReads } from '../../../../src/users/http/service/writing-reads.js'
+import { faultOf, head, signedAsk } from '../http/helpers.js'
+import { startWithToken } from './helpers.js'
+
+async function startAdapted() {
+  const started = await startWithToken()
+  const { node, calls, chain, fallbacks } = started
+  const writing = new WritingReads({ warn: () => {}, info: () => {} })
+  const [isInForce, nameCaller] = [async () => true, () => []]
+  fallbacks.push(createAdapterFallback(node, calls, isInForce, nameCaller, writing))
+  chain.contract = async () => ({ kind: 'text', payload: Buffer.from('HTTP 200') })
+  node.readOutput = async () => [Buffer.from('HTTP 200')]
+  const reached = () => [
+    ...node.submitted.map(({ user, content }) => ({ user, input: Buffer.from(content).toString('latin1') })),
+    ...node.readers
+  ]
+  return { ...started, reached }
+}
+
+describe('a token', () => {
+  it('runs requests and reads as its user, also where only signed inputs are taken', async () => {
+    const { ask, node, headers, user } = await startWithToken()
+    node.changedFacts = { signedOnly: true }
+    expect(faultOf(await ask('/v1/request', { body: 'add 5' }))).toBe('403 signed_only refused')
+    const keyed = { ...headers, 'Idempotency-Key': randomUUID() }
+    const [first, again] = [
+      await ask('/v1/request', { body: 'add 5', headers: keyed }),
+      await ask('/v1/request', { body: 'add 5', headers: keyed })
+    ]
+    expect([first.text, again.text, again.headers['hp-ledger']]).toEqual(['add 5', 'add 5', first.headers['hp-ledger']])
+    expect(faultOf(await ask('/v1/request', { body: 'add 6', headers: keyed }))).toBe('422 key_reused refused')
+    await ask('/v1/read?message=get', { headers })
+    expect(node.readers).toEqual([{ user, input: 'get\n' }])
+    expect(node.submitted.map(({ content, signature }) => verifySignature(user, content, signature))).not.toContain(
+      false
+    )
+  })
+
+  it('runs on an adapted server as its user, and reaches no ledger', async () => {
+    const { ask, headers, user, reached } = await startAdapted()
+    expect([(await ask('/a', { body: 'b', headers })).status, (await ask('/a', { headers })).status]).toEqual([
+      200, 200
+    ])
+    expect(reached()).toEqual(Array(2).fill({ user, input: expect.not.stringMatching(/hpt_|authorization/i) }))
+  })
+
+  it.each<[string, (token: string) => string[]]>([
+    ['unknown', () => [`Authorization: Bearer hpt_${'0'.repeat(64)}`]],
+    ['cut off', (token) => [`Authorization: Bearer ${token.slice(0, 30)}`]],
+    ['quoted', (token) => [`Authorization: Bearer "${token}"`]],
+    ['without a scheme', (token) => [`Authorization: ${token}`]],
+    ['of another scheme', (token) => [`Authorization: Token ${token}`]],
+    ['a password', (token) => [`Authorization: Basic ${btoa(`erp:${token}`)}`]],
+    ['in a second line', (token) => ['Authorization: Bearer own', `Authorization: Bearer ${token}`]],
+    ['in another header', (token) => [`X-Api-Key: ${token}`]],
+    ['in a cookie too', (token) => [`Authorization: Bearer ${token}`, `Cookie: token=${token}`]],
+    ['in the query', () => []]
+  ])('is refused on every path if it is %s', async (_, linesOf) => {
+    const { open, token, reached } = await startAdapted()
+    const lines = linesOf(token)
+    const query = lines.length === 0 ? `&_=${token}` : ''
+    for (const line of ['POST /v1/request?raw', 'GET /v1/read?message=a', 'POST /a?b', 'GET /a?b']) {
+      const text = await open(`${head(line + query, ...lines, 'Content-Length: 1', 'Connection: close')}a`).closed
+      expect(text).toMatch(/^HTTP\/1.1 401 .*WWW-Authenticate: Bearer.*bad_token/s)
+      expect(text).not.toContain(token.slice(4, 30))
+    }
+    expect(reached()).toEqual([])
+  })
+
+  it('leaves other Authorization headers their meaning', async () => {
+    const { ask, reached, user } = await startAdapted()
+    const others = ['Bearer own', 'Bearer null', `Basic ${btoa('a:b')}`]
+    for (const Authorization of others) await ask('/a', { body: 'b', headers: { Authorization } })
+    expect(reached()).toEqual(
+      others.map((value) => ({ user: expect.not.stringMatching(user), input: expect.stringContaining(value) }))
+    )
+    expect((await ask('/v1/request', { body: 'b', headers: { Authorization: 'Bearer own' } })).status).toBe(200)
+  })
+
+  it('that a script has lost does not run as a stranger, nor one beside a signature', async () => {
+    const { ask, headers, user, node, store } = await startWithToken()
+    const lost = (word: string) => ask('/v1/request', { body: 'a', headers: { Authorization: `Bearer ${word}` } })
+    for (const word of ['', 'null', '$TOKEN', 'whsec_YQ==', user])
+      expect(faultOf(await lost(word))).toBe('401 bad_token refused')
+    const signed = signedAsk(['a'])
+    expect((await ask('/v1/request', { ...signed, headers: { ...signed.headers, ...headers } })).status).toBe(400)
+    expect(node.submitted).toEqual([])
+    await store.remove('erp')
+    expect((await lost('null')).status).toBe(200)
+  })
+
+  it.each(['renew', 'remove'] as const)('ends its streams and unsent requests at %s, and no others', async (verb) => {
+    const { ask, open, opened, routes, calls, node, store, token, headers, user } = await startWithToken()
+    const subscribers: Subscriber[] = []
+    const subscribe = (subscriber: Subscriber) => {
+      subscribers.push(subscriber)
+      subscriber.write(Buffer.from(': open\n\n'), () => {})
+      return null
+    }
+    routes.push(createEventsRoute({ subscribe } as EventService, calls, node))
+    const other = await store.add('crm', undefined, 0)
+    const follow = (token: string) =>
+      open(head('GET /v1/events', `Authorization: Bearer ${token}`, 'Connection: close'))
+    const stream = follow(token)
+    await stream.hear(/: open/)
+    await follow(other.token).hear(/: open/)
+    const slow = open(`${head('POST /v1/request', `Authorization: Bearer ${token}`, 'Content-Length: 2')}a`)
+    await opened(3)
+    await store[verb]('erp', undefined, 0)
+    await Promise.all([stream.closed, slow.hear(/^HTTP\/1.1 401/)])
+    expect(subscribers.map((each) => [each.user, each.signal.aborted])).toEqual([
+      [user, true],
+      [other.integration.publicKey, false]
+    ])
+    expect([(await ask('/v1/read?message=a', { headers })).status, node.submitted]).toEqual([401, []])
+  })
+})

@@ -1,0 +1,94 @@
+import { randomBytes, randomUUID } from 'node:crypto'
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import type { RequestAnswer } from '../../../../src/base/model/index.js'
+import { PACKAGE_DIR } from '../../../../src/base/util/package.js'
+import { renderLibraries } from '../../../../src/cli/project/libraries.js'
+import { makeTempDir } from '../../../helpers/cluster.js'
+import { ContractDriver } from '../../../helpers/library-suite.js'
+import { waitUntil } from '../../../helpers/wait.js'
+import { faultOf, head } from '../http/helpers.js'
+import { startWithToken } from './helpers.js'
+
+const project = await makeTempDir()
+cpSync(join(PACKAGE_DIR, 'test/fixtures/files'), join(project, 'bin'), { recursive: true })
+for (const [path, text] of await renderLibraries(['node'])) writeFileSync(join(project, path), text)
+
+/** The real contract library, behind a node that takes batches of 64 KiB. */
+async function start() {
+  const started = await startWithToken()
+  const dir = await makeTempDir()
+  mkdirSync(join(dir, 'state'))
+  const driver = new ContractDriver(dir, ['node', join(project, 'bin/contract.mjs')], true)
+  const steps: string[] = []
+  started.chain.contract = async (_, payload) => {
+    const message = Buffer.from(payload)
+    steps.push(message.toString('latin1', 0, 80).split(' ')[2] ?? '')
+    return (await driver.send([message]))[0] as RequestAnswer
+  }
+  const put = (path: string, body: Buffer | string, headers = {}) =>
+    started.ask(`/v1/upload/${path}`, { method: 'PUT', body, headers: { ...started.headers, ...headers } })
+  const stored = (...names: string[]) => join(dir, 'state/hp-files', ...names)
+  const cancelled = () =>
+    waitUntil('no unfinished upload', () => steps.at(-1) === 'cancel' && !existsSync(stored('unfinished.json')))
+  return { ...started, put, steps, stored, cancelled }
+}
+
+describe('an upload', () => {
+  it('runs its handler once, although it breaks off, loses answers and is repeated', async () => {
+    const { put, open, opened, node, chain, steps, stored, cancelled, token } = await start()
+    const [file, key] = [randomBytes(300_000), { 'Idempotency-Key': randomUUID() }]
+    const lines = [`Authorization: Bearer ${token}`, `Idempotency-Key: ${key['Idempotency-Key']}`]
+    const { socket } = open(head('PUT /v1/upload/a', ...lines, `Content-Length: ${file.length}`))
+    socket.write(randomBytes(100_000))
+    await waitUntil('a piece, before the rest has come', () => steps.includes('piece'))
+    socket.resetAndDestroy()
+    await Promise.all([cancelled(), opened(0)])
+
+    const lost = new Set(['piece', 'end'])
+    node.decide = async (submission) => {
+      const outcome = await chain.submit(submission)
+      return lost.delete(steps.at(-1)!) ? { status: 'unknown', code: 'dropped', reason: '' } : outcome
+    }
+    expect(faultOf(await put('M%C3%BCller.pdf?message=a', file, key))).toBe('504 dropped unknown')
+    const count = steps.length
+    const about = JSON.parse((await put('M%C3%BCller.pdf', file, { ...key, 'HP-Message': 'a' })).text)
+    expect(about).toMatchObject({ name: 'Müller.pdf', type: 'application/pdf', size: file.length })
+    expect(readFileSync(stored(about.id.slice(0, 2), `${about.id}.0`)).equals(file)).toBe(true)
+    expect(faultOf(await put('M%C3%BCller.pdf?message=a', randomBytes(file.length), key))).toBe(
+      '422 key_reused refused'
+    )
+    expect([steps.length, steps.filter((step) => step === 'end').length]).toEqual([count, 1])
+  })
+
+  it('is refused before its body is asked for, and leaves nothing when the handler refuses it', async () => {
+    const { put, open, cancelled, token, node } = await start()
+    const lines = [`Authorization: Bearer ${token}`, 'Content-Length: 9', 'Expect: 100-continue']
+    expect(await open(head('PUT /v1/upload/a?message=forbidden', ...lines)).hear(/\}/)).toMatch(
+      /^HTTP\/1.1 422.*may not/s
+    )
+    expect(faultOf(await put('a?message=refuse', 'bytes'))).toBe('422 contract_error none')
+    await cancelled()
+    expect(JSON.parse((await put('', '', { 'Content-Type': 'text/csv' })).text)).toMatchObject({
+      name: 'file',
+      type: 'text/csv',
+      size: 0
+    })
+    node.hasLibrary = false
+    expect(faultOf(await put('a', 'bytes'))).toBe('422 no_uploads refused')
+  })
+
+  it('says what is wrong with its request', async () => {
+    const { put, ask, steps } = await start()
+    const replies = [
+      await ask('/v1/upload/a', { method: 'PUT', body: 'a' }),
+      await put('a', 'a', { 'Transfer-Encoding': 'chunked' }),
+      await put('a', 'a', { 'Content-Encoding': 'gzip' }),
+      await put('a', 'a', { 'Content-Type': 'multipart/form-data; boundary=x' }),
+      await put('100%', 'a'),
+      await put('a?message=a', 'a', { 'HP-Message': 'b' })
+    ]
+    expect([replies.map(({ status }) => status), steps]).toEqual([[401, 411, 415, 400, 400, 400], []])
+  })
+})
