@@ -75,7 +75,7 @@ function readTimeout(id: string): { ms: number; isLeft: boolean } | null {
 export class ReadTimers {
   /** By the thread's id. */
   #waits = new Map<string, Wait>()
-  /** When they were last brought up to date. */
+  /** When they were last known to be true. */
   #seenMs = 0
   /** By the binary logarithm of a timer's length: how many more may be awaited in vain. */
   readonly #patience = new Map<number, number>()
@@ -89,9 +89,11 @@ export class ReadTimers {
 
   /** The waits are as the last read has left them, unless one has run out since. */
   async beginRead(server: WebServer): Promise<void> {
-    if (this.#waits.size > 0 && this.#firstMs > performance.now()) return
-    await server.settle(0)
-    this.#update(server.threads)
+    if (this.#waits.size === 0 || this.#firstMs <= performance.now()) {
+      await server.settle(0)
+      this.#update(server.threads)
+    }
+    this.#seenMs = performance.now()
   }
 
   /** Call this once the server is quiet. Returns the time by which the read's timers have run, if that is before `endMs`. */

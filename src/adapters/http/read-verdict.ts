@@ -41,7 +41,7 @@ export interface ReadFacts {
   isInherited?: boolean
   /** The project has written the list itself. Any other list may match the names that users give their files. */
   isOwnList?: boolean
-  request?: Pick<HttpRequest, 'target' | 'body'>
+  request?: Pick<HttpRequest, 'target' | 'body'> | null
 }
 
 export type Verdict =
@@ -53,15 +53,20 @@ function textOf({ target, body }: Pick<HttpRequest, 'target' | 'body'>): string 
   return [decode(target), decode(target.replaceAll('+', ' ')), body.toString()].join('\n')
 }
 
+/** Returns the entry that lets this change be thrown away. */
+export function findCover(
+  change: Change,
+  disposable: readonly string[],
+  { isOwnList, request }: Pick<ReadFacts, 'isOwnList' | 'request'>
+): string | undefined {
+  const entry = findEntry(disposable, change)
+  if (isOwnList || entry === undefined) return entry
+  const isNamed = request && DEFAULT_DISPOSABLE.includes(entry) && isNamedIn(textOf(request), entry, change)
+  return change.isRemoved || isNamed ? undefined : entry
+}
+
 export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Verdict {
-  const asked = facts.request === undefined || facts.changes.length === 0 ? '' : textOf(facts.request)
-  const entries = facts.changes.map((change) => {
-    const entry = findEntry(disposable, change)
-    if (facts.isOwnList || entry === undefined) return entry
-    return change.isRemoved || (DEFAULT_DISPOSABLE.includes(entry) && isNamedIn(asked, entry, change))
-      ? undefined
-      : entry
-  })
+  const entries = facts.changes.map((change) => findCover(change, disposable, facts))
   const strays = facts.stray === null ? [] : [facts.stray]
   const written = [...strays, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
   const hasWritten = written.length > 0 || (facts.hasReadOnlyFiles && facts.status >= 500)

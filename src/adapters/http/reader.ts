@@ -37,6 +37,7 @@ import {
   encodeAnsweredWrite,
   encodeNames,
   encodeNewCookie,
+  findCover,
   judgeRead,
   type ReadFacts,
   WITHOUT_PAGE,
@@ -188,8 +189,10 @@ export class ReadServer {
     return REPEAT_SHARE * this.options.timeout * 1000
   }
 
+  /** A user's file must be compared and undone as any data is, because its ledger may never come. */
   #isDisposable(path: string): boolean {
-    return findEntry(this.#disposable, { path }) !== undefined
+    const facts = { isOwnList: this.options.disposable !== undefined, request: this.#last }
+    return findCover({ path }, this.#disposable, facts) !== undefined
   }
 
   /** What the start has made counts as agreed, because the ledgers' server makes it too. */

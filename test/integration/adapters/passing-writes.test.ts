@@ -174,10 +174,11 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
   })
 
   it('for adding to a log or a cache that its caller has named, unless the project itself lists that place', async () => {
-    const { ask } = await open('', { 'my trip.log': '', 'cache/b': '' })
+    const { ask, read } = await open('', { 'my trip.log': '', 'cache/b': '' })
     const judge = async (path: string, line: string, by = ask) =>
       readMarks(await by(`fs.appendFileSync('${path}', 'x')`, '', line)).cause
     expect(await judge('my trip.log', 'GET /add?to=my+trip.log')).toEqual(STATE)
+    expect(await read(`text('my trip.log')`), 'without that ledger').toMatch(/^\d+ $/)
     expect(await judge('cache/b', 'GET /files/cache%2Fb')).toEqual(STATE)
     expect(await judge('cache/b', 'GET /thumbnails/b?cache=1')).toBeNull()
     expect(await judge('api.log', 'GET /api/notes')).toBeNull()

@@ -46,7 +46,7 @@ export function judgeLateSaves(
   const overtimeMs = options.overtime === undefined ? overtimeOf({ ...DEFAULT_OPTIONS, ...options }) : 0
   const cost =
     overtimeMs > 0 &&
-    `a login or search by POST that writes nothing delays its ledger by ${overtimeMs} ms: if the inputs reach every route that saves, add "overtime": 0 to "adapteroptions"`
+    `a login or search by POST that writes nothing can delay its ledger by ${overtimeMs} ms: if the inputs reach every route that saves, add "overtime": 0 to "adapteroptions"`
   const notes = [
     hasUnsaved
       ? `an input was acknowledged, and wrote nothing within 5 s: if it should change data, then that change can be lost${cost ? `. Otherwise, ${cost}` : ''}`
