@@ -14,6 +14,8 @@ export type Miss = 'broken' | 'time' | 'size'
 export interface Received extends HttpResponse {
   /** The body goes on beyond the `RESPONSE_BYTES_MAX` bytes that were collected. */
   isCut: boolean
+  /** The time of day at which its head arrived. */
+  beganMs?: number
 }
 
 interface Hooks {
@@ -40,7 +42,7 @@ export async function exchange(
     const options = { method, path: target, headers, maxHeaderSize: HEAD_BYTES_MAX, createConnection: () => connection }
     // Node.js takes a flat list of headers too, which keeps their order and repetitions.
     const sent = sendRequest(options as object, (response) => {
-      const head = { status: response.statusCode ?? 0, headers: pairUp(response.rawHeaders) }
+      const head = { status: response.statusCode ?? 0, headers: pairUp(response.rawHeaders), beganMs: Date.now() }
       const chunks: Buffer[] = []
       let bytes = 0
       response.on('data', (chunk: Buffer) => {

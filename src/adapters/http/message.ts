@@ -37,7 +37,7 @@ export const STARTING: Header = ['hp-adapter', 'starting']
 export const WRITES: Header = ['hp-adapter', 'writes']
 
 /**
- * The read server adds this to a refusal if the read has saved by a timer. The node copies it into the request, whose ledger
+ * The read server adds this to a refusal if the read has saved after its response. The node copies it into the request, whose ledger
  * then waits for that save as for one of a POST.
  */
 export const SAVES_LATE: Header = ['hp-saves-late', '1']

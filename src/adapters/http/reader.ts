@@ -13,7 +13,7 @@
  */
 import { dirname } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { nextFileTime } from '../changes.js'
+import { FileChanges, nextFileTime } from '../changes.js'
 import type { Entries } from '../files.js'
 import { LocalFiles } from '../local.js'
 import { listHolds, listOpenFiles } from '../machine.js'
@@ -260,7 +260,10 @@ export class ReadServer {
     }
     this.#wasBusy = facts.isBusy === true
     if (facts.isBusy && !isExcepted && this.#isNews(STAYS_BUSY)) console.error(`[adapter] ${STAYS_BUSY}`)
-    return { facts, verdict, late: awaitsTimer ? [SAVES_LATE] : [] }
+    // On a slow machine, a timer may have run out before the look for it.
+    const hasSavedLate = () =>
+      new FileChanges(this.#copy.dir).findDataSince(BigInt(response.beganMs ?? Date.now()) * 1_000_000n) !== null
+    return { facts, verdict, late: verdict.needsLedger && (awaitsTimer || hasSavedLate()) ? [SAVES_LATE] : [] }
   }
 
   async #answer(
