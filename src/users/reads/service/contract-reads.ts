@@ -40,7 +40,7 @@ import { CheckedReader, type Reader } from './checked-reader.js'
 import { FirstLedgers } from './first-ledger.js'
 import { GROUP_LIMITS, GroupSize } from './group-size.js'
 import type { Lease } from './lease.js'
-import { ReadQueue, type Turn } from './read-queue.js'
+import { QUEUE_LIMITS, ReadQueue, type Turn } from './read-queue.js'
 import { ReplicaPool } from './replica-pool.js'
 import { RunnerPool } from './runner-pool.js'
 
@@ -75,6 +75,9 @@ interface Job {
   after: number
 }
 
+/** A turn, or a read that only warms a further runner. */
+type Run = Turn & { isWarmUp?: boolean }
+
 export class ContractReads implements Reads, OrderedReads {
   /** Monitoring sets this to count and time the reads. */
   observer: ((answer: Promise<unknown>) => void) | null = null
@@ -87,8 +90,10 @@ export class ContractReads implements Reads, OrderedReads {
   readonly #runners: RunnerPool<Reader>
   readonly #firstLedgers: FirstLedgers
   readonly #stopping = new AbortController()
-  /** The calls of `withState` that have not ended. */
-  readonly #borrowers = new Set<Promise<void>>()
+  /** The calls of `withState` and the warm-ups that have not ended. */
+  readonly #borrowers = new Set<Promise<unknown>>()
+  /** A recent read that was quick. No interface starts a program without work, so a further runner repeats this one. */
+  #sample: ExecutionUser | null = null
   #agreed: { hash: Hash; config: ConsensusConfig } | null = null
   /** For each runner of an adapted server, the state that its own copy holds, and when it last served. */
   readonly #copies = new WeakMap<Reader, { version: StateVersion; usedMs: number }>()
@@ -138,7 +143,8 @@ export class ContractReads implements Reads, OrderedReads {
       replicasMax: concurrency,
       isWritable: !active,
       orphansEnded: active ? undefined : killOrphans(readLogs, create),
-      beforeRemoval: (stateDir) => this.#runners.close(stateDir)
+      beforeRemoval: (stateDir) => this.#runners.close(stateDir),
+      onSweep: () => this.#runners.closeSpare()
     })
   }
 
@@ -247,7 +253,7 @@ export class ContractReads implements Reads, OrderedReads {
     }
   }
 
-  async #serve(users: ExecutionUser[], needed: Position, turn: Turn): Promise<Answer[]> {
+  async #serve(users: ExecutionUser[], needed: Position, turn: Run): Promise<Answer[]> {
     const lease = await this.#replicas.lease(needed, turn.signal)
     const result = await this.#run(users, lease, turn).catch((error: unknown) => this.#toReadError(error))
     // The answer of a contract that believes in its own writes would mislead the user.
@@ -262,7 +268,7 @@ export class ContractReads implements Reads, OrderedReads {
   }
 
   /** @returns null if the program in bin/ has had no ledger on this state yet */
-  async #run(users: ExecutionUser[], { stateDir, version }: Lease, turn: Turn): Promise<Answer[] | null> {
+  async #run(users: ExecutionUser[], { stateDir, version }: Lease, turn: Run): Promise<Answer[] | null> {
     const { signal, isApart } = turn
     const config = await this.#configOf(version.configHash)
     const firstLedger = await this.#firstLedgers.find(version.seq, config.program)
@@ -270,26 +276,49 @@ export class ContractReads implements Reads, OrderedReads {
     if (firstLedger === 'failed') throw new ReadError('unavailable', NOT_MIGRATED)
     const reads = { users: users.slice(0, 1), following: users.slice(1), continues: true }
     const execution = Object.assign(reads, version.ledger, { unl: config.unl, config, stateRoot: version.root })
-    const outcome = await this.#runners.use({ stateDir, isApart }, (runner) =>
-      this.#options.programs.use(config.program, async (installed) => {
-        if (installed.program?.hash !== config.program) return 'switched'
-        const whole = Object.assign(execution, installed)
-        if (this.#isServer(whole)) Object.assign(whole, { changed: await this.#advanceCopy(runner, version) })
-        turn.started()
-        return await this.#execute(runner, whole, signal)
-      })
-    )
+    const mayWait = !isApart && !turn.isWarmUp && this.#sample !== null
+    const outcome = await this.#runners.use({
+      purpose: { stateDir, isApart },
+      waiting: mayWait ? { signal, warmAnother: () => this.#warmAnother(version) } : undefined,
+      work: (runner, startMs) =>
+        this.#options.programs.use(config.program, async (installed) => {
+          if (installed.program?.hash !== config.program) return 'switched'
+          const whole = Object.assign(execution, installed)
+          if (this.#isServer(whole)) Object.assign(whole, { changed: await this.#advanceCopy(runner, version) })
+          turn.started()
+          return await this.#execute(runner, whole, signal, startMs)
+        }),
+      leavesWarm: (result) => result !== 'switched' && result?.following !== undefined
+    })
     if (outcome === 'switched') return null
     if (outcome === null || signal.aborted) throw signal.reason
     if (outcome.status === 'failed')
       throw new ReadError('failed', `the contract failed in a read-only run: ${outcome.reason}`)
     const { outputs, following, durationMs } = outcome
     if (following === undefined || this.#isServer(execution)) this.#groupSize.reset()
-    else if (!isApart) this.#groupSize.succeeded(users.length, durationMs)
+    else if (!isApart && !turn.isWarmUp) this.#groupSize.succeeded(users.length, durationMs)
+    if (following !== undefined && !isApart && durationMs < GROUP_LIMITS.timeoutMs) this.#keepSample(users)
     return [outputs, ...(following ?? [])].map((own) => ({
-      outputs: own.flatMap(({ content }) => splitOutput(content, config)),
+      outputs: own[0] === undefined ? [] : splitOutput(own[0].content, config),
       seq: version.seq
     }))
+  }
+
+  #keepSample([user]: ExecutionUser[]): void {
+    if (user?.inputs.every(({ length }) => length <= QUEUE_LIMITS.groupBytes)) this.#sample = user
+  }
+
+  /** Starts a further program with a read whose answer nobody gets. A failure counts against no user. */
+  async #warmAnother(needed: Position): Promise<void> {
+    const sample = this.#sample
+    if (sample === null) return
+    const run = { signal: this.#stopping.signal, isApart: false, isWarmUp: true, started: () => {} }
+    const warming = this.#serve([sample], needed, run).catch(() => {
+      if (this.#sample === sample) this.#sample = null
+    })
+    this.#borrowers.add(warming)
+    await warming
+    this.#borrowers.delete(warming)
   }
 
   /** Tells an adapted server what has changed, so that it need not compare a large database with its copy. */
@@ -306,7 +335,8 @@ export class ContractReads implements Reads, OrderedReads {
   async #execute(
     runner: Reader,
     execution: Execution & { config: ConsensusConfig },
-    signal: AbortSignal
+    signal: AbortSignal,
+    startMs: number
   ): Promise<ExecutionOutcome | null> {
     if (signal.aborted) return null
     const { config } = this.#options
@@ -315,7 +345,7 @@ export class ContractReads implements Reads, OrderedReads {
     runner.setLimits({ ...limits, execTimeoutMs: Math.min(limits.execTimeoutMs, timeoutMs) })
     const kill = (): void => runner.kill('the read was cancelled')
     const budget = budgetOf(execution.config, (execution.program ?? config.contract).settings)
-    const groupMs = Math.min(GROUP_LIMITS.timeoutMs, budget?.ms ?? Number.POSITIVE_INFINITY)
+    const groupMs = Math.min(GROUP_LIMITS.timeoutMs + startMs, budget?.ms ?? Number.POSITIVE_INFINITY)
     const timer = execution.following?.length ? setTimeout(() => runner.kill('slow'), groupMs) : undefined
     const ending = this.#isServer(execution) ? this.#stopping.signal : signal
     ending.addEventListener('abort', kill)

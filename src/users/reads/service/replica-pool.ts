@@ -41,6 +41,8 @@ export interface ReplicaPoolOptions {
   orphansEnded?: Promise<void> | undefined
   /** Stops the processes that still use a replica's directory. */
   beforeRemoval(stateDir: string): Promise<void>
+  /** Stops the processes that nobody needs. It is called now and then while there are replicas. */
+  onSweep(): Promise<void>
   log: Logger
 }
 
@@ -251,6 +253,7 @@ export class ReplicaPool {
   async #sweep(): Promise<void> {
     if (!this.#isFirstCopyLong) void this.#track(this.#snapshot.rest())
     if (this.#entries.size === 0) return
+    void this.#track(this.#options.onSweep())
     const isTight = roomForReplicas(this.#options.state) < 0
     const unusedSinceMs = performance.now() - Math.max(IDLE_MS, IDLE_PER_BUILD * this.#buildMs)
     for (const entry of this.#entries) {

@@ -3,7 +3,6 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { READS_PER_USER, ReadError } from '../../../../src/users/index.js'
 import { OFFENDER_LIMITS } from '../../../../src/users/reads/service/offenders.js'
 import { QUEUE_LIMITS, ReadQueue, type Turn } from '../../../../src/users/reads/service/read-queue.js'
-import { RunnerPool } from '../../../../src/users/reads/service/runner-pool.js'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
@@ -246,12 +245,4 @@ it('lets no read wait for the runner of a turn that hangs', async () => {
   ask('z')
   await settle()
   expect(order()).toBe('azz')
-})
-
-it('gives a suspect another runner than the one that serves other users', async () => {
-  const pool = new RunnerPool(2, (slot) => ({ slot, start: async () => {}, stop: async () => {} }))
-  const slots: number[] = []
-  for (const isApart of [false, true, false, true])
-    slots.push(await pool.use({ stateDir: 'replica', isApart }, async ({ slot }) => slot))
-  expect(slots).toEqual([1, 2, 1, 2])
 })

@@ -97,7 +97,15 @@ describe('the pool of replicas', () => {
     const dir = join(state.metaDir, 'replicas')
     fs.mkdirSync(join(dir, '1/state/left-by-a-kill'), { recursive: true })
     const agreedState = { current: null as StateVersion | null, onChange: () => {} }
-    const pool = new ReplicaPool({ state, agreedState, replicasMax: 2, isWritable, beforeRemoval: async () => {}, log })
+    const pool = new ReplicaPool({
+      onSweep: async () => {},
+      state,
+      agreedState,
+      replicasMax: 2,
+      isWritable,
+      beforeRemoval: async () => {},
+      log
+    })
     onTestFinished(() => pool.stop())
     const agree = async (seq: number) => {
       const tree = await commit({ seq: String(seq) })

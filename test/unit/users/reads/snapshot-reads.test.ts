@@ -17,7 +17,16 @@ async function openPool(isWritable = false) {
   let finishCopy = (): void => {}
   const orphansEnded = new Promise<void>((resolve) => (finishCopy = resolve))
   const beforeRemoval = vi.fn(async (_: string) => {})
-  const pool = new ReplicaPool({ state, agreedState, replicasMax: 2, isWritable, orphansEnded, beforeRemoval, log })
+  const pool = new ReplicaPool({
+    onSweep: async () => {},
+    state,
+    agreedState,
+    replicasMax: 2,
+    isWritable,
+    orphansEnded,
+    beforeRemoval,
+    log
+  })
   onTestFinished(async () => {
     finishCopy()
     await pool.stop()
