@@ -11,6 +11,7 @@ import { fs, loadBuiltin } from './builtins.js'
 import type { Cache } from './cache.js'
 import { type Contract, Execution, type Facts } from './execution.js'
 import { running } from './ledger-secrets.js'
+import { toText } from './lines.js'
 import { EVENTS } from './outputs.js'
 import type { Line, Listener } from './party.js'
 import { watchForLoops } from './stuck.js'
@@ -20,11 +21,15 @@ import type { Writes } from './write-frame.js'
 interface Frame {
   kind: string
   key: string
-  body: Buffer
+  /** Bytes in a latin1 string. */
+  body: string
 }
 
-/** No head of a frame is longer. */
-const HEAD_BYTES = 128
+type JobFacts = Facts & { users: string[]; state?: string }
+
+/** The end of the facts of a read. All that comes before it is the same for the reads of a group. */
+const LAST_USER = /^,"users":(\["\w{64}"\])\}$/
+const LAST_USER_BYTES = ',"users":[""]}'.length + 64
 /** Answers wait for those of the next reads until they have this size. */
 const UNSENT_BYTES_MAX = 65_536
 
@@ -32,7 +37,9 @@ class Channel implements Line {
   readonly #socket: Socket
   readonly #target: number
   readonly #frames: Frame[] = []
-  #chunks: Buffer[] = []
+  /** The start of a frame. */
+  #rest = ''
+  #shared: { json: string; facts: JobFacts } | undefined
   #missingBytes = 0
   #unsent = ''
   #isEnded = false
@@ -42,7 +49,7 @@ class Channel implements Line {
   constructor([source, target]: [number, number]) {
     this.#target = target
     this.#socket = new (loadBuiltin('node:net').Socket)({ fd: source, writable: false })
-      .on('data', (chunk) => this.#take(chunk))
+      .on('data', (chunk) => this.#take(chunk.toString('latin1')))
       .on('error', () => {})
       .on('close', () => {
         this.#isEnded = true
@@ -51,21 +58,28 @@ class Channel implements Line {
   }
 
   /** Returns null when the node has no more work. */
-  async nextJob(): Promise<{ facts: Facts & { users: string[]; state?: string }; inputs: Map<string, string> } | null> {
+  async nextJob(): Promise<{ facts: JobFacts; inputs: Map<string, string> } | null> {
     const inputs = new Map<string, string>()
     this.#listener = null
     for (; !this.#isEnded; await this.#waitForFrames()) {
-      for (const [index, { kind, key, body }] of this.#frames.entries()) {
-        if (kind === 'input') inputs.set(key, body.toString('latin1'))
+      for (let frame = this.#frames.shift(); frame !== undefined; frame = this.#frames.shift()) {
+        const { kind, key, body } = frame
+        if (kind === 'input') inputs.set(key, body)
         if (kind !== 'ledger') continue
-        this.#frames.splice(0, index + 1)
         // An open socket would keep the event loop alive, and so hide a handler that can never finish.
         this.#socket.unref()
-        return { facts: JSON.parse(body.toString()), inputs }
+        return { facts: this.#parseFacts(body), inputs }
       }
-      this.#frames.length = 0
     }
     return null
+  }
+
+  #parseFacts(json: string): JobFacts {
+    const users = LAST_USER.exec(json.slice(-LAST_USER_BYTES))?.[1]
+    if (users === undefined) return JSON.parse(toText(json))
+    const shared = json.slice(0, -LAST_USER_BYTES)
+    if (this.#shared?.json !== shared) this.#shared = { json: shared, facts: JSON.parse(toText(json)) }
+    return { ...this.#shared.facts, users: JSON.parse(users) }
   }
 
   #waitForFrames(): Promise<void> {
@@ -91,7 +105,7 @@ class Channel implements Line {
 
   listen(listener: Listener): void {
     this.#listener = listener
-    for (const { kind, key, body } of this.#frames.splice(0)) if (kind === 'party') listener(key, body)
+    for (const { kind, key, body } of this.#frames.splice(0)) if (kind === 'party') listener(key, bytesOf(body))
   }
 
   write(frames: string): void {
@@ -99,28 +113,32 @@ class Channel implements Line {
     this.#unsent = ''
   }
 
-  #take(chunk: Buffer): void {
-    this.#chunks.push(chunk)
+  #take(chunk: string): void {
+    this.#rest += chunk
     this.#missingBytes -= chunk.length
     if (this.#missingBytes > 0) return
-    let rest = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks)
-    for (let start = rest.subarray(0, HEAD_BYTES).indexOf(10) + 1; start > 0; ) {
-      const [kind = '', key = '', length] = rest.toString('latin1', 0, start - 1).split(' ')
-      const end = start + Number(length)
-      this.#missingBytes = end - rest.length
+    const text = this.#rest
+    let at = 0
+    for (let headEnd = text.indexOf('\n'); headEnd >= 0; headEnd = text.indexOf('\n', at)) {
+      const kindEnd = text.indexOf(' ', at)
+      const keyEnd = text.indexOf(' ', kindEnd + 1)
+      const end = headEnd + 1 + Number(text.slice(keyEnd + 1, headEnd))
+      this.#missingBytes = end - text.length
       if (this.#missingBytes > 0) break
-      const body = rest.subarray(start, end)
-      if (kind === 'party' && this.#listener !== null) this.#listener(key, body)
+      const kind = text.slice(at, kindEnd)
+      const key = text.slice(kindEnd + 1, keyEnd)
+      const body = text.slice(headEnd + 1, end)
+      if (kind === 'party' && this.#listener !== null) this.#listener(key, bytesOf(body))
       else if (kind === 'farewell') running.farewellMs = Number(body)
       else this.#frames.push({ kind, key, body })
-      rest = rest.subarray(end)
-      start = rest.subarray(0, HEAD_BYTES).indexOf(10) + 1
+      at = end
     }
-    this.#chunks = rest.length === 0 ? [] : [rest]
+    this.#rest = text.slice(at)
     this.#wake()
   }
 }
 
+const bytesOf = (body: string): Buffer => Buffer.from(body, 'latin1')
 const frameOf = (kind: string, key: string, body: string): string => `${kind} ${key} ${body.length}\n${body}`
 
 export async function serveResident(fds: [number, number], contract: Contract): Promise<void> {
@@ -156,11 +174,11 @@ export async function serveResident(fds: [number, number], contract: Contract): 
       await new Promise<void>(whenIdle)
       unwatch()
       watch.end()
-      const frames = Array.from(outputs, ([user, data]) =>
-        user === EVENTS ? frameOf('events', '-', data) : frameOf('output', user, data)
-      )
-      if (execution.sqliteVersion !== undefined) frames.push(frameOf('sqlite', '-', execution.sqliteVersion))
-      channel.answer(frames.join('') + frameOf('done', '-', ''))
+      let frames = ''
+      for (const [user, data] of outputs)
+        frames += user === EVENTS ? frameOf('events', '-', data) : frameOf('output', user, data)
+      if (execution.sqliteVersion !== undefined) frames += frameOf('sqlite', '-', execution.sqliteVersion)
+      channel.answer(frames + frameOf('done', '-', ''))
     })
   }
 }
