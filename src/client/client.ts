@@ -230,15 +230,21 @@ export class HotPocketClient {
    * that this client has seen, at any node. A contract without a library gets the message as a line.
    */
   async read<Answer = unknown>(message: Message, options: ReadOptions = {}): Promise<Answer> {
-    return decodeAnswer(answerOfRead((await this.readRaw(encodeLine(message), options)).bytes)) as Answer
+    return decodeAnswer(answerOfRead(await this.#read(encodeLine(message), options))) as Answer
   }
 
   /** Like `read`, but input and output pass byte for byte. */
-  readRaw(input: string | Uint8Array, options: ReadOptions = {}): Promise<Output> {
+  async readRaw(input: string | Uint8Array, options: ReadOptions = {}): Promise<Output> {
+    const bytes = (await this.#read(input, options)).slice()
+    return { bytes, text: tryDecodeText(bytes) }
+  }
+
+  /** Resolves with a view of the node's message, which holds the connection's tag and must not reach the caller. */
+  #read(input: string | Uint8Array, options: ReadOptions): Promise<Uint8Array> {
     return this.#line.withDeadline(options, async (signal) => {
       const { bytes, cutOff } = await this.#reader.read(encodeMessage(input), afterOf(options), signal)
       if (cutOff !== null) options.onCutOff?.(cutOff)
-      return { bytes, text: tryDecodeText(bytes) }
+      return bytes
     })
   }
 

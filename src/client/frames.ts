@@ -14,6 +14,7 @@ const ANSWER_BOUNDS: JsonBounds = { structure: 16 * 1024 * 1024, depth: 1000 }
 const ANSWER_TOO_COMPLEX = `the answer has more than ${ANSWER_BOUNDS.depth} levels, or 16 MiB outside its strings: let the contract send it as text or bytes`
 
 export function encodeMessage(message: Message): Uint8Array {
+  if (message?.constructor === Uint8Array) return message as Uint8Array
   if (ArrayBuffer.isView(message)) return new Uint8Array(message.buffer, message.byteOffset, message.byteLength)
   if (message instanceof ArrayBuffer) return new Uint8Array(message)
   if (['undefined', 'function', 'symbol'].includes(typeof message))

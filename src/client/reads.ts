@@ -22,6 +22,18 @@ const POSITION_BYTES = HEAD_BYTES + 8
 
 const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
+const SLAB_BYTES = 8192
+let slab = new Uint8Array()
+
+/** A socket asks for a message's `buffer`, and one of its own costs a small message more than all else that is done to it. */
+function allocate(length: number): Uint8Array<ArrayBuffer> {
+  if (length > SLAB_BYTES / 8) return new Uint8Array(length)
+  if (length > slab.length) slab = new Uint8Array(SLAB_BYTES)
+  const bytes = slab.subarray(0, length)
+  slab = slab.subarray(length)
+  return bytes
+}
+
 /** Says that a read's answer comes from a node that gets no new ledgers, so that it may be out of date. */
 export interface CutOff {
   /** The answer is from the state after this ledger. */
@@ -145,7 +157,7 @@ export class PendingReads {
 
   /** Returns where the message ends among the connection's bytes. */
   #send(id: number, content: Uint8Array): number {
-    const message = new Uint8Array(HEAD_BYTES + content.length)
+    const message = allocate(HEAD_BYTES + content.length)
     message.set(this.tag)
     message.set(content, HEAD_BYTES)
     viewOf(message).setUint32(READ_TAG_BYTES, id)
@@ -157,7 +169,7 @@ export class PendingReads {
 /** A `hotpocket` contract may write several messages. They are joined by line ends, since a read has one answer. */
 function joinOutputs(list: Uint8Array): Uint8Array {
   const view = viewOf(list)
-  if (list.length >= 4 && view.getUint32(0) === list.length - 4) return list.slice(4)
+  if (list.length >= 4 && view.getUint32(0) === list.length - 4) return list.subarray(4)
   const joined = new Uint8Array(list.length)
   let length = 0
   for (let at = 0; at < list.length; ) {
