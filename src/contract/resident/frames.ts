@@ -17,6 +17,7 @@ const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|sqlite|events|undo|done) -)
 const HEAD_BYTES = 96
 const VERSION_BYTES_MAX = 32
 const NOTE_BYTES_MAX = 32 * 1024
+const DONE_FRAME = [...Buffer.from('done - 0\n')]
 const NOTHING = Buffer.alloc(0)
 
 export const STANDARD_INPUT = Buffer.from('{"hotpocket": 0.1, "mver": 1, "resident": [3, 4], "type": "binexec"}\n')
@@ -43,16 +44,19 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
   // The reads differ only in their users, so the rest of the object is written once.
   const shared = JSON.stringify(Object.assign(facts, ofKind, budgeted)).slice(0, -1)
   const parts: Uint8Array[] = []
+  let text = ''
   for (const users of usersOfEach(execution)) {
     for (const { key, inputs } of users) {
       const bytes = inputs.reduce((sum, { length }) => sum + length, 0)
       if (bytes === 0) continue
-      parts.push(Buffer.from(headOf('input', key, bytes)))
+      parts.push(Buffer.from(text + headOf('input', key, bytes)))
+      text = ''
       for (const input of inputs) parts.push(input)
     }
     const ledger = `${shared},"users":${JSON.stringify(users.map(({ key }) => key).sort())}}`
-    parts.push(Buffer.from(headOf('ledger', '-', ledger.length) + ledger))
+    text += headOf('ledger', '-', ledger.length) + ledger
   }
+  parts.push(Buffer.from(text))
   return Buffer.concat(parts)
 }
 
@@ -175,6 +179,11 @@ export class AnswerReader {
 
   /** Like `#takeBody`, it returns the position after what it has taken. */
   #takeHead(bytes: Buffer, at: number): number {
+    // Half of all frames in a group of reads are this one.
+    if (DONE_FRAME.every((byte, index) => bytes[at + index] === byte)) {
+      this.#finish()
+      return at + DONE_FRAME.length
+    }
     const text = bytes.toString('latin1', at, at + HEAD_BYTES)
     const [head, user, kind, digits] = HEAD.exec(text) ?? []
     if (head === undefined) {
@@ -189,7 +198,6 @@ export class AnswerReader {
     else if (kind === 'events') this.#body = { into: this.#admitEvents(missing), missing, isParty: false }
     else if (kind === 'sqlite') this.#body = { into: this.#admitVersion(missing), missing, isParty: false }
     else if (kind === 'undo') this.#body = { into: this.#admitNote(missing), missing, isParty: false }
-    else if (missing === 0) this.#finish()
     else throw new FrameFault('it wrote a malformed frame')
     return at + head.length
   }

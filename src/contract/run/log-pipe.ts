@@ -20,6 +20,7 @@ const chunk = Buffer.allocUnsafeSlow(64 * 1024)
 export class LogPipe {
   /** The program's end. */
   readonly fd: number
+  readonly #libc: BoundLibc
   readonly #readEnd: number
   readonly #socket: Socket
   #log: number
@@ -36,6 +37,7 @@ export class LogPipe {
    */
   constructor(libc: BoundLibc, log: number, maxBytes: number, times?: LogTimes) {
     assertRequiredCalls(libc)
+    this.#libc = libc
     this.#times = times
     this.#log = log
     this.#maxBytes = maxBytes
@@ -84,9 +86,8 @@ export class LogPipe {
 
   /** A process that has escaped the node may write for ever, so this reads one pipe's worth at most. */
   #drain(): void {
-    // An empty pipe is an error to Node.js, whose stack trace would cost many times the call.
-    const { stackTraceLimit } = Error
-    Error.stackTraceLimit = 0
+    // An empty pipe is an error to Node.js, which costs many times the call.
+    if (this.#libc.listReadable?.([this.#readEnd]).length === 0) return
     try {
       for (let left = PIPE_BYTES, size = 1; left > 0 && size > 0; left -= size) {
         size = readSync(this.#readEnd, chunk)
@@ -95,7 +96,6 @@ export class LogPipe {
     } catch {
       // The socket has made this end non-blocking, and the pipe is empty.
     }
-    Error.stackTraceLimit = stackTraceLimit
   }
 
   #take(bytes: Buffer): true {

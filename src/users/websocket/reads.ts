@@ -12,7 +12,7 @@ import type { ProtocolLink, UserNotice } from '../server/user-protocol.js'
 
 /** A request and its answer both begin with the tag of 16 bytes and an id of 4 bytes. */
 export const HEAD_BYTES = 20
-const ANSWERED = Uint8Array.of(0)
+const ANSWERED = 0
 const REFUSED = Uint8Array.of(1)
 /** A message with this id is no read or answer, but names a ledger in 8 bytes. */
 const POSITION_ID = 0xffffffff
@@ -116,15 +116,16 @@ export class PrototypeReads {
 }
 
 export function encodeReadAnswer(head: Uint8Array, outputs: Uint8Array[]): Buffer {
-  return Buffer.concat([head, ANSWERED, ...outputs.flatMap(withLength)])
+  const message = Buffer.allocUnsafe(outputs.reduce((sum, { length }) => sum + 4 + length, head.length + 1))
+  message.set(head)
+  let at = message.writeUInt8(ANSWERED, head.length)
+  for (const output of outputs) {
+    message.set(output, message.writeUInt32BE(output.length, at))
+    at += 4 + output.length
+  }
+  return message
 }
 
 export function encodeReadRefusal(head: Uint8Array, code: string, reason: string): Buffer {
   return Buffer.concat([head, REFUSED, Buffer.from(JSON.stringify({ code, reason }))])
-}
-
-function withLength(output: Uint8Array): Uint8Array[] {
-  const length = Buffer.allocUnsafe(4)
-  length.writeUInt32BE(output.length)
-  return [length, output]
 }
