@@ -10,6 +10,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   events: () => import('./events.js'),
   idle: () => import('./idle.js'),
   load: () => import('./load/index.js'),
+  memory: () => import('./memory.js'),
   rival: () => import('./rival/index.js'),
   scale: () => import('./scale.js'),
   slow: () => import('./slow.js'),
