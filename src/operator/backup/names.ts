@@ -18,10 +18,9 @@ const ENCRYPTED = `\\.([0-9a-f]{${CHECKSUM_LENGTH}})(\\.no-keys)?\\.hpb\\.age`
 
 const tagOf = (publicKey: PublicKey): string => publicKey.slice(0, 8)
 
-export const timeOf = (name: string): string => name.slice(0, TIME_LENGTH)
+const formatNow = (): string => new Date().toISOString().replace(/[-:]|\.\d+/g, '')
 
-export const newStem = (publicKey: PublicKey): string =>
-  `${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}-${tagOf(publicKey)}`
+export const newStem = (publicKey: PublicKey): string => `${formatNow()}-${tagOf(publicKey)}`
 
 /** An encrypted backup has this name until its checksum is known. */
 export const draftName = (stem: string): string => `${stem}.hpb.age.part`
@@ -52,13 +51,16 @@ export async function fitsChecksum(name: string, pieces: AsyncIterable<Uint8Arra
   return hash.digest('hex').slice(0, CHECKSUM_LENGTH) === readEncryptedName(name)?.checksum
 }
 
-export const isDatedAfter = (name: string, newest: string): boolean => timeOf(name) > timeOf(newest)
+export const isInFuture = (name: string): boolean => name.slice(0, TIME_LENGTH) > formatNow()
 
 /**
- * Puts the oldest first. A name that is dated after the `newest` backup comes from a wrong clock, then or now. It counts
- * as older than all others, because it would otherwise outlast every later backup.
+ * Puts the oldest first, and the backup that has just been `made` last. A name that is dated in the future comes from
+ * a wrong clock, then or now. It counts as older than all others, because it would otherwise outlast every later backup.
  */
-export function sortByAge<T extends { name: string }>(copies: T[], newest: string): T[] {
-  const keyOf = ({ name }: T) => `${isDatedAfter(name, newest) ? 0 : 1}${name}`
-  return copies.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
+export function sortByAge<T extends { name: string }>(copies: T[], made?: string): T[] {
+  const rankOf = (name: string) => (name === made ? 2 : isInFuture(name) ? 0 : 1)
+  return copies
+    .map((copy) => ({ copy, key: `${rankOf(copy.name)}${copy.name}` }))
+    .sort((a, b) => (a.key < b.key ? -1 : 1))
+    .map(({ copy }) => copy)
 }

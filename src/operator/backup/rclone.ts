@@ -44,10 +44,10 @@ class RcloneError extends ArchiveError {
   }
 }
 
-/** rclone's last line has the cause, after a time and a level. */
+/** rclone's last message has the cause. It begins with a time or a level, and may have several lines. */
 function explain(complaint: string, parameters: string): string {
-  const lines = (parameters === '' ? complaint : complaint.replaceAll(parameters, '')).trim().split('\n')
-  const last = (lines.at(-1) ?? '').replace(/^(<\d>)?([\d/]{10} [\d:.]+ )?([A-Z]+ *: )?/, '')
+  const text = (parameters === '' ? complaint : complaint.replaceAll(parameters, '')).trim()
+  const last = (text.split(/^(?:<\d>|[\d/]{10} [\d:.]+ )/m).at(-1) ?? '').replace(/^[A-Z]+ *: /, '')
   // rclone may quote the parameters in another spelling.
   const safe = parameters === '' ? last : last.replace(/\w+=(\\?["'].*?["']|[^,:\s]*)/g, '')
   const reason = safe.replace(/\p{C}/gu, ' ').slice(0, REASON_LENGTH)

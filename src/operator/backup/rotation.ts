@@ -23,7 +23,7 @@ import {
   draftName,
   encryptedName,
   fitsChecksum,
-  isDatedAfter,
+  isInFuture,
   isOwn,
   isUnfinished,
   newStem,
@@ -86,7 +86,7 @@ async function addBackup(rotation: Rotation, backup: NewBackup): Promise<{ made:
   await syncUpwards(folder)
   await remove(await list(folder, (name) => isUnfinished(name, publicKey)))
   const stem = await findFreeStem(rotation)
-  const before = sortByAge(await listBackups(rotation), stem)
+  const before = sortByAge(await listBackups(rotation))
   let path = join(folder, backup.isEncrypted ? draftName(stem) : `${stem}.hpb`)
   const result = await backup.write(path).catch(async (error: unknown) => {
     if (!(error instanceof ReserveError) || !(await makeRoom(rotation, before, error.neededBytes))) throw error
@@ -116,7 +116,7 @@ export async function pruneBackups(
 ): Promise<BackupResult> {
   const { folder, nodeDir, keep, signal } = rotation
   const newest = basename(made.path)
-  const older = sortByAge(await listBackups(rotation), newest).filter(({ name }) => name !== newest)
+  const older = sortByAge(await listBackups(rotation)).filter(({ name }) => name !== newest)
   const withKey = (await holdsKey(made.path)) ? undefined : await findLastWithKey(older, signal)
   const others = older.filter((copy) => copy !== withKey)
   // The room for the next backup is freed now, because until then the node needs it to grow.
@@ -127,7 +127,7 @@ export async function pruneBackups(
   await remove(others.slice(0, surplus))
   const notes = [...made.notes]
   if (withKey !== undefined) notes.push(`${withKey.path} is kept, because it is the newest backup with the node's key`)
-  const future = older.findLast(({ name }) => isDatedAfter(name, newest))
+  const future = older.findLast(({ name }) => isInFuture(name))
   if (future !== undefined)
     notes.push(`${future.path} is dated in the future, so it counts as the oldest: check this machine's clock`)
   const kept = older.length + 1 - surplus
