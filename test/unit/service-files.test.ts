@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
+import { fitBackupUnit, parseBackupUnit } from '../../src/cli/service/backups.js'
 import { needs } from '../helpers/needs.js'
 
 const analyze = (...args: string[]) => spawnSync('systemd-analyze', args, { encoding: 'utf8' })
@@ -25,4 +26,12 @@ it("the image's build sees every source of the package", () => {
 it("systemd understands the backup's units", NEEDS_SYSTEMD, () => {
   const { status, stderr } = analyze('verify', '--man=no', 'cfg/hp-p2p-backup@.timer', 'cfg/hp-p2p-backup@.service')
   expect([status, stderr.match(/hp-p2p-backup.*/g)]).toEqual([0, null])
+})
+
+it("the backup's unit remembers its recipients and its destination, and has no credentials without one", () => {
+  const shipped = readFileSync('cfg/hp-p2p-backup@.service', 'utf8')
+  const settings = { recipients: ['age1a', 'age1b'], copyTo: 'offsite:bucket/shop' }
+  expect(parseBackupUnit(fitBackupUnit(shipped, settings))).toEqual(settings)
+  expect(fitBackupUnit(shipped, settings)).toMatch(/^ExecStart=\/usr\/bin\/env RCLONE_CONFIG=\S+ hp-p2p backup /m)
+  expect(fitBackupUnit(shipped, parseBackupUnit(shipped))).toBe(shipped)
 })

@@ -174,7 +174,9 @@ function printNextStep(file: string, dir: string): void {
       'warning: the directory belongs to root, so `run` would start its contract as root. `service install` gives it an account of its own.'
     )
   if (isServiceBackup(file) || isServiceDir(dir))
-    printLine(`Next: \`${install}\`, with its --domain if it had one. If this was only a trial, delete the directory.`)
+    printLine(
+      `Next: \`${install}\`, with the options that it had, such as --domain and --copy-to. If this was only a trial, delete the directory.`
+    )
   else printLine(`Next: \`${run}\`${hasLeftRoot() ? `, or as a service \`${install}\`` : ''}.`)
 }
 

@@ -1,15 +1,18 @@
 /** Declares `hp-p2p service`. The work is in ../service, which is loaded only when it is needed. */
 import type { Command } from 'commander'
+import { addRecipientOptions } from '../operator/age-options.js'
 import type { InstallOptions } from '../service/install.js'
 import type { PlanOptions } from '../service/plan.js'
 
 const ABOUT = `
-It moves the stopped node to /var/lib/hp-p2p, under the account hp-p2p, and ends with \`doctor\`.
+It moves the stopped node to /var/lib/hp-p2p, under the account hp-p2p, makes a backup, and ends with \`doctor\`.
 Repeat it after an update, an edit of hp.cfg or an interruption.
-That restarts the node, and keeps its domain and its Node.js.
+That restarts the node, and keeps its domain, its Node.js, its recipients and its destination.
+--copy-to takes its remote from /etc/hp-p2p/rclone.conf.
 
 Example:
   sudo hp-p2p service install ./node1 --domain north.orders.example
+  sudo hp-p2p service install node1 --recipients-file recipients.txt --copy-to offsite:bucket/backups
   sudo hp-p2p status`
 
 export function addServiceCommands(program: Command): void {
@@ -17,11 +20,14 @@ export function addServiceCommands(program: Command): void {
     .command('service')
     .description('Run a node as a systemd service.')
     .addHelpText('after', '\nExample:\n  sudo hp-p2p service install ./node1')
-  service
+  const install = service
     .command('install <dir>')
     .description('Make a node a service that starts with the machine, and is backed up each night.')
     .option('--domain <name>', 'serve users at https://<name>, through Caddy')
     .option('--node <path>', 'run the service on this Node.js, such as /opt/node24/bin/node')
+  addRecipientOptions(install)
+    .option('--copy-to <remote:path>', 'copy the encrypted backups to this destination of rclone')
+    .option('--reset-backups', 'forget the recipients and the destination of an earlier installation')
     .option('--dry-run', 'print the steps, and change nothing')
     .addHelpText('after', ABOUT)
     .action(async (dir: string, options: InstallOptions) =>

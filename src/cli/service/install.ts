@@ -25,6 +25,14 @@ import { runDoctor } from '../commands/doctor.js'
 import { CliError } from '../errors.js'
 import { findNodeOwner } from '../sudo/owners.js'
 import { printLine, printNote } from '../terminal/output.js'
+import {
+  type BackupFlags,
+  type BackupSettings,
+  findBackupSettings,
+  planFirstBackup,
+  readBackupFlags,
+  requireRemote
+} from './backups.js'
 import { findDomain, planSite, proxyAddressOf, readDomain } from './caddy.js'
 import { isHalfMoved, moveNode, readPublicKey } from './move.js'
 import { ACCOUNT, NODES, type Service, serviceOf } from './places.js'
@@ -35,7 +43,7 @@ import { refuseSharedPorts } from './shared-ports.js'
 import { accountOf, findAccount, findOwner, type OwnedFolder, runTool } from './tools.js'
 import { enableUnits, planUnits, showUnit, startNode } from './units.js'
 
-export interface InstallOptions extends PlanOptions {
+export interface InstallOptions extends PlanOptions, BackupFlags {
   domain?: string
   node?: string
 }
@@ -44,6 +52,7 @@ export interface InstallOptions extends PlanOptions {
 interface Choices {
   domain: string | null
   node: string | null
+  backups: Partial<BackupSettings>
 }
 
 const readSettings = async (dir: string) => parseConfigText((await readConfigText(dir)).text)
@@ -169,11 +178,14 @@ async function plan(given: string, service: Service, choices: Choices): Promise<
   const [config, placing] = await (node.path === service.dir ? planTakeover(node) : planArrival(node, service))
   await refuseSharedPorts(config, service)
   const domain = choices.domain ?? (await findDomain(service))
+  const backups = { ...(await findBackupSettings(service)), ...choices.backups }
   await requirePackages({
     tar: 'tar',
     ...(config.contract.sandbox.mode !== 'off' && { bwrap: 'bubblewrap' }),
-    ...(domain !== null && { caddy: 'caddy' })
+    ...(domain !== null && { caddy: 'caddy' }),
+    ...(backups.copyTo !== null && { rclone: 'rclone' })
   })
+  await requireRemote(backups)
   // For a node that is in its place, a drop-in may allow more, and a failed start costs nothing.
   if (node.path !== service.dir) {
     await requireUnprivilegedPorts(config)
@@ -184,7 +196,7 @@ async function plan(given: string, service: Service, choices: Choices): Promise<
     ...(await planAccount()),
     ...placing,
     ...(domain === null ? [] : planProxySetting(service, config)),
-    ...(await planUnits(service, searchPath)),
+    ...(await planUnits(service, searchPath, backups)),
     {
       says: `enable the start at boot, and the nightly backup into ${service.backups}`,
       run: () => enableUnits(service)
@@ -193,7 +205,8 @@ async function plan(given: string, service: Service, choices: Choices): Promise<
       says: `${isRunning ? 'restart' : 'start'} ${service.unit}`,
       run: async () => startNode(service, await requireAccount())
     },
-    ...(domain === null ? [] : [await planSite(service, domain, config.users)])
+    ...(domain === null ? [] : [await planSite(service, domain, config.users)]),
+    ...(await planFirstBackup(service, node, backups, requireAccount))
   ]
 }
 
@@ -203,9 +216,10 @@ export async function installService(given: string, options: InstallOptions): Pr
   // The working directory may be the one that moves.
   const dir = resolve(given)
   const node = options.node === undefined ? null : resolve(options.node)
+  const backups = await readBackupFlags(options)
   await carryOut(() => {
     process.chdir('/')
-    return plan(dir, service, { domain, node })
+    return plan(dir, service, { domain, node, backups })
   }, options)
   if (options.dryRun) return
   printLine(`\nThe node runs as a service, in ${service.dir}. Give commands with sudo, as in \`sudo hp-p2p status\`.`)

@@ -6,6 +6,7 @@ import { exists } from '../../base/util/files.js'
 import { warnOfStandstill } from '../commands/stop.js'
 import { CliError } from '../errors.js'
 import { printLine, printNote } from '../terminal/output.js'
+import { findBackupSettings, formatBackupFlags } from './backups.js'
 import { findDomain, sitePathOf } from './caddy.js'
 import { examineCaddy, isCaddyRunning, planReload } from './caddy-server.js'
 import { examineFile } from './own-files.js'
@@ -46,6 +47,7 @@ export async function removeService(dir: string, options: PlanOptions): Promise<
     if (domain !== null) again += ` --domain ${domain}`
     const node = await findOwnNode(service)
     if (node !== null) again += ` --node ${node}`
+    again += formatBackupFlags(await findBackupSettings(service))
     return await plan(service)
   }, options)
   if (options.dryRun) return

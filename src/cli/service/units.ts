@@ -11,6 +11,7 @@ import { PACKAGE_DIR } from '../../base/util/package.js'
 import { adminRequest } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { printableLines, printNote } from '../terminal/output.js'
+import { type BackupSettings, fitBackupUnit } from './backups.js'
 import { examineFile, readOwnFile, writeOwnFile } from './own-files.js'
 import { type Service, UNITS } from './places.js'
 import type { Step } from './plan.js'
@@ -32,7 +33,7 @@ export async function readSearchPath({ unit }: Service): Promise<string | null> 
   return file.kind === 'own' ? (/^Environment=PATH=(.*)$/m.exec(file.text)?.[1] ?? null) : null
 }
 
-export async function planUnits(service: Service, searchPath: string): Promise<Step[]> {
+export async function planUnits(service: Service, searchPath: string, backups: BackupSettings): Promise<Step[]> {
   const steps: Step[] = []
   for (const unit of unitsOf(service)) {
     const [path, template] = [join(UNITS, unit), unit.replace(`@${service.name}`, '@')]
@@ -42,7 +43,8 @@ export async function planUnits(service: Service, searchPath: string): Promise<S
     if (before === null && (await ifThere(lstat(join(UNITS, template)))) !== null)
       throw new CliError(`${join(UNITS, template)} was installed by hand: ${remedy} for each node`)
     const shipped = await readFile(join(PACKAGE_DIR, 'cfg', template), 'utf8')
-    const text = shipped.replace('[Service]\n', `[Service]\nEnvironment=PATH=${searchPath}\n`)
+    const fitted = unit === service.backupUnit ? fitBackupUnit(shipped, backups) : shipped
+    const text = fitted.replace('[Service]\n', `[Service]\nEnvironment=PATH=${searchPath}\n`)
     if (text !== before) steps.push({ says: `write ${path}`, run: () => writeOwnFile(path, text) })
   }
   return steps

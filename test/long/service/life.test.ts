@@ -102,7 +102,7 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     expect(printed).toMatch(/^ok +sandbox +bubblewrap/m)
     expect(printed).not.toContain('agreed world')
     expect(printed).toMatch(/^ok +domain/m)
-    expect(printed).toContain('the timer makes one each night')
+    expect(printed).toMatch(/^ok +backup +the last one succeeded/m)
     expect(await north.run(`cat /proc/${await mainPid()}/status`)).toMatch(
       /CapBnd:\t0+\n.*NoNewPrivs:\t1\nSeccomp:\t2/s
     )
@@ -166,7 +166,7 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     const stamp = '/var/lib/systemd/timers/stamp-hp-p2p-backup@node.timer'
     const dropIns = '/etc/systemd/system/hp-p2p-backup@node.timer.d'
     await north.run(`sudo mkdir ${dropIns}; printf '[Timer]\\nRandomizedDelaySec=0\\n' | sudo tee ${dropIns}/now.conf`)
-    await north.run(`sudo touch -d '2 days ago' ${stamp}`)
+    await north.run(`sudo touch -d '2 days ago' ${stamp}; sudo find /var/lib/hp-p2p-backups -name '*.hpb' -delete`)
     await north.halt('shutdown')
     await north.boot()
     const find = async () => (await north.run("sudo find /var/lib/hp-p2p-backups -name '*.hpb'")) || null

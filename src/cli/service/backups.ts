@@ -1,0 +1,153 @@
+/**
+ * Sets up how a service's nightly backups are encrypted and where they are copied, and makes the first one.
+ *
+ * The unit's command line is the only record of both, and everybody can read it. So it holds public keys and the name
+ * of a remote. The credentials stay in a file of root's, which systemd hands to the backup's unit alone, while it runs.
+ */
+import { rm, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { asUser, type User } from '../../base/system/credentials.js'
+import { ifThere } from '../../base/util/files.js'
+import { contractPaths } from '../../engine/config/index.js'
+import { adminRequest, type BackupStatus } from '../../operator/admin-api/index.js'
+import { parseDestination } from '../../operator/backup/rclone.js'
+import { readBackupStatus } from '../../operator/backup/record.js'
+import { CliError, usageError } from '../errors.js'
+import { type RecipientOptions, readRecipients } from '../operator/age-options.js'
+import { printable, printNote } from '../terminal/output.js'
+import { examineFile } from './own-files.js'
+import { type Service, UNITS } from './places.js'
+import type { Step } from './plan.js'
+import { type OwnedFolder, runTool, ToolError } from './tools.js'
+
+const RCLONE_CONFIG = '/etc/hp-p2p/rclone.conf'
+/** Other characters have a meaning in a unit, and a comma begins parameters, which are often credentials. */
+const DESTINATION = /^\w[\w.+@-]*:[\w./+@=-]*$/
+
+export interface BackupFlags extends RecipientOptions {
+  copyTo?: string
+  resetBackups?: boolean
+}
+
+export interface BackupSettings {
+  recipients: string[]
+  copyTo: string | null
+}
+
+/** Returns what the options change. The rest stays as an earlier installation has it. */
+export async function readBackupFlags(flags: BackupFlags): Promise<Partial<BackupSettings>> {
+  const { copyTo, resetBackups } = flags
+  const recipients = await readRecipients(flags)
+  if (copyTo !== undefined && parseDestination(copyTo) && !DESTINATION.test(copyTo))
+    throw usageError(
+      `a service's --copy-to is a remote's name and a path, of A-Z, a-z, 0-9 and "./_-+@=": put all else into ${RCLONE_CONFIG}`
+    )
+  return {
+    ...(resetBackups && { recipients: [], copyTo: null }),
+    ...(recipients && { recipients }),
+    ...(copyTo && { copyTo })
+  }
+}
+
+export function parseBackupUnit(text: string): BackupSettings {
+  const line = /^ExecStart=.*$/m.exec(text)?.[0] ?? ''
+  const recipients = Array.from(line.matchAll(/ --recipient (\S+)/g), ([, key]) => key as string)
+  return { recipients, copyTo: / --copy-to (\S+)/.exec(line)?.[1] ?? null }
+}
+
+export async function findBackupSettings({ backupUnit }: Service): Promise<BackupSettings> {
+  const file = await examineFile(join(UNITS, backupUnit))
+  return parseBackupUnit(file.kind === 'own' ? file.text : '')
+}
+
+/** The options of `backup` and of `service install` alike, each after a space. */
+export const formatBackupFlags = ({ recipients, copyTo }: BackupSettings): string =>
+  recipients.map((key) => ` --recipient ${key}`).join('') + (copyTo === null ? '' : ` --copy-to ${copyTo}`)
+
+export function fitBackupUnit(shipped: string, settings: BackupSettings): string {
+  const text = shipped.replace(/^ExecStart=.*$/m, (line) => line + formatBackupFlags(settings))
+  if (settings.copyTo === null) return text
+  const lines = [
+    `LoadCredential=rclone.conf:${RCLONE_CONFIG}`,
+    '# Without that file, the copy fails, and the backup is made all the same.',
+    'SetCredential=rclone.conf:#',
+    'Environment=RCLONE_CACHE_DIR=/tmp/rclone',
+    'EnvironmentFile=-/etc/hp-p2p/proxy.env',
+    // The specifier %d needs a later systemd than credentials do.
+    `ExecStart=/usr/bin/env RCLONE_CONFIG=\${CREDENTIALS_DIRECTORY}/rclone.conf `
+  ]
+  return text.replace('ExecStart=/usr/bin/env ', () => lines.join('\n'))
+}
+
+/** Throws if no copy can succeed, before anything is changed. */
+export async function requireRemote({ recipients, copyTo }: BackupSettings): Promise<void> {
+  if (copyTo === null) return
+  if (recipients.length === 0) throw usageError('--copy-to sends only encrypted backups: add --recipient')
+  const { remote } = parseDestination(copyTo)
+  const found = await ifThere(stat(RCLONE_CONFIG))
+  const listed = found && (await runTool('env', `PATH=${process.env.PATH}`, ...listRemotes()))
+  if (found === null || !listed?.split('\n').includes(`${remote}:`))
+    throw new CliError(
+      `${RCLONE_CONFIG} has no remote "${remote}": set it up with \`sudo rclone config --config ${RCLONE_CONFIG}\`, and repeat this command`
+    )
+  if ((found.mode & 0o044) !== 0)
+    printNote(`warning: other users can read the credentials: run \`sudo chmod 600 ${RCLONE_CONFIG}\``)
+}
+
+const listRemotes = () => ['rclone', 'listremotes', '--ask-password=false', '--config', RCLONE_CONFIG]
+
+/** Says why the record does not show a backup with these settings, or returns null. */
+function findLack({ last, failure, copy }: BackupStatus, { recipients, copyTo }: BackupSettings): string | null {
+  if (failure !== null) return failure.reason
+  if (last === null) return 'none is recorded'
+  const overridden = (what: string) => `the unit has not ${what}: take ExecStart= out of its drop-in`
+  if (recipients.length > 0 && !last.path.endsWith('.age')) return overridden('encrypted it')
+  if (copyTo === null) return null
+  return copy?.destination === copyTo ? (copy.failure?.reason ?? null) : overridden('copied it')
+}
+
+async function backUpNow(service: Service, settings: BackupSettings, account: User): Promise<void> {
+  const { dir, backupUnit } = service
+  const isAsked = settings.recipients.length > 0
+  const status = await asUser(account, () => adminRequest(dir, '/v1/status').catch(() => null))
+  // A node that has only just joined may have nothing to save, and its failure would raise an alert.
+  if (!isAsked && status?.sync !== 'synced')
+    return printNote('note: the node is not in sync yet, so that waits for tonight')
+  const ofUnit = await runTool('systemctl', 'start', backupUnit).then(
+    () => null,
+    (error: unknown) =>
+      error instanceof ToolError ? `\`sudo journalctl -u ${backupUnit}\` says why` : Promise.reject(error)
+  )
+  const lack = findLack(await asUser(account, async () => readBackupStatus(dir)), settings) ?? ofUnit
+  if (lack === null) return
+  if (!isAsked) return printNote(printable(`warning: the backup has failed: ${lack}`))
+  throw new CliError(
+    printable(
+      `the node runs, but its backup has failed: ${lack}. Mend that, and run \`sudo systemctl start ${backupUnit}\``
+    )
+  )
+}
+
+/** A repeated installation makes no backup without need, because each one pushes an older one out. */
+export async function planFirstBackup(
+  service: Service,
+  node: OwnedFolder,
+  settings: BackupSettings,
+  getAccount: () => Promise<User>
+): Promise<Step[]> {
+  const before = await findBackupSettings(service)
+  const status = await asUser(node.owner, async () => readBackupStatus(node.path))
+  const steps: Step[] = []
+  if (before.copyTo !== null && settings.copyTo === null) {
+    const forget = () => rm(contractPaths(service.dir).lastCopy, { force: true })
+    steps.push({ says: `stop copying to ${before.copyTo}`, run: async () => asUser(await getAccount(), forget) })
+  }
+  const isCurrent =
+    formatBackupFlags(before) === formatBackupFlags(settings) &&
+    findLack(status, settings) === null &&
+    dirname(status.last?.path ?? '') === service.backups
+  if (isCurrent) return steps
+  const kind = settings.recipients.length > 0 ? 'an encrypted backup' : 'a backup'
+  const says = `make ${kind} now${settings.copyTo === null ? '' : `, and copy it to ${settings.copyTo}`}`
+  return [...steps, { says, run: async () => backUpNow(service, settings, await getAccount()) }]
+}
