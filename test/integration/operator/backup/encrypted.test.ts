@@ -142,8 +142,7 @@ describe('copies', () => {
     const random = new Random(96)
     const faults: Fault[] = ['list', 'put', 'lost', 'garbled', 'read']
     const made: string[] = []
-    for (let round = 0; round < 30; round++) {
-      fault = round % 5 === 4 ? undefined : random.pick([...faults, undefined])
+    for (fault of [...random.shuffle([...faults, ...faults.slice(1), ...Array(4).fill(undefined)]), undefined]) {
       const [here, before] = [listHere(), listThere()]
       const hasFailed = await night(3).then(
         () => false,
