@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 /** The entry point of the bundled program: runs one command line, and exits once its output is flushed. */
+import { basename } from 'node:path'
 import { errorCodeOf, messageOf } from '../base/util/thrown.js'
 import { EXIT, lostOutput } from './errors.js'
 import { exitNow } from './start/exit.js'
@@ -25,4 +26,4 @@ process.stdout.on('error', (error) => {
 })
 
 // Not awaited: the program is also bundled as a script, which cannot wait at its top level.
-void runProgram(process.argv.slice(2)).then(exitWith)
+void runProgram(process.argv.slice(2), basename(process.argv[1] ?? '')).then(exitWith)

@@ -39,7 +39,7 @@ const ADMISSION_POLL_MS = 1000
 const LINE_MS = 5000
 const BAR_WIDTH = 30
 /** An observer should join quickly, and nobody relies on its history. */
-const OBSERVER_HISTORY = 5000
+export const OBSERVER_HISTORY = 5000
 
 function describeHistory({ history, base, roundtimeMs }: Joined): string {
   if (typeof history === 'number')
@@ -113,7 +113,7 @@ async function followAdmission(node: () => RunningNode): Promise<void> {
 }
 
 /** Each address names the inviter's key, so no other node can answer in its place. */
-async function addressesOf({ addresses, inviter }: Invitation): Promise<string[]> {
+export async function addressesOf({ addresses, inviter }: Invitation): Promise<string[]> {
   const { toPeerId } = await import('../../network/index.js')
   return addresses.map((address) => `${address}/p2p/${toPeerId(inviter)}`)
 }

@@ -74,7 +74,7 @@ function findPieces(text: string): string[] | null {
 }
 
 /** The checksum tells where the invitation ends, and the words after it begin. */
-function findInvitation(text: string): Invitation | null {
+export function findInvitation(text: string): Invitation | null {
   let digits = ''
   for (const piece of findPieces(text) ?? []) {
     digits += piece

@@ -75,15 +75,19 @@ function explain(error: unknown, argv: string[]): string {
 /** These commands make nodes of their own, or leave the start to systemd. A node's variables do not apply to them. */
 const WITHOUT_VARIABLES = ['dev', 'devnet', 'service']
 
+/** The container image links the program under this name too, which has other commands. */
+const CONTAINER_NAME = 'hp-container'
+const loadContainerProgram = async () => (await import('../container/program.js')).createContainerProgram()
+
 /** Runs one command line and gives its exit code; never throws. */
-export async function runProgram(given: string[]): Promise<number> {
+export async function runProgram(given: string[], name = 'hp-p2p'): Promise<number> {
   let argv = given
   const variables = takeVariables(process.env)
   useVariables(WITHOUT_VARIABLES.includes(argv[0] as string) ? {} : variables)
   try {
     if (argv.some((word) => word.includes(INVITATION_PREFIX)) && ['join', 'unl'].includes(argv[0] as string))
       argv = (await import('../operator/invitation-line.js')).joinInvitation(argv)
-    const program = await loadProgram(argv[0])
+    const program = await (name === CONTAINER_NAME ? loadContainerProgram() : loadProgram(argv[0]))
     reportMistakes(program, argv)
     await program.parseAsync(argv, { from: 'user' })
     return typeof process.exitCode === 'number' ? process.exitCode : EXIT.ok

@@ -68,6 +68,8 @@ export interface JoinOptions {
   dir: string
   /** Multiaddr of one node of the network. */
   address: string
+  /** The node's key, in place of a new one. Unless it is sure to be unused, the node counts as having lost its journal. */
+  key?: { pair: KeyPair; isUnused: boolean }
   /** The expected network id, full or bare, or null to accept any network. */
   network: string | null
   /** The hashes of the recoveries that the operator accepts. */
@@ -143,7 +145,7 @@ export async function prepareJoin(options: JoinOptions): Promise<Joined> {
 async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
   const { address, invitation, signal, onStep } = options
   const given = await readGivenKey(dir)
-  const keyPair = given ?? createKeyPair()
+  const { pair: keyPair, isUnused } = options.key ?? { pair: given ?? createKeyPair(), isUnused: given === null }
   const claim = invitation && createClaim(invitation, invitation.networkId, keyPair.publicKey)
   const invited = await askFirstHop(address, claim, { keyPair, timeoutMs: INVITATION_TIMEOUT_MS, signal })
   const genesis = readInvitation(invited.invitation, address)
@@ -167,7 +169,7 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
       const peersHistory = toDuration(network.peer(peer).historyMs ?? 0)
       const history = (options.takesPeersHistory ? peersHistory : null) ?? options.history
       const fetched = await fetchAll(
-        { network, peer, relay, isClosed, dir, genesis, keyPair, isKeyUnused: given === null, claim },
+        { network, peer, relay, isClosed, dir, genesis, keyPair, isKeyUnused: isUnused, claim },
         { ...options, history }
       )
       const { contractId } = genesis
@@ -341,7 +343,7 @@ async function storeStart(parts: Parts, options: JoinOptions): Promise<Pick<Join
     await store.putGenesis(genesis)
     if (parts.claim !== undefined && !options.invitation?.isForObserver) await saveClaim(store, parts.claim)
     if (parts.isClosed) await saveInviter(store, parts.peer, parts.network.peer(parts.peer).seq ?? 0, parts.relay)
-    // A key from the environment may have voted before, so its node must count as having lost the journal.
+    // A key that was not made here may have voted before, so its node must count as having lost the journal.
     if (parts.isKeyUnused) await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
     const wanted = options.isFromGenesis ? { ledgers: Number.POSITIVE_INFINITY } : wantedFor(history)
     const start = await takeStart(store, { ...parts, ...wanted, log, signal })

@@ -1,0 +1,121 @@
+/**
+ * `hp-container`, the name under which the image links this program. It has what the files of cfg/container and
+ * cfg/kubernetes need around `hp-p2p run`. docs/containers.md is its manual.
+ */
+import { hostname } from 'node:os'
+import { resolve } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { Command, Option } from 'commander'
+import { adminRequest } from '../../operator/admin-api/index.js'
+import { CliError, usageError } from '../errors.js'
+import { readPlainHistory } from '../operator/history-option.js'
+import { recoveryOption } from '../operator/recovery-option.js'
+import { nodeAddress } from '../options.js'
+import { addGrantOptions } from '../project/grants.js'
+import { printableLines, printNote } from '../terminal/output.js'
+import { findUnreadiness } from './readiness.js'
+import type { SourceOptions } from './sources.js'
+
+interface PrepareOptions extends SourceOptions {
+  dir: string
+  name: string
+  validators?: string
+  project: string
+  invitationFile?: string
+  keyFile: string
+  shared: string
+  secrets?: boolean
+  leaveEmpty?: boolean
+}
+
+const RETRY_MS = 2000
+const REMINDER_MS = 60_000
+
+/** A validator's name is its host's, without the domain. */
+const nameOf = (address: string): string => address.split(/[.:]/)[0] as string
+
+function readValidators({ validators, name, invitationFile }: PrepareOptions): string[] {
+  if (validators === undefined) {
+    if (invitationFile === undefined) throw usageError('give --validators, or --invitation-file')
+    return []
+  }
+  const addresses = validators.split(/[\s,]+/).filter((each) => each !== '')
+  const odd = addresses.find((each) => !/^[a-z0-9][\w.-]*:\d+$/i.test(each))
+  if (odd !== undefined) throw usageError(`--validators takes host:port, which "${odd}" is not`)
+  const names = addresses.map(nameOf)
+  if (new Set(names).size < names.length) throw usageError('the hosts in --validators must differ before the first dot')
+  if (!names.includes(name))
+    throw usageError(`this container's name, ${name}, is not in --validators: set its host name, or give --name`)
+  return addresses
+}
+
+async function runPrepare(options: PrepareOptions): Promise<void> {
+  const { name, invitationFile } = options
+  const validators = readValidators(options)
+  const peers = validators.filter((each) => nameOf(each) !== name)
+  const addresses = peers.map(nodeAddress)
+  const keyFile = resolve(options.keyFile)
+  // `ready` runs every few seconds, and needs none of these.
+  const { foundFrom, joinInvited, joinSiblings } = await import('./sources.js')
+  const { prepareVolume } = await import('./prepare.js')
+  const records = options.secrets
+    ? (await import('./kubernetes.js')).secretRecords(name)
+    : (await import('./records.js')).fileRecords(keyFile, options.shared)
+  let said = { why: '', atMs: 0 }
+  await prepareVolume({
+    dir: resolve(options.dir),
+    name,
+    founders: validators.map(nameOf),
+    records,
+    keyFile,
+    leavesEmpty: options.leaveEmpty,
+    settings: invitationFile === undefined ? { peers } : {},
+    found: (draft) => foundFrom(options.project, draft, options),
+    join: (draft, key) =>
+      invitationFile === undefined
+        ? joinSiblings(addresses, draft, key, options)
+        : joinInvited(invitationFile, draft, key, options),
+    say: printNote,
+    wait: async (why) => {
+      if (why !== said.why || performance.now() - said.atMs > REMINDER_MS) {
+        said = { why, atMs: performance.now() }
+        printNote(printableLines(why))
+      }
+      await delay(RETRY_MS)
+    }
+  })
+}
+
+async function runReady({ dir }: { dir: string }): Promise<void> {
+  const why = findUnreadiness(await adminRequest(dir, '/v1/status'))
+  if (why !== null) throw new CliError(`the node is not ready: ${why}`)
+}
+
+const dirOption = () => new Option('--dir <dir>', "the node's directory").env('HP_P2P_DIR').makeOptionMandatory()
+
+export function createContainerProgram(): Command {
+  const program = new Command('hp-container').description('Prepare and probe a node in a container.').exitOverride()
+  const prepare = program
+    .command('prepare')
+    .description('Give an empty volume its node, by founding or joining a network. Run it before each `hp-p2p run`.')
+    .addOption(dirOption())
+    .option('--validators <list>', 'host:port of each first validator, with commas between; the first one founds')
+    .option('--project <path>', 'the program with which the network is founded', '/project')
+    .addOption(new Option('--invitation-file <path>', 'join by the invitation in this file').conflicts('validators'))
+    .option('--name <name>', 'which of the validators this is', nameOf(hostname()))
+    .option('--key-file <path>', "the node's secret key, outside its volume", '/key/seckey')
+    .option('--shared <folder>', 'a folder that all validators mount, for their public keys', '/founding')
+    .option('--secrets', 'keep the keys in Secrets of Kubernetes, and only a copy in the key file')
+    .option('--history <extent>', 'ledgers that a new node keeps, as for `hp-p2p new`', readPlainHistory)
+    .addOption(recoveryOption())
+    .addOption(
+      new Option('--leave-empty', 'neither found nor join, so that you can restore').env('HP_CONTAINER_LEAVE_EMPTY')
+    )
+  addGrantOptions(prepare).action(runPrepare)
+  program
+    .command('ready')
+    .description('Succeed if the node serves users and votes, or if the whole network has halted.')
+    .addOption(dirOption())
+    .action(runReady)
+  return program
+}

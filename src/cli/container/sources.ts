@@ -1,0 +1,94 @@
+/** The ways in which an empty volume gets its node: by `new`, or by `join` with a sibling's address or an invitation. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { History } from '../../base/model/history.js'
+import { PACKAGE_DIR } from '../../base/util/package.js'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
+import type { JoinOptions } from '../../node/index.js'
+import { addressesOf, OBSERVER_HISTORY } from '../commands/join.js'
+import { CliError } from '../errors.js'
+import { findInvitation, networkIdIn } from '../operator/invitation-line.js'
+import { loadNode } from '../operator/node-api.js'
+import type { RecoveryOption } from '../operator/recovery-option.js'
+import { decideOnNeeds, type GrantOptions } from '../project/grants.js'
+import { createLogger } from '../terminal/log.js'
+import { printable, printNote } from '../terminal/output.js'
+import type { NodeKey } from './prepare.js'
+
+export interface SourceOptions extends GrantOptions, RecoveryOption {
+  history?: History
+}
+
+export async function foundFrom(project: string, draft: string, options: SourceOptions): Promise<void> {
+  const flags = [
+    ...(options.grant ?? []).map((each) => `--grant=${each}`),
+    ...(options.deny ?? []).map((each) => `--deny=${each}`),
+    ...(options.history === undefined ? [] : [`--history=${options.history}`])
+  ]
+  const words = [join(PACKAGE_DIR, 'dist/cli/bin.cjs'), 'new', draft, `--binary=${project}`, '--closed', ...flags]
+  // Its output describes a key that the node does not keep.
+  const child = spawn(process.execPath, words, { stdio: ['ignore', 'ignore', 'inherit'] })
+  const [code] = await once(child, 'exit')
+  if (code !== 0)
+    throw new CliError(`no network was founded from ${project}: mend that, and start this container again`)
+}
+
+type Way = Pick<JoinOptions, 'address' | 'network' | 'invitation' | 'history'>
+
+/** Tries each way once. The error has a line for each. */
+async function joinByAny(ways: Way[], dir: string, key: NodeKey, options: SourceOptions): Promise<void> {
+  const { prepareJoin } = await loadNode()
+  const failures = new Set<string>()
+  for (const way of ways) {
+    try {
+      const { warnings } = await prepareJoin({
+        ...way,
+        dir,
+        key,
+        recoveries: options.recovery,
+        history: options.history ?? way.history,
+        takesPeersHistory: options.history === undefined,
+        config: {},
+        decide: (settings) => decideOnNeeds(settings, options),
+        log: createLogger('error', process.stderr),
+        signal: new AbortController().signal,
+        onStep: (step) => printNote(printable(step))
+      })
+      for (const warning of warnings) printNote(`warning: ${printable(warning)}`)
+      return
+    } catch (error) {
+      if (error instanceof CliError) throw error
+      failures.add(messageOf(error))
+    }
+  }
+  throw new Error([...failures].join('\n'))
+}
+
+export function joinSiblings(addresses: string[], dir: string, key: NodeKey, options: SourceOptions): Promise<void> {
+  const ways = addresses.map((address): Way => ({ address, network: null, history: 'full' }))
+  return joinByAny(ways, dir, key, options)
+}
+
+/** The file is read anew for each try, so that a corrected Secret takes effect without a restart. */
+export async function joinInvited(file: string, dir: string, key: NodeKey, options: SourceOptions): Promise<void> {
+  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+    throw new Error(`${file} cannot be read (${errorCodeOf(error)}): it must hold a line from \`hp-p2p invite\``)
+  })
+  const invitation = findInvitation(text)
+  if (invitation === null)
+    throw new Error(`${file} holds no whole invitation: copy the line from \`hp-p2p invite\` again`)
+  const isOpen = invitation.expiresMs > Date.now()
+  if (!isOpen && key.isUnused)
+    throw new Error(`the invitation in ${file} has expired: \`hp-p2p invite\` makes a new one`)
+  const known = {
+    network: networkIdIn(invitation),
+    history: invitation.isForObserver ? OBSERVER_HISTORY : ('full' as const)
+  }
+  const addresses = await addressesOf(invitation)
+  const invited = isOpen ? addresses.map((address) => ({ ...known, address, invitation })) : []
+  // A node that the network knows needs only the id and the addresses of an invitation that it has used up.
+  const returning = key.isUnused ? [] : addresses.map((address) => ({ ...known, address }))
+  await joinByAny([...invited, ...returning], dir, key, options)
+}
