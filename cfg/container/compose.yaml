@@ -1,4 +1,4 @@
-# Two nodes with an example contract. In this folder:
+# Two nodes with an example contract. For four validators that run your project, see validators/. In this folder:
 #   docker compose up --build --wait
 #   docker compose exec node2 hp-p2p client ws://127.0.0.1:8080 --send hello
 #   docker compose exec node1 hp-p2p console

@@ -88,6 +88,7 @@ export const AREAS: Area[] = [
       )
     ]
   },
+  { files: ['cfg/container/', 'cfg/kubernetes/'], tests: ['containers'] },
   { files: ['test/chaos/'], tests: ['chaos/', ...words('chaos histories')] }
 ]
 

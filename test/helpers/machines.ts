@@ -27,7 +27,8 @@ export const NEEDS_MACHINES = needs(
 
 const ip = (words: string) => run('/', 'ip', ...words.split(' '))
 
-async function bootstrap(): Promise<string> {
+/** Returns a tree of Debian, which nobody may change. */
+export async function bootstrap(): Promise<string> {
   const tree = `/var/cache/hp-p2p-tests/${SUITE}-${createHash('sha256').update(PACKAGES).digest('hex').slice(0, 8)}`
   if (existsSync(tree)) return tree
   const partial = `${tree}.${process.pid}`

@@ -1,0 +1,83 @@
+# Four validators that run your project. docs/containers.md is the manual. In this folder:
+#   echo PROJECT=/path/to/project > .env
+#   docker compose up --build --wait
+#   docker compose exec node1 hp-p2p status
+name: hp-p2p-validators
+
+x-project: &project
+  type: bind
+  source: ${PROJECT:-../../../examples/echo-node}
+  target: /project
+  read_only: true
+  bind:
+    create_host_path: false
+
+x-node: &node
+  build:
+    context: ../../..
+    dockerfile: cfg/container/Containerfile
+    args:
+      PACKAGES: ${PACKAGES:-}
+  command:
+    - sh
+    - -ec
+    - |
+      hp-container prepare --validators node1:22860,node2:22860,node3:22860,node4:22860 ${PREPARE:-}
+      exec hp-p2p run
+  environment:
+    HP_P2P_CFG_SANDBOX: ${SANDBOX:-auto}
+    HP_P2P_CFG_UPNP: "off"
+    # For metrics and the console.
+    HP_P2P_CFG_ADMINIP: 0.0.0.0
+    HP_P2P_CFG_ADMINPORT: 9860
+  restart: unless-stopped
+  stop_grace_period: 1m
+  # This is for `up --wait` and `ps`. Compose restarts no container for being unhealthy.
+  healthcheck:
+    test: hp-p2p health --ready || exit 1
+    interval: 10s
+    timeout: 15s
+    start_period: 5m
+  cap_drop: [ALL]
+  security_opt:
+    - no-new-privileges
+    # The contract's sandbox needs user namespaces and its own /proc. These options allow that, and weaken the container.
+    # With Podman, replace the last one by `unmask=/proc/*`.
+    - seccomp=unconfined
+    - apparmor=unconfined
+    - systempaths=unconfined
+
+services:
+  node1:
+    <<: *node
+    hostname: node1
+    volumes: ["data1:/data", "key1:/key", "founding:/founding", *project]
+    ports: ["127.0.0.1:8081:8080", "127.0.0.1:9860:9860"]
+  node2:
+    <<: *node
+    hostname: node2
+    volumes: ["data2:/data", "key2:/key", "founding:/founding", *project]
+    ports: ["127.0.0.1:8082:8080"]
+  node3:
+    <<: *node
+    hostname: node3
+    volumes: ["data3:/data", "key3:/key", "founding:/founding", *project]
+    ports: ["127.0.0.1:8083:8080"]
+  node4:
+    <<: *node
+    hostname: node4
+    volumes: ["data4:/data", "key4:/key", "founding:/founding", *project]
+    ports: ["127.0.0.1:8084:8080"]
+
+# A key lies apart from its data, so that a node whose data is lost comes back as the same validator.
+# `founding` holds the public keys of nodes that have not started yet.
+volumes:
+  data1:
+  data2:
+  data3:
+  data4:
+  key1:
+  key2:
+  key3:
+  key4:
+  founding:

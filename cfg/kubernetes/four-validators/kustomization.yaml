@@ -1,0 +1,46 @@
+# Four validators that found a network with the project in their image. docs/containers.md is the manual.
+#   kubectl create namespace hp-p2p
+#   kubectl apply -k .
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: hp-p2p
+resources:
+  - ../base
+components:
+  - ../sandbox
+images:
+  - name: hp-p2p
+    newName: registry.example.org/my-project
+    newTag: "1"
+patches:
+  - patch: |
+      apiVersion: apps/v1
+      kind: StatefulSet
+      metadata:
+        name: hp-p2p
+      spec:
+        replicas: 4
+        template:
+          spec:
+            # The network survives the loss of a machine only if no two validators share it.
+            affinity:
+              podAntiAffinity:
+                preferredDuringSchedulingIgnoredDuringExecution:
+                  - weight: 100
+                    podAffinityTerm:
+                      topologyKey: kubernetes.io/hostname
+                      labelSelector:
+                        matchLabels:
+                          app.kubernetes.io/name: hp-p2p
+            initContainers:
+              - name: prepare
+                args:
+                  - hp-container
+                  - prepare
+                  - --secrets
+                  - --validators
+                  - >-
+                    hp-p2p-0.hp-p2p-peers:22860,
+                    hp-p2p-1.hp-p2p-peers:22860,
+                    hp-p2p-2.hp-p2p-peers:22860,
+                    hp-p2p-3.hp-p2p-peers:22860
