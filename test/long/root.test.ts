@@ -147,6 +147,23 @@ describe('root', NEEDS_USERS, () => {
     expect(machine.takeStarts().sort()).toEqual(expect.arrayContaining([uid, OPERATOR]))
   })
 
+  it('adds integrations to a service, stopped and running, with a header from the operator’s closed home', async () => {
+    const dir = await machine.copyNode('lib/hp-p2p/firm', ACCOUNT)
+    machine.enableService('firm')
+    writeFileSync(machine.at('operator/key.txt'), 'X-Api-Key: a\n', { mode: 0o600 })
+    giveTo(OPERATOR, machine.at('operator/key.txt'))
+    const webhook = ['--webhook', 'http://127.0.0.1:9', '--topic', 'none', '--header', '@key.txt']
+    const add = (name: string) =>
+      machine.run(['integration', 'add', 'firm', name, ...webhook], { isSudo: true, cwd: machine.at('operator') })
+    const results = [await add('erp')]
+    const stop = await machine.startNode(`${NODES}/firm`)
+    results.push(await add('crm'))
+    await stop()
+    for (const { out, err } of results) expect(out, err).toContain('hpt_')
+    const file = `${dir}/cfg/integrations.json`
+    expect([statSync(file).uid, readFileSync(file, 'utf8').match(/x-api-key/g)?.length]).toEqual([ACCOUNT, 2])
+  })
+
   it('reaches a node whose owner cannot use the path, as in the volume of a container', async () => {
     machine.folder('volumes', 0, 0o700)
     const { code, err } = await machine.run(['ledger', 'ls', await machine.copyNode('volumes/node', STRANGER)])
