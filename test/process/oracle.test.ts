@@ -1,4 +1,4 @@
-/** A short piece of `npm run oracle`. The adapter of release 0.7 fails each of these seeds. */
+/** A short piece of `npm run oracle`. */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { ALLOWED } from '../differential/drawn/allowed.js'

@@ -14,8 +14,8 @@ export type Miss = 'broken' | 'time' | 'size'
 export interface Received extends HttpResponse {
   /** The body goes on beyond the `RESPONSE_BYTES_MAX` bytes that were collected. */
   isCut: boolean
-  /** The time of day at which its head arrived. */
-  beganMs?: number
+  /** The times of day at which the request left, and the response's head arrived. */
+  times?: { sentMs: number; headMs: number }
 }
 
 interface Hooks {
@@ -36,13 +36,18 @@ export async function exchange(
   const length = body.length > 0 || !['GET', 'HEAD'].includes(method) ? ['content-length', String(body.length)] : []
   const headers = [...request.headers.flat(), ...length, 'connection', 'close']
   const connection = new Connection(address)
+  const sentMs = Date.now()
   let cancelTimeout = (): void => {}
   const result = await new Promise<Received | Miss>((resolve) => {
     cancelTimeout = setRunningTimeout(() => resolve('time'), timeoutMs)
     const options = { method, path: target, headers, maxHeaderSize: HEAD_BYTES_MAX, createConnection: () => connection }
     // Node.js takes a flat list of headers too, which keeps their order and repetitions.
     const sent = sendRequest(options as object, (response) => {
-      const head = { status: response.statusCode ?? 0, headers: pairUp(response.rawHeaders), beganMs: Date.now() }
+      const head = {
+        status: response.statusCode ?? 0,
+        headers: pairUp(response.rawHeaders),
+        times: { sentMs, headMs: Date.now() }
+      }
       const chunks: Buffer[] = []
       let bytes = 0
       response.on('data', (chunk: Buffer) => {

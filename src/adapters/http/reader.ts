@@ -59,6 +59,8 @@ const COPY_WAIT_MS = 1500
 const SETTLE_MS = 500
 /** The wait after a response may be this long, unless the last one was in vain, or the read's time runs out. */
 const VERDICT_MS = 1500
+/** A later write may have followed the response, which a starved adapter notices late. */
+const PROMPT_MS = 100
 /** The next read waits while one is repeated, so that may take only this share of `timeout`. */
 const REPEAT_SHARE = 0.3
 /** A look at the copy that is younger than this serves the next read too. */
@@ -261,8 +263,9 @@ export class ReadServer {
     this.#wasBusy = facts.isBusy === true
     if (facts.isBusy && !isExcepted && this.#isNews(STAYS_BUSY)) console.error(`[adapter] ${STAYS_BUSY}`)
     // On a slow machine, a timer may have run out before the look for it.
-    const hasSavedLate = () =>
-      new FileChanges(this.#copy.dir).findDataSince(BigInt(response.beganMs ?? Date.now()) * 1_000_000n) !== null
+    const { sentMs = Date.now(), headMs = Date.now() } = response.times ?? {}
+    const lateNs = BigInt(Math.min(headMs, sentMs + PROMPT_MS)) * 1_000_000n
+    const hasSavedLate = () => new FileChanges(this.#copy.dir).findDataSince(lateNs) !== null
     return { facts, verdict, late: verdict.needsLedger && (awaitsTimer || hasSavedLate()) ? [SAVES_LATE] : [] }
   }
 
