@@ -6,11 +6,12 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   attack: () =>
     /--on[ =]requests\b/.test(process.argv.join(' ')) ? import('./bad-requests.js') : import('./attack.js'),
   bank: () => import('./bank/index.js'),
-  chart: () => import('./bank/draw.js'),
+  drift: () => import('./bank/drift.js'),
   events: () => import('./events.js'),
   idle: () => import('./idle.js'),
   load: () => import('./load/index.js'),
   memory: () => import('./memory.js'),
+  publish: () => import('./bank/publish.js'),
   rival: () => import('./rival/index.js'),
   scale: () => import('./scale.js'),
   slow: () => import('./slow.js'),

@@ -132,14 +132,16 @@ async function hang(): Promise<void> {
         seats.push({ network, player })
       })
     }
-    const turns = await contest.play(seats, { ms: 0, rounds })
+    const turns = await contest.play(seats, 0, rounds)
     console.log(`hang: the receiver has left ${calls} calls unanswered`)
     for (const [label, unit, digits] of [
       ['rate', 'transfers a second', 0],
       ['cpu', 'ms of CPU for each', 3]
     ] as const) {
       const of = (name: string) => (turns.get(name) ?? []).map((turn) => turn[label] as Reading)
-      const { value, low, high } = compare(of('hanging'), of('none'))
+      // Each network starts once, so this interval is only over the rounds.
+      const byRound = (name: string) => of(name).map((reading) => figureOf([reading]))
+      const { value, low, high } = compare(byRound('hanging'), byRound('none'))
       const [beside, without] = ['hanging', 'none'].map((name) => figureOf(of(name)).toFixed(digits))
       console.log(
         `  ${unit}: ${beside} beside it, ${without} without; ratio ${value.toFixed(2)} (${low.toFixed(2)} to ${high.toFixed(2)})`

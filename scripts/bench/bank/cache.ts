@@ -28,10 +28,13 @@ function run(program: string, args: string[], options: { cwd?: string; env?: Nod
 export class Cache {
   constructor(readonly dir: string) {}
 
+  /** Its manual recommends the tag `nodebug` for production: debug messages cost time even if they are not logged. */
   cometbft(): string {
-    return this.#obtain(`cometbft-${COMETBFT_VERSION}`, 'cometbft', (dir) => {
+    return this.#obtain(`cometbft-${COMETBFT_VERSION}-nodebug`, 'cometbft', (dir) => {
       const env = { ...process.env, GOBIN: dir }
-      run('go', ['install', `github.com/cometbft/cometbft/cmd/cometbft@${COMETBFT_VERSION}`], { env })
+      run('go', ['install', '-tags', 'nodebug', `github.com/cometbft/cometbft/cmd/cometbft@${COMETBFT_VERSION}`], {
+        env
+      })
     })
   }
 

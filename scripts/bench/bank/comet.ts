@@ -1,4 +1,4 @@
-/** The bank on CometBFT. Its application is the Go program in abci/. */
+/** The bank on CometBFT. Its application is the Go program in abci/, and its users sign every transaction. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -14,20 +14,14 @@ export interface CometBankOptions {
   binary: string
   program: string
   accounts: number
-  /** Users sign each transaction, and each node's application verifies it. */
-  isSigned: boolean
+  window: number
 }
 
 /** Starts a node's application, which ends with the site. */
-async function startApplication(
-  { program, isSigned }: CometBankOptions,
-  home: string,
-  site: Site
-): Promise<Application> {
+async function startApplication(program: string, home: string, site: Site): Promise<Application> {
   const { fail, ended } = site
   const socket = join(home, 'bank.sock')
-  const args = [home, socket, isSigned ? 'signed' : 'unsigned']
-  const child = spawn(program, args, { detached: true, stdio: ['pipe', 'pipe', 'inherit'], signal: ended })
+  const child = spawn(program, [home, socket], { detached: true, stdio: ['pipe', 'pipe', 'inherit'], signal: ended })
   child.on('error', fail).on('exit', () => fail(new Error(`the application in ${home} has ended`)))
   await once(child.stdout, 'data', { signal: ended })
   return { address: `unix://${socket}`, child }
@@ -49,14 +43,14 @@ function sign(command: string, user: number): Buffer {
 }
 
 export async function createCometBank(site: Site, options: CometBankOptions): Promise<Cluster> {
-  const { binary, accounts, isSigned } = options
-  const transactionOf = (command: string, user = 0) => (isSigned ? sign(numbered(command), user) : numbered(command))
+  const { binary, program, accounts, window } = options
+  const transactionOf = (command: string, user = 0) => sign(numbered(command), user)
   const tellerOf = (caller: Caller): Teller => ({
     request: async (command) => JSON.parse(await caller.commit(transactionOf(command))),
     read: async (command) => JSON.parse(await caller.ask(command))
   })
   const { addressOf, ...network } = await createCometNetwork(site, binary, (home) =>
-    startApplication(options, home, site)
+    startApplication(program, home, site)
   )
   const books = new Books(accounts)
   let opened: Promise<void> | undefined
@@ -73,15 +67,19 @@ export async function createCometBank(site: Site, options: CometBankOptions): Pr
     const teller = tellerOf(caller)
     return userOf(() => books[action](teller), caller.close, site)
   }
-  const nextTransfer = (user: number) => {
-    const { command, book } = books.drawTransfer()
-    return { bytes: transactionOf(command, user), onExecuted: book }
+  const nextTransfers = (user: number, count: number) => {
+    const transfers = Array.from({ length: count }, () => books.drawTransfer())
+    const onExecuted = (): void => {
+      for (const { book } of transfers) book()
+    }
+    return { bytes: transactionOf(transfers.map(({ command }) => command).join('\n'), user), onExecuted }
   }
   return {
     ...network,
+    window,
     connect,
-    connectCrowd: (count) => connectCrowd(addressOf(0), site, count, nextTransfer),
-    connectHttpCrowd: (count) => connectHttpCrowd(addressOf, site, count, nextTransfer),
+    connectCrowd: (count) => connectCrowd(addressOf(0), site, count, nextTransfers),
+    connectHttpCrowd: (count) => connectHttpCrowd(addressOf, site, count, nextTransfers),
     connectReader: () => connect(0, 'read'),
     audit: () => books.audit({ request: clerk }, PAGES_AT_ONCE)
   }

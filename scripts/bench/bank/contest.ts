@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Cluster, System } from '../rival/cluster.js'
 import { Loads } from '../rival/loads.js'
-import { orderOf, type Reading, ROUNDS_MIN } from './statistics.js'
+import { orderOf, type Reading } from './statistics.js'
 
 /** A network that needs longer to start, or for a turn, is stuck. */
 const STEP_MAX_MS = 300_000
@@ -40,12 +40,6 @@ export interface Seat {
   player: Player
 }
 
-/** Rounds go on for so long, and until there are so many. */
-export interface Length {
-  ms: number
-  rounds?: number
-}
-
 function signalAll({ cluster }: Network, signal: 'SIGSTOP' | 'SIGCONT'): void {
   for (const pid of cluster.pids()) process.kill(pid, signal)
 }
@@ -57,12 +51,16 @@ export class Contest {
   /** The nodes' helpers must outlive the nodes, which would otherwise report their loss. */
   readonly #over = new AbortController()
   readonly #dirs: string[] = []
+  #rounds: number
 
+  /** @param firstRound lets each start have other seeds */
   constructor(
     readonly size: number,
     readonly delayMs: number | undefined,
-    interrupted: AbortSignal
+    interrupted: AbortSignal,
+    firstRound = 0
   ) {
+    this.#rounds = firstRound
     this.#signal = AbortSignal.any([this.#failure.signal, interrupted])
     // Each proxy and application of each network listens to it.
     setMaxListeners(0, this.#over.signal)
@@ -83,7 +81,8 @@ export class Contest {
     const dir = await mkdtemp(join(tmpdir(), 'hp-p2p-bank-'))
     this.#dirs.push(dir)
     const fail = (error: Error): void => this.#fail(name, error)
-    const cluster = await system({ dir, size: this.size, delayMs: this.delayMs, ended: this.#over.signal, fail })
+    const { size, delayMs } = this
+    const cluster = await system({ dir, size, delayMs, isFrozen: true, ended: this.#over.signal, fail })
     const network = { name, cluster, loads: new Loads(cluster, this.#signal) }
     this.#networks.push(network)
     await this.run(network, async () => {
@@ -117,14 +116,15 @@ export class Contest {
     }
   }
 
-  /** Plays whole rounds, from round 1. @returns each network's turns, by its name */
-  async play(seats: readonly Seat[], { ms, rounds = ROUNDS_MIN }: Length): Promise<Map<string, Turn[]>> {
+  /** Plays the number of whole rounds that comes closest to `ms`, and at least `roundsMin`. @returns each network's turns, by its name */
+  async play(seats: readonly Seat[], ms: number, roundsMin = 1): Promise<Map<string, Turn[]>> {
     const turns = new Map(seats.map(({ network }) => [network.name, [] as Turn[]]))
-    const endMs = performance.now() + ms
-    for (let round = 1; round <= rounds || performance.now() < endMs; round++) {
+    const startMs = performance.now()
+    for (let rounds = 1; ; rounds++) {
+      const round = this.#rounds++
       for (const seat of orderOf(seats, round)) turns.get(seat.network.name)?.push(await this.takeTurn(seat, round))
+      if (rounds >= roundsMin && (performance.now() - startMs) * (1 + 0.5 / rounds) >= ms) return turns
     }
-    return turns
   }
 
   takeTurn({ network, player }: Seat, round: number): Promise<Turn> {

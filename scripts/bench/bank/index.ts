@@ -1,7 +1,8 @@
 /** `npm run bench bank` compares a bank on two builds and on CometBFT. The method is in docs/development/benchmarks.md. */
-import { appendFileSync, writeFileSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { appendFileSync, readdirSync, readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
-import { cpus, homedir } from 'node:os'
+import { availableParallelism, cpus, homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
 import { parseOptions, readCount, refuse } from '../../options.js'
@@ -12,83 +13,97 @@ import { SPARING_NODES_MIN } from '../rival/turn.js'
 import { Cache } from './cache.js'
 import { createBankCluster } from './cluster.js'
 import { createCometBank } from './comet.js'
-import { Contest, type Network } from './contest.js'
-import { Heater } from './heater.js'
-import { formatHead, formatRow, formatWarmth, SUBJECT } from './report.js'
-import { formatResults, resultsOf } from './results.js'
-import { RIVALS, type Rival, ROWS, type Row, type RowName, type Scene } from './rows.js'
+import { formatReport } from './report.js'
+import {
+  BEFORE,
+  CONTROL,
+  figuresOf,
+  findDifference,
+  formatStart,
+  parseStarts,
+  type Setup,
+  STARTS_MIN,
+  type Start,
+  SUBJECT
+} from './results.js'
+import { MAIN_ROWS, RIVALS, type Rival, ROW_NAMES, type RowName, rowOf, type Scene } from './rows.js'
+import { measureStart, type Plan } from './start.js'
 
-const ROW_NAMES = Object.keys(ROWS) as RowName[]
 const LIBRARIES = ['node', 'go', 'python'] as const
-/** A network with delay answers users for so long before its pings are checked, so that all its nodes have met. */
-const MEETING_MS = 4000
-const HAS_NODE_SQLITE = isBuiltin('node:sqlite')
-const LACKS_NODE_SQLITE = 'the row sqlite-200mb-node needs Node.js 22.15 or later'
+/** A run ends once so many of its starts have failed. */
+const FAILURES_MAX = 3
 
 const USAGE = `usage: npm run bench bank -- [options]
   --this DIR      the built copy that is compared with all others (default: this one)
   --before DIR    another built copy, such as the last release
+  --control       also runs a second network of the compared copy, whose ratios should be 1
   --rivals LIST   of ${RIVALS.join()}, or none (default: one or two, by row)
   --rows LIST     of ${ROW_NAMES.join()}
-                  (default: all but the last two; sqlite-200mb-node only if this Node.js has node:sqlite)
-  --seconds N     the time for each row's rounds; four times as long halves an interval (default: 25 to 240, by row)
-  --scale X       multiplies that time (default: 1)
-  --warm-up N     the most seconds for which one load warms a contender whose rate still rises (default: 40)
+                  (default: the README's, ${MAIN_ROWS.join()})
+  --starts N      fresh starts of every network; one gives no interval (default: ${STARTS_MIN})
+  --save FILE     adds each start to this file as soon as it ends; the starts that are there count
+  --scale X       multiplies the time of the turns that count (default: 1)
+  --warm-up X     multiplies the time of the turns before those (default: 1)
   --nodes N       validators, except in the rows that name their number (default: 4)
   --delay MS      between the nodes in the rows with delay, each way (default: 25)
   --library NAME  of the bank on ledger.state: ${LIBRARIES.join()} (default: node)
   --accounts N    of the bank on ledger.state, and of CometBFT's bank (default: 100000)
-  --window N      transfers that each of hp-p2p's 50 users keeps under way (default: 64)
+  --window N      transfers that each of a bank's 50 users keeps under way (default: 64)
   --users N       in the rows crowd and http, where each has one transfer under way (default: 800)
-  --cache DIR     keeps the rivals' programs and the filled databases (default: ~/.cache/hp-p2p-bench)
-  --save FILE     writes each row's figures there as soon as it ends, also for npm run bench chart`
+  --cache DIR     keeps the rivals' programs and the filled databases (default: ~/.cache/hp-p2p-bench)`
+
+/** The options that change what is measured. */
+const METHOD = {
+  scale: { type: 'string', default: '1' },
+  'warm-up': { type: 'string', default: '1' },
+  nodes: { type: 'string', default: '4' },
+  delay: { type: 'string', default: '25' },
+  library: { type: 'string', default: 'node' },
+  accounts: { type: 'string', default: '100000' },
+  window: { type: 'string', default: '64' },
+  users: { type: 'string', default: '800' }
+} as const
 
 const { values } = parseOptions(USAGE, {
   args: process.argv.slice(3),
   options: {
+    ...METHOD,
     this: { type: 'string', default: PACKAGE_DIR },
     before: { type: 'string' },
+    control: { type: 'boolean' },
     rivals: { type: 'string' },
     rows: { type: 'string' },
-    seconds: { type: 'string' },
-    scale: { type: 'string', default: '1' },
-    'warm-up': { type: 'string', default: '40' },
-    nodes: { type: 'string', default: '4' },
-    delay: { type: 'string', default: '25' },
-    library: { type: 'string', default: 'node' },
-    accounts: { type: 'string', default: '100000' },
-    window: { type: 'string', default: '64' },
-    users: { type: 'string', default: '800' },
+    starts: { type: 'string', default: String(STARTS_MIN) },
     cache: { type: 'string', default: join(homedir(), '.cache/hp-p2p-bench') },
     save: { type: 'string' }
   }
 })
 
-const rowOf = (name: RowName): Row => ROWS[name]
-const chosen = readList('rows', values.rows, ROW_NAMES)
-const isUsual = ({ hasOneDown, isOnNodeSqlite }: Scene): boolean => !hasOneDown && (HAS_NODE_SQLITE || !isOnNodeSqlite)
-const rows = ROW_NAMES.filter((name) => chosen?.includes(name) ?? isUsual(rowOf(name).scene))
+const chosen = readList('rows', values.rows, ROW_NAMES) ?? MAIN_ROWS
+const rows = ROW_NAMES.filter((name) => chosen.includes(name))
 const builds = new Map([[SUBJECT, readBuild('this', values.this)]])
-if (values.before !== undefined) builds.set('before', readBuild('before', values.before))
+if (values.before !== undefined) builds.set(BEFORE, readBuild('before', values.before))
+if (values.control) builds.set(CONTROL, readBuild('this', values.this))
 const chosenRivals = values.rivals === 'none' ? [] : readList('rivals', values.rivals, RIVALS)
-const rivalsOf = ({ rivals }: Row): readonly Rival[] => (rivals.length === 0 ? [] : (chosenRivals ?? rivals))
-const columns = [...builds.keys(), ...RIVALS.filter((rival) => rows.some((it) => rivalsOf(rowOf(it)).includes(rival)))]
-const scale = readScale(values.scale)
-const warmUpSeconds = readCount(values['warm-up'], 'warm-up', 1)
-const seconds = values.seconds === undefined ? undefined : readCount(values.seconds, 'seconds')
+const wantedStarts = readCount(values.starts, 'starts', 1)
 const losesNode = rows.some((name) => name === 'start' || rowOf(name).scene.hasOneDown)
-const size = readCount(values.nodes, 'nodes', losesNode ? SPARING_NODES_MIN : 1)
-const delayMs = readCount(values.delay, 'delay', 1)
 const library = LIBRARIES.find((name) => name === values.library) ?? refuse(`--library takes ${LIBRARIES.join()}`)
 const accounts = readCount(values.accounts, 'accounts', 1)
 const window = readCount(values.window, 'window', 1)
-const users = readCount(values.users, 'users', 1)
 const cache = new Cache(resolve(values.cache))
+const method = {
+  size: readCount(values.nodes, 'nodes', losesNode ? SPARING_NODES_MIN : 1),
+  delayMs: readCount(values.delay, 'delay', 1),
+  users: readCount(values.users, 'users', 1),
+  scale: readScale(values.scale),
+  warmUpScale: readScale(values['warm-up'], 'warm-up')
+}
 
 function ownSystem(packageDir: string, { sqliteAccounts, isOnNodeSqlite }: Scene): System {
   if (sqliteAccounts === undefined)
     return (site) => createBankCluster(site, { name: library, accounts, window, packageDir })
-  if (isOnNodeSqlite && !HAS_NODE_SQLITE) throw new Error(LACKS_NODE_SQLITE)
+  if (isOnNodeSqlite && !isBuiltin('node:sqlite'))
+    throw new Error('the row sqlite-200mb-node needs Node.js 22.15 or later')
   const name = isOnNodeSqlite ? 'node-sqlite' : 'sqlite'
   const database = cache.database(sqliteAccounts)
   return (site) => createBankCluster(site, { name, accounts: sqliteAccounts, window, packageDir, database })
@@ -98,90 +113,88 @@ function rivalSystem(name: Rival): System {
   const binary = cache.cometbft()
   if (name === 'cometbft') return (site) => createCometCluster(site, binary, 'persistent_kvstore')
   const program = cache.application()
-  return (site) => createCometBank(site, { binary, program, accounts, isSigned: name === 'comet-signed' })
+  return (site) => createCometBank(site, { binary, program, accounts, window })
 }
 
 /** The contenders of a row, by their names. */
-function systemsOf(row: Row): Map<string, System> {
-  const { scene, alsoAccounts } = row
+function systemsOf(row: RowName): Map<string, System> {
+  const { scene, rivals } = rowOf(row)
   const systems = new Map<string, System>()
   for (const [name, dir] of builds) systems.set(name, ownSystem(dir, scene))
-  if (alsoAccounts !== undefined) {
-    const name = `${SUBJECT} with ${alsoAccounts.toLocaleString('en-US')} accounts`
-    systems.set(name, ownSystem(builds.get(SUBJECT) as string, { ...scene, sqliteAccounts: alsoAccounts }))
-  }
-  for (const name of rivalsOf(row)) systems.set(name, rivalSystem(name))
+  for (const name of rivals.length === 0 ? [] : (chosenRivals ?? rivals)) systems.set(name, rivalSystem(name))
   return systems
 }
 
-async function prepare({ cluster, loads }: Network, { isDelayed, hasOneDown }: Scene): Promise<void> {
-  if (isDelayed) {
-    for (let node = 0; node < cluster.size; node++) {
-      const user = await cluster.connect(node)
-      await loads.oneByOne(user, MEETING_MS / cluster.size)
-      user.close()
-    }
-    await cluster.checkDelay?.()
-  }
-  if (hasOneDown) await cluster.kill(cluster.size - 1)
+function describeBuild(dir: string): Setup['builds'][string] {
+  const hash = createHash('sha256')
+  const files = readdirSync(join(dir, 'dist'), { recursive: true, encoding: 'utf8' })
+  for (const file of files.filter((name) => /\.[cm]?js$/.test(name)).sort())
+    hash.update(readFileSync(join(dir, 'dist', file)))
+  const { version } = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8')) as { version: string }
+  return { version, digest: hash.digest('hex').slice(0, 12) }
 }
 
-const tell = (name: RowName, step: string): void => console.error(`${process.uptime().toFixed(0)} s, ${name}: ${step}`)
+const setup: Setup = {
+  machine: `${availableParallelism()} cores (${cpus()[0]?.model.trim()})`,
+  node: process.version,
+  builds: Object.fromEntries([...builds].map(([name, dir]) => [name, describeBuild(dir)])),
+  options: (Object.keys(METHOD) as (keyof typeof METHOD)[])
+    .filter((name) => values[name] !== METHOD[name].default)
+    .map((name) => `--${name} ${values[name]}`)
+    .join(' ')
+}
 
-/**
- * Prints and saves each row once the books of all its networks have been checked.
- *
- * @returns the rows behind one that has failed, which need new networks
- */
-async function measureScene(scene: Scene, names: RowName[], interrupted: AbortSignal): Promise<RowName[]> {
-  const contest = new Contest(scene.size ?? size, scene.isDelayed ? delayMs : undefined, interrupted)
-  const heater = new Heater(contest, users, warmUpSeconds)
-  const entered = new Map<string, Network>()
-  const left = [...names]
+/** Creates the file if it is missing, so that a wrong path shows at once. */
+function readSaved(path: string): Start[] {
+  const saved = parseStarts(readFileSync(path, { encoding: 'utf8', flag: 'a+' }))
+  const difference = findDifference(saved[0]?.setup ?? setup, setup)
+  if (difference === null) return saved
+  throw new Error(`the starts in ${path} differ from this run in their ${difference}: delete the file, or name another`)
+}
+
+function prepareRun() {
   try {
-    for (const name of names) {
-      const row = rowOf(name)
-      const networks: Network[] = []
-      for (const [contender, system] of systemsOf(row)) {
-        if (!entered.has(contender)) tell(name, `starting ${contender}`)
-        const network = entered.get(contender) ?? (await contest.enter(contender, system, (it) => prepare(it, scene)))
-        entered.set(contender, network)
-        networks.push(network)
-      }
-      if (row.warmUp !== undefined) tell(name, 'warming up')
-      const { seats, warmths } = await heater.seat(row, networks)
-      tell(name, 'taking turns')
-      const ms = 1000 * scale * (seconds ?? row.seconds)
-      const turns = await contest.play(seats, row.rounds === undefined ? { ms } : { ms: 0, rounds: row.rounds })
-      await contest.leave(seats)
-      for (const network of networks) await contest.run(network, async () => network.cluster.audit?.())
-      console.log(formatRow(row.title, columns, turns))
-      if (warmths.size > 0) console.log(formatWarmth(columns, warmths))
-      if (values.save !== undefined) appendFileSync(values.save, formatResults(resultsOf(name, turns, warmths)))
-      left.shift()
-    }
+    // A missing Go or Python should end the run now, and not in its middle.
+    const systems = rows.map((name) => [name, systemsOf(name)] as const)
+    return { systems, starts: values.save === undefined ? [] : readSaved(values.save) }
   } catch (error) {
-    console.error(`no figures for ${left.shift()}: ${(error as Error).message}`)
-    process.exitCode = 1
-  } finally {
-    await contest.close()
+    return refuse((error as Error).message)
   }
-  return left
 }
 
-try {
-  // A missing Go or Python should end the run now, and not in its middle.
-  for (const name of rows) systemsOf(rowOf(name))
-  if (values.save !== undefined) writeFileSync(values.save, '')
-} catch (error) {
-  refuse((error as Error).message)
-}
+const { systems, starts } = prepareRun()
 const interrupted = prepareProcess()
-console.log(
-  `${cpus().length} cores (${cpus()[0]?.model}), Node.js ${process.version}; ${process.argv.slice(2).join(' ')}`
-)
-console.log(`A cell has a ratio, [its 95 % confidence interval], and (the other's figure).\n\n${formatHead(columns)}`)
-for (const scene of new Set(rows.map((name) => rowOf(name).scene))) {
-  let names = rows.filter((name) => rowOf(name).scene === scene)
-  while (names.length > 0 && !interrupted.aborted) names = await measureScene(scene, names, interrupted)
+let failures = 0
+
+/** A failure is saved too, because figures that rest only on the starts that went well must say so. */
+async function addStart(plan: Plan): Promise<void> {
+  const startMs = performance.now()
+  const outcome = await measureStart(plan, starts.length).then(
+    (measured) => ({ rows: measured }),
+    (error: Error) => ({ rows: {}, failure: error.message })
+  )
+  if ('failure' in outcome) {
+    plan.tell(`no figures: ${outcome.failure}`)
+    if (interrupted.aborted) return
+    failures++
+  }
+  const start = { setup, seconds: (performance.now() - startMs) / 1000, ...outcome }
+  if (values.save !== undefined) appendFileSync(values.save, formatStart(start))
+  plan.tell(`ended after ${start.seconds.toFixed(0)} s`)
+  if (!('failure' in outcome)) console.error(formatReport([start]))
+  starts.push(start)
 }
+
+const lacksStarts = (row: RowName): boolean => figuresOf(starts, row).length < wantedStarts
+const tell = (step: string): void =>
+  console.error(`${process.uptime().toFixed(0)} s, start ${starts.length + 1}: ${step}`)
+
+for (const scene of new Set(rows.map((name) => rowOf(name).scene))) {
+  const ofScene = new Map(systems.filter(([name]) => rowOf(name).scene === scene))
+  while ([...ofScene.keys()].some(lacksStarts) && failures < FAILURES_MAX && !interrupted.aborted)
+    await addStart({ ...method, scene, rows: ofScene, interrupted, tell })
+}
+console.log(`${setup.machine}, Node.js ${setup.node}; ${process.argv.slice(2).join(' ')}`)
+console.log(`A cell has a ratio, [its 95 % confidence interval over the starts], and (the other's figure).\n`)
+console.log(formatReport(starts))
+if (failures > 0 || rows.some(lacksStarts)) process.exitCode = 1

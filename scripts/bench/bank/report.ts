@@ -1,58 +1,47 @@
-/** Turns the turns of a row into lines of a Markdown table. */
-import type { Turn } from './contest.js'
-import { compare, figureOf, type Reading } from './statistics.js'
-import type { Warmth } from './warm-up.js'
-
-/** The contender that every other is compared with. */
-export const SUBJECT = 'this'
+/** Writes figures and ratios as text, and all that a run has measured as a table in Markdown. */
+import { figuresOf, rowsOf, type Start, SUBJECT, summarise } from './results.js'
+import { type RowName, rowOf } from './rows.js'
+import type { Ratio } from './statistics.js'
 
 export const formatFigure = (value: number): string => value.toLocaleString('en-US', { maximumSignificantDigits: 3 })
 
-const formatLine = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`
-
-export function formatHead(names: readonly string[]): string {
-  const head = [
-    `Row, on Node.js ${process.version}`,
-    'Rounds',
-    ...names.map((name) => (name === SUBJECT ? name : `${SUBJECT} / ${name}`))
-  ]
-  return [head, head.map(() => '---')].map(formatLine).join('\n')
+export function formatWithUnit(row: RowName, value: number): string {
+  const { unit } = rowOf(row)
+  return unit === undefined ? formatFigure(value) : `${formatFigure(value)} ${unit}`
 }
 
-/** The turns' values of one figure. The default is the row's main figure, which is the first. */
-export const readingsOf = (turns: readonly Turn[], index = 0): Reading[] =>
-  turns.flatMap((turn) => Object.values(turn)[index] ?? [])
-
-/**
- * One line for each figure. A cell has the subject's ratio to that contender, its interval, and the contender's own
- * figure. A contender that is not among `names` gets a line of its own for the main figure.
- */
-export function formatRow(title: string, names: readonly string[], turns: ReadonlyMap<string, Turn[]>): string {
-  const own = turns.get(SUBJECT) ?? []
-  const formatCell = (name: string, index: number): string => {
-    if (!turns.has(name)) return ''
-    const other = readingsOf(turns.get(name) ?? [], index)
-    const figure = formatFigure(figureOf(other))
-    if (name === SUBJECT) return figure
-    const { value, low, high } = compare(readingsOf(own, index), other)
-    return `${value.toFixed(2)} [${low.toFixed(2)}, ${high.toFixed(2)}] (${figure})`
-  }
-  const lines = Object.keys(own[0] ?? {}).map((label, index) => [
-    ...(index === 0 ? [`**${title}**, ${label}`, String(own.length)] : [label, '']),
-    ...names.map((name) => formatCell(name, index))
-  ])
-  for (const extra of turns.keys()) {
-    if (names.includes(extra)) continue
-    lines.push([`${SUBJECT} / ${extra}`, '', ...names.map((name) => (name === SUBJECT ? formatCell(extra, 0) : ''))])
-  }
-  return lines.map(formatLine).join('\n')
+/** Rounds an interval outwards, so that it includes 1 in print whenever it does in truth. */
+export function rounded({ value, low, high }: Ratio): Ratio {
+  const slack = 1e-9
+  return { value, low: Math.floor(100 * low + slack) / 100, high: Math.ceil(100 * high - slack) / 100 }
 }
 
-/** The line that says how long each contender was warmed, and whose rate had not settled by then. */
-export function formatWarmth(names: readonly string[], warmths: ReadonlyMap<string, Warmth>): string {
-  const cells = names.map((name) => {
-    const warmth = warmths.get(name)
-    return warmth === undefined ? '' : `${warmth.seconds.toFixed(0)}${warmth.isSteady ? '' : ', not steady'}`
+export function formatRatio(ratio: Ratio): string {
+  const { value, low, high } = rounded(ratio)
+  return Number.isFinite(high) ? `${value.toFixed(2)} [${low.toFixed(2)}, ${high.toFixed(2)}]` : value.toFixed(2)
+}
+
+export function formatTable(head: readonly string[], lines: readonly (readonly string[])[]): string {
+  const formatLine = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`.replaceAll('  ', ' ')
+  return [formatLine(head), `|${'---|'.repeat(head.length)}`, ...lines.map(formatLine)].join('\n')
+}
+
+/** One line for each figure. A cell has the subject's ratio to that contender, its interval, and the contender's figure. */
+export function formatReport(starts: readonly Start[]): string {
+  const rows = rowsOf(starts)
+  const names = new Set(rows.flatMap((row) => figuresOf(starts, row).flatMap((figures) => Object.keys(figures))))
+  names.delete(SUBJECT)
+  const lines = rows.flatMap((row) => {
+    const all = figuresOf(starts, row)
+    return Object.keys(all[0]?.[SUBJECT] ?? {}).map((label, index) => {
+      const cells = [SUBJECT, ...names].map((name) => {
+        const summary = summarise(starts, row, name, label)
+        if (summary === undefined) return ''
+        const figure = formatFigure(summary.value)
+        return name === SUBJECT ? figure : `${formatRatio(summary.ratio)} (${figure})`
+      })
+      return [...(index === 0 ? [`**${row}**, ${label}`, String(all.length)] : [label, '']), ...cells]
+    })
   })
-  return formatLine(['warm-up, s', '', ...cells])
+  return formatTable(['Row', 'Starts', SUBJECT, ...[...names].map((name) => `${SUBJECT} / ${name}`)], lines)
 }

@@ -1,52 +1,91 @@
-/** The lines of the file that `--save` writes. */
-import type { Turn } from './contest.js'
-import { readingsOf, SUBJECT } from './report.js'
-import type { RowName } from './rows.js'
-import { compare, figureOf, type Ratio } from './statistics.js'
-import type { Warmth } from './warm-up.js'
+/** The file that `--save` writes: one line of JSON for each start. Tables and the chart are computed from it alone. */
+import { ROW_NAMES, type RowName } from './rows.js'
+import { compare, geometricMean, type Ratio } from './statistics.js'
 
-/** The main figure of one contender in one row, which is all that the chart needs. */
-export interface Result {
-  row: RowName
-  system: string
-  value: number
-}
+/** The contender that every other is compared with. */
+export const SUBJECT = 'this'
+/** Another release. */
+export const BEFORE = 'before'
+/** The subject once more. Its ratio shows what chance alone does. */
+export const CONTROL = 'copy'
 
-export interface FullResult extends Result {
+/** A published row rests on at least so many starts. */
+export const STARTS_MIN = 5
+
+/** What must be the same in all starts of a file. */
+export interface Setup {
+  machine: string
   /** The version of Node.js that ran our nodes and all users. */
   node: string
-  rounds: number
-  warmUp: Warmth | undefined
-  /** By their labels. The ratio is the subject's figure divided by this one. */
-  figures: Record<string, { value: number; ratio: Ratio | undefined }>
+  /** By contender. The digest covers the built files. */
+  builds: Record<string, { version: string; digest: string }>
+  /** The options that change what is measured, where they differ from their defaults. */
+  options: string
 }
 
-export function resultsOf(
-  row: RowName,
-  turns: ReadonlyMap<string, Turn[]>,
-  warmths: ReadonlyMap<string, Warmth>
-): FullResult[] {
-  const subject = turns.get(SUBJECT) ?? []
-  return [...turns].map(([system, own]) => {
-    const figures = Object.keys(own[0] ?? {}).map((label, index) => {
-      const readings = readingsOf(own, index)
-      const ratio = system === SUBJECT ? undefined : compare(readingsOf(subject, index), readings)
-      return [label, { value: figureOf(readings), ratio }] as const
-    })
-    return {
-      row,
-      system,
-      value: figureOf(readingsOf(own)),
-      node: process.version,
-      rounds: own.length,
-      warmUp: warmths.get(system),
-      figures: Object.fromEntries(figures)
-    }
-  })
+/** By contender, and then by label. The main figure comes first. */
+export type Figures = Record<string, Record<string, number>>
+
+export interface Start {
+  setup: Setup
+  seconds: number
+  /** Is empty if the start has failed. */
+  rows: Partial<Record<RowName, Figures>>
+  failure?: string
 }
 
 const shorten = (_: string, value: unknown): unknown =>
   typeof value === 'number' ? Number(value.toPrecision(4)) : value
 
-export const formatResults = (results: readonly FullResult[]): string =>
-  results.map((result) => `${JSON.stringify(result, shorten)}\n`).join('')
+export const formatStart = (start: Start): string => `${JSON.stringify(start, shorten)}\n`
+
+/** Says in what two setups differ, or returns null. */
+export function findDifference(first: Setup, second: Setup): string | null {
+  const parts = ['machine', 'node', 'builds', 'options'] as const
+  return parts.find((part) => JSON.stringify(first[part]) !== JSON.stringify(second[part])) ?? null
+}
+
+/** @throws Error for a line that is no start, and for starts that do not belong together */
+export function parseStarts(text: string): Start[] {
+  const starts: Start[] = []
+  for (const [index, line] of text.split('\n').entries()) {
+    if (line.trim() === '') continue
+    const start = (
+      line.startsWith('{"setup":') && line.trimEnd().endsWith('}') ? JSON.parse(line) : null
+    ) as Start | null
+    if (start === null) throw new Error(`line ${index + 1} is no whole start: remove it`)
+    const difference = findDifference((starts[0] ?? start).setup, start.setup)
+    if (difference !== null) throw new Error(`line ${index + 1} differs from the first in its ${difference}`)
+    starts.push(start)
+  }
+  return starts
+}
+
+export const figuresOf = (starts: readonly Start[], row: RowName): Figures[] =>
+  starts.map(({ rows }) => rows[row]).filter((figures) => figures !== undefined)
+
+export const rowsOf = (starts: readonly Start[]): RowName[] =>
+  ROW_NAMES.filter((row) => figuresOf(starts, row).length > 0)
+
+/** One figure of one contender, over the starts in which it took part. */
+export interface Summary {
+  starts: number
+  value: number
+  /** The subject's figure divided by this one. */
+  ratio: Ratio
+}
+
+/** Returns nothing if the contender has no figure in this row. The default label is that of the main figure. */
+export function summarise(
+  starts: readonly Start[],
+  row: RowName,
+  contender: string,
+  label?: string
+): Summary | undefined {
+  const shared = figuresOf(starts, row).filter((figures) => contender in figures)
+  if (shared.length === 0) return undefined
+  const valuesOf = (name: string): number[] =>
+    shared.map(({ [name]: figures = {} }) => (label === undefined ? Object.values(figures)[0] : figures[label]) ?? 0)
+  const values = valuesOf(contender)
+  return { starts: shared.length, value: geometricMean(values), ratio: compare(valuesOf(SUBJECT), values) }
+}

@@ -1,11 +1,12 @@
 /** The rows of the bank benchmark: on which networks each runs, and what one turn does. */
 import { setTimeout as delay } from 'node:timers/promises'
+import { usageOf } from '../processes.js'
 import { type Cluster, connectInTurn, type User } from '../rival/cluster.js'
 import { CROWD, PAUSE_MS } from '../rival/loads.js'
 import { drawArrivals, offer } from './arrivals.js'
 import type { Network, Player } from './contest.js'
 
-export const RIVALS = ['comet-bank', 'comet-signed', 'cometbft'] as const
+export const RIVALS = ['comet-bank', 'cometbft'] as const
 export type Rival = (typeof RIVALS)[number]
 
 /** @param users the size of a crowd in which each user has one transfer under way */
@@ -27,17 +28,15 @@ export interface Scene {
 export interface Row {
   title: string
   scene: Scene
-  /** The default time for the row's rounds. */
+  /** Of the main figure, which is the first of a turn. Less of it is better. A row without a unit is a rate. */
+  unit?: 'ms' | 's' | 'MiB'
+  /** The time for each contender's turns in one start. */
   seconds: number
-  /** The row has just so many rounds, whatever time they take. */
-  rounds?: number
   playerOf: Load
-  /** Its main figure must be answers per seconds. Rows of a scene that have the same load here are warmed only once. */
-  warmUp?: Load
+  /** Turns that do not count come first, for the same time for every contender. The default load is the row's own. */
+  warmUp?: { seconds: number; load?: Load }
   /** Those that take part unless the command line names others. With none, no rival can. */
   rivals: readonly Rival[]
-  /** This build also takes turns with so many accounts in SQLite. */
-  alsoAccounts?: number
 }
 
 const LOOPBACK: Scene = {}
@@ -49,24 +48,19 @@ const SQLITE_200_MB = { sqliteAccounts: 1_000_000 }
 const SQLITE_1_GB = { sqliteAccounts: 5_000_000 }
 
 const BANK: Rival[] = ['comet-bank']
-const BANK_AND_STORE: Rival[] = ['comet-bank', 'cometbft']
-const BOTH_BANKS: Rival[] = ['comet-bank', 'comet-signed']
 
 const RATE = 'a second'
 const CPU = 'CPU time for one answer, ms'
 const LONE_TURN_MS = 600
-const TRANSFERS_TURN_MS = 1000
-const SINGLES_TURN_MS = 1500
-const READS_TURN_MS = 400
+const TRANSFERS_TURN_MS = 1500
+const READS_TURN_MS = 600
 /** The nodes get so long to close the connections of a crowd that leaves. */
-const LEAVING_MS = 1000
+const LEAVING_MS = 400
 const ARRIVALS_TURN_MS = 2500
 /** The first arrivals of a turn do not count, because they find no other request under way. */
 const ARRIVALS_LEAD_IN_MS = 300
 /** Even rare arrivals come from so many users. */
 const ARRIVING_USERS_MIN = 16
-/** So many turns of a crowd are about a network's first 10 s under load. */
-const FIRST_ROUNDS = 6
 /** A node is killed with so many transfers just behind it. */
 const TRANSFERS_BEFORE_KILL = 64
 
@@ -96,7 +90,7 @@ const loneRate =
   ({ cluster, loads }) =>
   async (round) => {
     const user = await cluster.connect(round % (hasOneDown ? cluster.size - 1 : cluster.size))
-    const { count, seconds } = await loads.burst([user], TRANSFERS_TURN_MS, 1)
+    const { count, seconds } = await loads.burst([user], LONE_TURN_MS, 1)
     user.close()
     return { [RATE]: { amount: count, per: seconds } }
   }
@@ -172,10 +166,11 @@ const crowd =
 
 async function connectReaders({ connectReader }: Cluster, count: number): Promise<User[]> {
   if (connectReader === undefined) throw new Error('this system has no reads')
-  return await Promise.all(Array.from({ length: count }, connectReader))
+  return await connectInTurn(count, connectReader)
 }
 
-const reads = crowd({ connect: connectReaders, turnMs: READS_TURN_MS, window: 1, hasLeadIn: true })
+const readsOf = (count: number): Load =>
+  crowd({ connect: (cluster) => connectReaders(cluster, count), turnMs: READS_TURN_MS, window: 1, hasLeadIn: true })
 
 /** These count from the moment at which the network wakes, so work that a node puts off is paid for in its next turn. */
 const TRANSFERS: Crowd = { connect: (cluster, count) => cluster.connectCrowd(count), turnMs: TRANSFERS_TURN_MS }
@@ -187,7 +182,7 @@ async function connectOverHttp({ connectHttpCrowd }: Cluster, count: number): Pr
 }
 
 /** Each user has one transfer under way, so no two transfers share a signature. */
-const SINGLES: Crowd = { ...TRANSFERS, turnMs: SINGLES_TURN_MS, window: 1, isSized: true }
+const SINGLES: Crowd = { ...TRANSFERS, window: 1, isSized: true }
 const singles = crowd(SINGLES)
 const singlesOverHttp = crowd({ ...SINGLES, connect: connectOverHttp })
 
@@ -201,108 +196,141 @@ const startAfterKill =
     return { 's of CPU': { amount: cpuS, per: 1 }, 'until it answers, s': { amount: readyS, per: 1 } }
   }
 
-const PAUSED = { playerOf: loneUser(PAUSE_MS), warmUp: alone, rivals: BANK_AND_STORE }
-const NEXT = { playerOf: loneUser(0), warmUp: alone, rivals: BANK_AND_STORE }
-const BATCHES = { playerOf: transfers, warmUp: transfers, rivals: BANK_AND_STORE }
+/** Leaves out applications, because that of CometBFT is tuned to spend memory for speed. */
+const memory: Load =
+  ({ cluster }) =>
+  async () => ({
+    MiB: {
+      amount:
+        cluster
+          .pids()
+          .slice(0, cluster.size)
+          .reduce((sum, pid) => sum + usageOf(pid).rssBytes, 0) /
+        2 ** 20,
+      per: cluster.size
+    }
+  })
+
+const ANSWER = { unit: 'ms', rivals: BANK, warmUp: { seconds: 5, load: alone }, seconds: 4 } as const
+const PAUSED = { ...ANSWER, playerOf: loneUser(PAUSE_MS), seconds: 8 }
+const NEXT = { ...ANSWER, playerOf: loneUser(0) }
+const BATCHES = { playerOf: transfers, warmUp: { seconds: 6 }, seconds: 7, rivals: BANK }
+const CROWDED = { scene: LOOPBACK, warmUp: { seconds: 14 }, seconds: 8, rivals: BANK }
+const WITH_ONE_DOWN = { scene: ONE_DOWN, warmUp: { seconds: 5, load: aloneWithOneDown } }
 
 const pausedWith = (size: number): Row => ({
   ...PAUSED,
-  title: `Answer after a pause, ${size} validators`,
-  scene: { size },
-  seconds: 90,
-  rivals: BANK
+  title: `Time to an answer after a pause, with ${size} validators`,
+  scene: { size }
 })
 
 /** A scene's rows run in this order, so that a crowd's transfers do not weigh on the rows of a lone user. */
 export const ROWS = {
-  'paused-delay': { ...PAUSED, title: 'Answer after a pause, with delay', scene: DELAYED, seconds: 45 },
-  'next-delay': { ...NEXT, title: 'Answer, next request at once, with delay', scene: DELAYED, seconds: 25 },
-  paused: { ...PAUSED, title: 'Answer after a pause', scene: LOOPBACK, seconds: 90 },
-  next: { ...NEXT, title: 'Answer, next request at once', scene: LOOPBACK, seconds: 60 },
+  memory: {
+    title: 'Memory of a node without its application, just after the start',
+    unit: 'MiB',
+    scene: LOOPBACK,
+    seconds: 0,
+    playerOf: memory,
+    rivals: BANK
+  },
+  next: { ...NEXT, title: 'Time to an answer, if requests follow each other at once', scene: LOOPBACK },
+  paused: {
+    ...PAUSED,
+    title: 'Time to an answer after a pause',
+    scene: LOOPBACK,
+    warmUp: { seconds: 1, load: alone }
+  },
   'random-5': {
-    title: 'Answer at 5 random arrivals a second',
+    ...ANSWER,
+    title: 'Time to an answer at 5 random arrivals a second',
     scene: LOOPBACK,
     // A percentile needs many answers, and these are rare.
-    seconds: 240,
-    playerOf: atRandom(5),
-    warmUp: alone,
+    seconds: 20,
+    playerOf: atRandom(5)
+  },
+  reads: {
+    title: 'Reads a second, by 50 users',
+    scene: LOOPBACK,
+    playerOf: readsOf(CROWD),
+    warmUp: { seconds: 5 },
+    seconds: 4,
     rivals: BANK
   },
-  reads: { title: 'Reads', scene: LOOPBACK, seconds: 45, playerOf: reads, warmUp: reads, rivals: BANK_AND_STORE },
-  rate: { ...BATCHES, title: 'Transfers in batches', scene: LOOPBACK, seconds: 100 },
-  crowd: {
-    title: 'Transfers of a crowd, over WebSocket',
+  'reads-200': {
+    title: 'Reads a second, by 200 users',
     scene: LOOPBACK,
-    seconds: 90,
-    playerOf: singles,
-    warmUp: singles,
-    rivals: BOTH_BANKS
+    playerOf: readsOf(200),
+    warmUp: { seconds: 2 },
+    seconds: 4,
+    rivals: BANK
   },
-  'random-100': {
-    title: 'Answer at 100 random arrivals a second',
+  rate: {
+    ...BATCHES,
+    title: 'Transfers a second, if each user signs many at once',
     scene: LOOPBACK,
-    seconds: 120,
+    rivals: ['comet-bank', 'cometbft']
+  },
+  crowd: { ...CROWDED, title: 'Transfers a second, signed one by one by a crowd', playerOf: singles },
+  'random-100': {
+    ...ANSWER,
+    title: 'Time to an answer at 100 random arrivals a second',
+    scene: LOOPBACK,
+    seconds: 10,
     playerOf: atRandom(100),
     // The row's own load would take minutes to run the code of a request as often.
-    warmUp: singles,
+    warmUp: { seconds: 8, load: singles }
+  },
+  http: { ...CROWDED, title: 'Transfers a second, sent one by one by a crowd over HTTP', playerOf: singlesOverHttp },
+  'crowd-cold': {
+    title: 'Transfers a second of a crowd, just after the start',
+    scene: JUST_STARTED,
+    seconds: 10,
+    playerOf: singles,
     rivals: BANK
   },
-  http: {
-    title: 'Transfers of a crowd, over HTTP',
-    scene: LOOPBACK,
-    seconds: 90,
-    playerOf: singlesOverHttp,
-    warmUp: singlesOverHttp,
-    rivals: BOTH_BANKS
+  'next-delay': { ...NEXT, title: 'Time to the next answer, with distant validators', scene: DELAYED },
+  'paused-delay': { ...PAUSED, title: 'Time to an answer after a pause, with distant validators', scene: DELAYED },
+  'sqlite-200mb': {
+    ...BATCHES,
+    title: 'Transfers a second in batches, Python with SQLite of 200 MB',
+    scene: SQLITE_200_MB
   },
-  'crowd-cold': {
-    title: 'Transfers of a crowd, over WebSocket, on a network that has just started',
-    scene: JUST_STARTED,
-    seconds: 0,
-    rounds: FIRST_ROUNDS,
-    playerOf: singles,
-    rivals: BOTH_BANKS
-  },
-  'sqlite-200mb': { ...BATCHES, title: 'Transfers in batches, SQLite of 200 MB', scene: SQLITE_200_MB, seconds: 90 },
   'sqlite-200mb-node': {
     ...BATCHES,
-    title: 'Transfers in batches, SQLite of 200 MB, Node.js',
-    scene: { ...SQLITE_200_MB, isOnNodeSqlite: true },
-    seconds: 90
+    title: 'Transfers a second in batches, Node.js with SQLite of 200 MB',
+    scene: { ...SQLITE_200_MB, isOnNodeSqlite: true }
   },
-  'sqlite-1gb': {
-    ...BATCHES,
-    title: 'Transfers in batches, SQLite of 1 GB',
-    scene: SQLITE_1_GB,
-    seconds: 100,
-    alsoAccounts: SQLITE_200_MB.sqliteAccounts
-  },
+  'sqlite-1gb': { ...BATCHES, title: 'Transfers a second in batches, Python with SQLite of 1 GB', scene: SQLITE_1_GB },
   start: {
-    title: 'A start after a kill, SQLite of 1 GB',
+    title: 'CPU time of a start after a kill, with SQLite of 1 GB',
+    unit: 's',
     scene: SQLITE_1_GB,
-    seconds: 30,
+    seconds: 10,
     playerOf: startAfterKill,
-    warmUp: transfers,
+    warmUp: { seconds: 6, load: transfers },
     rivals: []
   },
   'paused-10': pausedWith(10),
   'paused-16': pausedWith(16),
-  'paused-down': {
-    title: 'Answer after a pause, with delay and one validator down',
-    scene: ONE_DOWN,
-    seconds: 45,
-    playerOf: loneUser(PAUSE_MS, ONE_DOWN),
-    warmUp: aloneWithOneDown,
-    rivals: BANK_AND_STORE
-  },
   'next-down': {
-    title: 'Answer, next request at once, with delay and one validator down',
-    scene: ONE_DOWN,
-    seconds: 45,
-    playerOf: loneUser(0, ONE_DOWN),
-    warmUp: aloneWithOneDown,
-    rivals: BANK_AND_STORE
+    ...NEXT,
+    ...WITH_ONE_DOWN,
+    title: 'Time to the next answer, with distant validators of which one is down',
+    playerOf: loneUser(0, ONE_DOWN)
+  },
+  'paused-down': {
+    ...PAUSED,
+    ...WITH_ONE_DOWN,
+    title: 'Time to an answer after a pause, with distant validators of which one is down',
+    playerOf: loneUser(PAUSE_MS, ONE_DOWN)
   }
 } satisfies Record<string, Row>
 
 export type RowName = keyof typeof ROWS
+
+export const ROW_NAMES = Object.keys(ROWS) as RowName[]
+export const rowOf = (name: RowName): Row => ROWS[name]
+
+/** The README's rows, in its order. They run by default, and one start serves them all. */
+export const MAIN_ROWS: readonly RowName[] = ['rate', 'crowd', 'reads', 'reads-200', 'next', 'paused', 'memory']

@@ -1,10 +1,9 @@
 /**
- * Compares two contenders that took turns, and says how far the result can be trusted.
+ * Compares two contenders, and says how far the result can be trusted.
  *
- * A machine's speed drifts, so turns that are minutes apart cannot be compared. The unit of sampling is therefore the
- * round, in which each contender has one turn. The interval comes from the jackknife: it leaves out one round at a
- * time, for both contenders together, so a drift that slows both alike cancels. It works on the logarithm of the
- * ratio, which makes the interval of b / a the inverse of that of a / b.
+ * Two starts of a network differ by more than the turns of one, so the unit of sampling is the start. Each gives one
+ * figure for each contender. The contenders of a start took turns, so the machine's drift cancels in their ratio. The
+ * interval is Student's over the logarithms of these ratios, which makes that of b / a the inverse of that of a / b.
  */
 import { quantile } from '../measures.js'
 
@@ -31,18 +30,15 @@ export interface Ratio {
   high: number
 }
 
-/** Fewer rounds say too little about their own spread. */
-export const ROUNDS_MIN = 4
-
-/** The 97.5 % quantile of Student's t distribution for 3 to 9 degrees of freedom. */
-const T_QUANTILES = [3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262]
+/** The 97.5 % quantile of Student's t distribution for 1 to 9 degrees of freedom. */
+const T_QUANTILES = [12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262]
 
 /** Beyond the table, the quantile's series in 1 / degrees is right to 0.2 %. */
-const tQuantile = (degrees: number): number => T_QUANTILES[degrees - 3] ?? 1.96 + 2.372 / degrees + 2.823 / degrees ** 2
+const tQuantile = (degrees: number): number => T_QUANTILES[degrees - 1] ?? 1.96 + 2.372 / degrees + 2.823 / degrees ** 2
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
-/** Divides the totals, so that a stall counts with its whole length, or takes the percentile of all waits. */
+/** The figure of one start. Divides the totals, so that a stall counts with its whole length, or pools all waits. */
 export function figureOf(turns: readonly Reading[]): number {
   const pooled = turns.filter((turn) => 'waits' in turn)
   if (pooled[0] !== undefined) {
@@ -53,23 +49,23 @@ export function figureOf(turns: readonly Reading[]): number {
   return sum(quotients.map(({ amount }) => amount)) / sum(quotients.map(({ per }) => per))
 }
 
+/** A contender's figure over its starts. The quotient of two such means is the value of their ratio. */
+export const geometricMean = (values: readonly number[]): number => Math.exp(sum(values.map(Math.log)) / values.length)
+
 /**
- * Returns the ratio of two figures. Turns with the same index must be of the same round.
+ * Returns the ratio of two contenders' figures, which must be of the same starts. One start alone bounds nothing.
  *
- * @throws Error if the turns allow no interval
+ * @throws Error if a figure is missing, or not above zero
  */
-export function compare(own: readonly Reading[], other: readonly Reading[]): Ratio {
-  const rounds = own.length
-  if (other.length !== rounds || rounds < ROUNDS_MIN) {
-    throw new Error(`a comparison needs ${ROUNDS_MIN} whole rounds, and has ${rounds} and ${other.length} turns`)
-  }
-  const value = figureOf(own) / figureOf(other)
-  const logs = own.map((_, round) => Math.log(figureOf(own.toSpliced(round, 1)) / figureOf(other.toSpliced(round, 1))))
-  const mean = sum(logs) / rounds
-  const standardError = Math.sqrt(((rounds - 1) / rounds) * sum(logs.map((log) => (log - mean) ** 2)))
-  const factor = Math.exp(tQuantile(rounds - 1) * standardError)
-  if (!Number.isFinite(factor)) throw new Error('a comparison needs figures above zero')
-  return { value, low: value / factor, high: value * factor }
+export function compare(own: readonly number[], other: readonly number[]): Ratio {
+  const starts = own.length
+  if (starts === 0 || other.length !== starts) throw new Error('a comparison needs a figure of both from each start')
+  const logs = own.map((figure, start) => Math.log(figure / (other[start] as number)))
+  if (!logs.every(Number.isFinite)) throw new Error('a comparison needs figures above zero')
+  const mean = sum(logs) / starts
+  const variance = sum(logs.map((log) => (log - mean) ** 2)) / (starts - 1)
+  const margin = starts === 1 ? Number.POSITIVE_INFINITY : tQuantile(starts - 1) * Math.sqrt(variance / starts)
+  return { value: Math.exp(mean), low: Math.exp(mean - margin), high: Math.exp(mean + margin) }
 }
 
 /**

@@ -51,6 +51,8 @@ export interface Site {
   size: number
   /** All bytes between two nodes are to take so long, each way. */
   delayMs?: number | undefined
+  /** The network is frozen while others have their turns. */
+  isFrozen?: boolean
   /** Aborts once the measurement is over. */
   ended?: AbortSignal
   /** Ends the measurement for a refused input, a wrong answer or a node that died. */

@@ -84,8 +84,8 @@ interface Transaction {
   onExecuted?(): void
 }
 
-/** Makes the next transaction of the user with this index. */
-type NextTransaction = (user: number) => Transaction
+/** Makes the next transaction of the user with this index, which holds so many inputs. */
+type NextTransaction = (user: number, inputs: number) => Transaction
 
 const nextKeyAndValue: NextTransaction = () => ({ bytes: nextInput() })
 
@@ -100,30 +100,34 @@ export function connectHttpCrowd(
     urlOf: (user) => `http://${addressOf(user % site.size)}`,
     cheapPath: '/health',
     ask: async (post, user) => {
-      const { bytes, onExecuted } = next(user)
+      const { bytes, onExecuted } = next(user, 1)
       dataOf((await post('/', call('broadcast_tx_commit', { tx: toBase64(bytes) }))).text)
       onExecuted?.()
     }
   })
 }
 
-/** A crowd costs the node least when one subscriber reads each executed block for all users. It leaves with the last of them. */
+/**
+ * A crowd costs the node least when one subscriber reads each executed block for all users. It leaves with the last of them.
+ *
+ * @param next with this, the inputs that a user sends at once share a transaction, as they share a signature in our client
+ */
 export async function connectCrowd(
   address: string,
   site: Site,
   count: number,
-  next = nextKeyAndValue
+  next?: NextTransaction
 ): Promise<User[]> {
   const url = `ws://${address}/websocket`
-  const senders = new Map<string, { user: User; transaction: Transaction }>()
+  const senders = new Map<string, { user: User; transaction: Transaction; inputs: number }>()
   const readBlock = async (height: string): Promise<void> => {
     const { block } = await query<{ block: { data: { txs: string[] | null } } }>(address, `block?height=${height}`)
     const answers = new Map<User | undefined, number>()
     for (const tx of block.data.txs ?? []) {
-      const { user, transaction } = senders.get(tx) ?? {}
+      const { user, transaction, inputs = 0 } = senders.get(tx) ?? {}
       senders.delete(tx)
       transaction?.onExecuted?.()
-      answers.set(user, (answers.get(user) ?? 0) + 1)
+      answers.set(user, (answers.get(user) ?? 0) + inputs)
     }
     for (const [user, answered] of answers) user?.onAnswers(answered)
   }
@@ -143,12 +147,19 @@ export async function connectCrowd(
     })
   )
   return Array.from({ length: count }, (_, index) => {
+    let inputs = 0
+    const flush = (): void => {
+      const transaction = (next ?? nextKeyAndValue)(index, inputs)
+      const tx = toBase64(transaction.bytes)
+      senders.set(tx, { user, transaction, inputs })
+      inputs = 0
+      sockets[index % sockets.length]?.send(call('broadcast_tx_sync', { tx }))
+    }
     const user: User = {
       send: () => {
-        const transaction = next(index)
-        const tx = toBase64(transaction.bytes)
-        senders.set(tx, { user, transaction })
-        sockets[index % sockets.length]?.send(call('broadcast_tx_sync', { tx }))
+        inputs++
+        if (next === undefined) flush()
+        else if (inputs === 1) queueMicrotask(flush)
       },
       onAnswers: () => {},
       close: () => {

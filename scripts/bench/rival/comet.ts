@@ -15,7 +15,10 @@ import {
 } from './comet-rpc.js'
 import { delayPorts } from './delay.js'
 
-/** The fastest configuration found, by section and key of config.toml. */
+/**
+ * By section and key of config.toml. These follow what CometBFT's "Running in production" advises for a fast private
+ * network, and go further where that was faster here.
+ */
 const SETTINGS = {
   log_level: 'error',
   'consensus.timeout_commit': '0s',
@@ -24,6 +27,9 @@ const SETTINGS = {
   // On loopback, these two sleeps make most of the latency.
   'consensus.peer_gossip_sleep_duration': '2ms',
   'p2p.flush_throttle_timeout': '1ms',
+  'p2p.send_rate': 20_000_000,
+  'p2p.recv_rate': 20_000_000,
+  'p2p.max_packet_msg_payload_size': 10_240,
   'p2p.pex': false,
   'mempool.size': 200_000,
   'mempool.cache_size': 400_000,
@@ -49,6 +55,9 @@ const timeoutsFor = (delayMs: number) => ({
   'consensus.timeout_prevote': `${2 * delayMs}ms`,
   'consensus.timeout_precommit': `${2 * delayMs}ms`
 })
+
+/** A turn may end while an empty block is under way. The default of 3 s would expire in the freeze, and cost a round. */
+const WHILE_FROZEN = { 'consensus.timeout_propose': '120s' }
 
 /** The `block_id_flag` of a validator that signed the block. */
 const SIGNED = 2
@@ -132,6 +141,7 @@ export async function createCometNetwork(
     const peers = nodes.map(({ id }, other) => `${id}@${HOST}:${dialled[other]}`).toSpliced(index, 1)
     configure(join(node.home, 'config/config.toml'), {
       ...SETTINGS,
+      ...(site.isFrozen && WHILE_FROZEN),
       ...(delayMs === undefined ? {} : timeoutsFor(delayMs)),
       'rpc.laddr': `tcp://${node.rpc}`,
       'p2p.laddr': `tcp://${HOST}:${node.p2p}`,

@@ -17,9 +17,9 @@ export function readList<T extends string>(
     .map((word) => known.find((name) => name === word) ?? refuse(`--${option} takes ${known.join()}, not ${word}`))
 }
 
-export function readScale(text: string): number {
+export function readScale(text: string, option = 'scale'): number {
   const scale = Number(text)
-  return scale > 0 && scale <= 1000 ? scale : refuse(`--scale ${text} is not a number above 0 and up to 1000`)
+  return scale > 0 && scale <= 1000 ? scale : refuse(`--${option} ${text} is not a number above 0 and up to 1000`)
 }
 
 export function readBuild(option: string, dir: string | undefined): string {

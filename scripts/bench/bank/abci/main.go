@@ -1,7 +1,7 @@
 // The benchmark's bank as an application of CometBFT. Its accounts are in IAVL, the hashed store of the Cosmos SDK.
 //
-// It takes an empty folder for the store, the path of its socket, and whether transactions are signed. It prints a
-// line once it listens, and ends with its standard input.
+// It takes an empty folder for the store and the path of its socket. It prints a line once it listens, and ends with
+// its standard input.
 package main
 
 import (
@@ -11,15 +11,27 @@ import (
 	"io"
 	"log"
 	"os"
+	"runtime/debug"
+	"strings"
 
 	"github.com/cometbft/cometbft/abci/server"
 	abci "github.com/cometbft/cometbft/abci/types"
 	"github.com/cosmos/iavl"
 	"github.com/cosmos/iavl/db"
+	"github.com/syndtr/goleveldb/leveldb/filter"
+	"github.com/syndtr/goleveldb/leveldb/opt"
 )
 
 // The tree of a million accounts fits this cache whole.
 const cachedNodes = 2_000_000
+
+// Each transfer copies about 20 nodes of the tree, and the cache keeps the old ones. With Go's defaults, marking that
+// growing heap takes two fifths of the CPU time, in bursts, and also every two minutes of a frozen process. So the
+// collector runs only at this size.
+const heapBytes = 1536 << 20
+
+// With LevelDB's default of 4 MiB, compaction takes more time the more versions there are.
+const writeBufferBytes = 64 << 20
 
 const codeRefused = 1
 
@@ -39,12 +51,21 @@ func resultOf(answer string, err error) (*abci.ExecTxResult, error) {
 	return &abci.ExecTxResult{Data: []byte(answer)}, err
 }
 
+// run takes a command on each line, so that transfers can share a signature. A refusal ends the transaction.
 func (app *application) run(transaction []byte) (string, error) {
-	command, err := app.verifier.Open(transaction)
+	text, err := app.verifier.Open(transaction)
 	if err != nil {
 		return "", err
 	}
-	return Bank{app.tree}.Handle(string(command), false)
+	var answers []string
+	for _, command := range strings.Split(string(text), "\n") {
+		answer, err := Bank{app.tree}.Handle(command, false)
+		if err != nil {
+			return "", err
+		}
+		answers = append(answers, answer)
+	}
+	return strings.Join(answers, "\n"), nil
 }
 
 func (app *application) CheckTx(_ context.Context, request *abci.RequestCheckTx) (*abci.ResponseCheckTx, error) {
@@ -78,17 +99,17 @@ func (app *application) Query(_ context.Context, request *abci.RequestQuery) (*a
 }
 
 func main() {
-	if len(os.Args) != 4 {
-		log.Fatal("usage: bank FOLDER SOCKET signed|unsigned")
+	if len(os.Args) != 3 {
+		log.Fatal("usage: bank FOLDER SOCKET")
 	}
-	disk, err := db.NewGoLevelDB("accounts", os.Args[1])
+	debug.SetGCPercent(-1)
+	debug.SetMemoryLimit(heapBytes)
+	options := &opt.Options{Filter: filter.NewBloomFilter(10), WriteBuffer: writeBufferBytes}
+	disk, err := db.NewGoLevelDBWithOpts("accounts", os.Args[1], options)
 	if err != nil {
 		log.Fatal(err)
 	}
-	app := &application{tree: iavl.NewMutableTree(disk, cachedNodes, false, iavl.NewNopLogger())}
-	if os.Args[3] == "signed" {
-		app.verifier = NewVerifier()
-	}
+	app := &application{tree: iavl.NewMutableTree(disk, cachedNodes, false, iavl.NewNopLogger()), verifier: NewVerifier()}
 	// Loading turns on IAVL's index of the newest values, which answers a read without a walk through the tree.
 	if _, err := app.tree.Load(); err != nil {
 		log.Fatal(err)

@@ -12,7 +12,7 @@ const headBytes = ed25519.PubKeySize + ed25519.SignatureSize
 const badSignature = Refusal("bad signature")
 
 // Verifier verifies each transaction once: for the mempool, or else when a block brings one that the mempool has not
-// seen. The Cosmos SDK verifies in both places. A nil Verifier takes commands without signatures.
+// seen. The Cosmos SDK verifies in both places.
 type Verifier struct{ inMempool map[[sha256.Size]byte]bool }
 
 func NewVerifier() *Verifier { return &Verifier{map[[sha256.Size]byte]bool{}} }
@@ -27,9 +27,6 @@ func isAuthentic(transaction []byte) bool {
 
 // Admit decides whether a transaction may enter the mempool.
 func (verifier *Verifier) Admit(transaction []byte) error {
-	if verifier == nil {
-		return nil
-	}
 	if !isAuthentic(transaction) {
 		return badSignature
 	}
@@ -39,9 +36,6 @@ func (verifier *Verifier) Admit(transaction []byte) error {
 
 // Open returns the command of a transaction in a block.
 func (verifier *Verifier) Open(transaction []byte) ([]byte, error) {
-	if verifier == nil {
-		return transaction, nil
-	}
 	id := sha256.Sum256(transaction)
 	if !verifier.inMempool[id] && !isAuthentic(transaction) {
 		return nil, badSignature

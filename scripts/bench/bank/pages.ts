@@ -1,0 +1,129 @@
+/** Writes the comparison of the README and of docs/figures.md, with every sentence that depends on the results. */
+import { formatRatio, formatTable, formatWithUnit, rounded } from './report.js'
+import {
+  BEFORE,
+  CONTROL,
+  figuresOf,
+  rowsOf,
+  STARTS_MIN,
+  type Start,
+  SUBJECT,
+  type Summary,
+  summarise
+} from './results.js'
+import { MAIN_ROWS, type RowName, rowOf } from './rows.js'
+import type { Ratio } from './statistics.js'
+
+export const RESULTS_FILE = 'docs/pictures/starts.jsonl'
+export const CHART_FILE = 'docs/pictures/bank.svg'
+
+const BANK = 'comet-bank'
+const STORE = 'cometbft'
+const MARKED = /(<!-- `npm run bench publish` writes this part\. -->\n).*?(<!-- End of the written part\. -->)/s
+
+/** Returns a contender's summary, if it rests on enough starts. */
+function findPublishable(starts: readonly Start[], row: RowName, contender: string): Summary | undefined {
+  const summary = summarise(starts, row, contender)
+  return summary !== undefined && summary.starts >= STARTS_MIN ? summary : undefined
+}
+
+/** @throws Error if the contender has too few starts in this row */
+export function requirePublishable(starts: readonly Start[], row: RowName, contender: string): Summary {
+  const summary = findPublishable(starts, row, contender)
+  if (summary !== undefined) return summary
+  const count = summarise(starts, row, contender)?.starts ?? 0
+  throw new Error(`the row ${row} has ${count} of ${STARTS_MIN} starts of ${contender}: repeat the measuring command`)
+}
+
+/** Returns null if the interval includes 1. */
+function isAhead(row: RowName, ratio: Ratio): boolean | null {
+  const { low, high } = rounded(ratio)
+  if (low <= 1 && high >= 1) return null
+  return low > 1 === (rowOf(row).unit === undefined)
+}
+
+const setupOf = (starts: readonly Start[]) => (starts[0] as Start).setup
+
+function describeInReadme(starts: readonly Start[]): string {
+  const lineOf = (row: RowName, rival: string, title: string): string[] => {
+    const { value, ratio } = requirePublishable(starts, row, rival)
+    const ahead = isAhead(row, ratio)
+    const winner = ahead === null ? 'Neither clearly' : ahead ? 'hp-p2p' : 'CometBFT'
+    return [title, formatWithUnit(row, value * ratio.value), formatWithUnit(row, value), formatRatio(ratio), winner]
+  }
+  const lines = MAIN_ROWS.flatMap((row) => [
+    lineOf(row, BANK, rowOf(row).title),
+    ...(row === 'rate'
+      ? [lineOf(row, STORE, "The same, beside CometBFT's key-value store, which checks and hashes nothing")]
+      : [])
+  ])
+  const count = Math.min(...MAIN_ROWS.map((row) => figuresOf(starts, row).length))
+  return `hp-p2p and CometBFT ran the same application, a small bank, on four validators that shared ${setupOf(starts).machine.split(' (')[0]}. The users of both signed their transfers.
+Each row rests on ${count} fresh starts of both networks. A ratio is our figure divided by CometBFT's, with its 95 % confidence interval over the starts.
+
+${formatTable(['', 'hp-p2p', 'CometBFT', 'Ratio', 'Ahead'], lines)}
+
+The [figures](docs/figures.md) have the machine, the command that repeats this, and more measurements.`
+}
+
+function describeControl(starts: readonly Start[], rows: readonly RowName[]): string {
+  const compared = rows.flatMap((row) => {
+    const summary = findPublishable(starts, row, CONTROL)
+    return summary === undefined ? [] : [isAhead(row, summary.ratio)]
+  })
+  if (compared.length === 0) return ''
+  const sound = compared.filter((ahead) => ahead === null).length
+  return `\nThe last column is a control, in which a second network ran the same build. ${sound} of its ${compared.length} intervals include 1. By chance, one in twenty does not.`
+}
+
+function describeInFigures(starts: readonly Start[]): string {
+  const { machine, node, builds, options } = setupOf(starts)
+  const rows = [...new Set([...MAIN_ROWS, ...rowsOf(starts)])].filter((row) => findPublishable(starts, row, SUBJECT))
+  const release = builds[BEFORE]?.version.replace(/\.0$/, '')
+  const columns = Object.entries({
+    [BANK]: "To CometBFT's bank",
+    [STORE]: 'To its key-value store',
+    [BEFORE]: `To release ${release}`,
+    [CONTROL]: 'To itself'
+  }).filter(([name]) => rows.some((row) => findPublishable(starts, row, name)))
+  const lines = rows.map((row) => {
+    const own = requirePublishable(starts, row, SUBJECT)
+    const ratios = columns.map(([name]) => findPublishable(starts, row, name)?.ratio)
+    const cells = ratios.map((ratio) => (ratio === undefined ? '' : formatRatio(ratio)))
+    return [rowOf(row).title, String(own.starts), formatWithUnit(row, own.value), ...cells]
+  })
+  const words = [
+    'npm run bench bank --',
+    `--save ${RESULTS_FILE}`,
+    release && `--before ../release-${release}`,
+    CONTROL in builds && '--control',
+    rows.length > MAIN_ROWS.length && `--rows ${rows.join()}`,
+    options
+  ]
+  const minutes = Math.ceil(starts.reduce((sum, { seconds }) => sum + seconds, 0) / 60)
+  const failed = starts.filter(({ failure }) => failure !== undefined).length
+  return `The application is a bank with 100,000 accounts, written as the manual teaches, on four validators. CometBFT runs the same bank, and the users of both sign their transfers.
+Its built-in key-value store has less to do: it checks no signature, reads nothing and hashes no state. The crowd has 800 users, and the rows with batches have 50.
+
+This command took ${minutes} minutes on ${machine}, with Node.js ${node.slice(1)}. It needs Go, and adds to its file, so delete that first:
+
+    ${words.filter(Boolean).join(' ')}
+
+![Answer times and rates of the bank, beside CometBFT](pictures/bank.svg)
+
+A ratio is our figure divided by the other's. For times and memory a lower ratio is better, and for rates a higher one.
+Its brackets hold the 95 % confidence interval over [fresh starts of all networks](development/benchmarks.md#the-bank). ${failed === 0 ? 'No start failed.' : `Not counted are the starts that failed: ${failed} of ${starts.length}.`}
+
+${formatTable(['Row', 'Starts', 'hp-p2p', ...columns.map(([, title]) => title)], lines)}
+${describeControl(starts, rows)}`.trimEnd()
+}
+
+/** By their paths in the repository. */
+export const PAGES = { 'README.md': describeInReadme, 'docs/figures.md': describeInFigures }
+
+/** Returns a page's text with the results between its markers. @throws Error if the results are too few */
+export function withResults(page: keyof typeof PAGES, text: string, starts: readonly Start[]): string {
+  if (!MARKED.test(text)) throw new Error(`${page} has lost the markers around its results`)
+  for (const row of MAIN_ROWS) requirePublishable(starts, row, BANK)
+  return text.replace(MARKED, (_, start: string, end: string) => `${start}\n${PAGES[page](starts)}\n\n${end}`)
+}
