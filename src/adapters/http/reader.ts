@@ -265,7 +265,10 @@ export class ReadServer {
     // On a slow machine, a timer may have run out before the look for it.
     const { sentMs = Date.now(), headMs = Date.now() } = response.times ?? {}
     const lateNs = BigInt(Math.min(headMs, sentMs + PROMPT_MS)) * 1_000_000n
-    const hasSavedLate = () => new FileChanges(this.#copy.dir).findDataSince(lateNs) !== null
+    // That search leaves out logs, and would miss a user's file with such a name.
+    const isUsers = ({ path }: Change) => findEntry(this.#disposable, { path }) && !this.#isDisposable(path)
+    const hasSavedLate = () =>
+      facts.changes.some(isUsers) || new FileChanges(this.#copy.dir).findDataSince(lateNs) !== null
     return { facts, verdict, late: verdict.needsLedger && (awaitsTimer || hasSavedLate()) ? [SAVES_LATE] : [] }
   }
 

@@ -179,6 +179,9 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
       readMarks(await by(`fs.appendFileSync('${path}', 'x')`, '', line)).cause
     expect(await judge('my trip.log', 'GET /add?to=my+trip.log')).toEqual(STATE)
     expect(await read(`text('my trip.log')`), 'without that ledger').toMatch(/^\d+ $/)
+    expect((await ask(`fs.appendFileSync('my trip.log', 'x')`, '', 'GET /my%20trip.log')).headers).toContainEqual(
+      SAVES_LATE
+    )
     expect(await judge('cache/b', 'GET /files/cache%2Fb')).toEqual(STATE)
     expect(await judge('cache/b', 'GET /thumbnails/b?cache=1')).toBeNull()
     expect(await judge('api.log', 'GET /api/notes')).toBeNull()
