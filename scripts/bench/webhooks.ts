@@ -27,6 +27,7 @@ import { prepareProcess } from './rival/series.js'
 const USAGE = `usage: npm run bench webhooks -- [options]
   --only drain|hang
   --events N      of the backlog (default: 100000)
+  --per-ledger N  events in each of its ledgers (default: 100)
   --nodes N       of each bank (default: 4)
   --rounds N      in which each bank has a turn of 2 s (default: 10)`
 const { values } = parseOptions(USAGE, {
@@ -34,16 +35,17 @@ const { values } = parseOptions(USAGE, {
   options: {
     only: { type: 'string' },
     events: { type: 'string', default: '100000' },
+    'per-ledger': { type: 'string', default: '100' },
     nodes: { type: 'string', default: '4' },
     rounds: { type: 'string', default: '10' }
   }
 })
 if (![undefined, 'drain', 'hang'].includes(values.only)) refuse(USAGE)
 const events = readCount(values.events, 'events', 10)
+const perLedger = readCount(values['per-ledger'], 'per-ledger', 1)
 const nodes = readCount(values.nodes, 'nodes', 1)
 const rounds = readCount(values.rounds, 'rounds', 4)
 
-const EVENTS_PER_LEDGER = 100
 const TURN_MS = 2000
 const EMITTER = `import { serve } from './hp-contract.mjs'
 serve((request, ledger) => {
@@ -83,8 +85,8 @@ async function drain(project: string): Promise<void> {
     })
     await addWebhook(network.nodes[0]?.dir as string, url)
     const client = await HotPocketClient.connect(network.urls[0] as string, { reconnect: false })
-    for (let first = 0; first < events; first += EVENTS_PER_LEDGER)
-      await client.request(JSON.stringify([first, Math.min(events, first + EVENTS_PER_LEDGER)]))
+    for (let first = 0; first < events; first += perLedger)
+      await client.request(JSON.stringify([first, Math.min(events, first + perLedger)]))
     await client.close()
     // The events must come from the disk, and not from the cache.
     await network.kill(0)

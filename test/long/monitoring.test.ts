@@ -35,6 +35,8 @@ const configPath = join(watched.dir, 'cfg', 'hp.cfg')
 writeFileSync(configPath, JSON.stringify({ ...JSON.parse(readFileSync(configPath, 'utf8')), adminport, adminip: HOST }))
 await cluster.startAll()
 await callCli(['peers', 'name', watched.dir, plain.publicKey, 'lisbon'])
+// The contract emits nothing, so this URL is never called.
+await callCli(['integration', 'add', watched.dir, 'erp', '--webhook', `${base}hook`, '--topic', '*'])
 const user = await cluster.connect(0)
 
 /** Unlike `fetch`, this can send any Host header. */
