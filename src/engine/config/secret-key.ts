@@ -43,12 +43,18 @@ export function parseSecretKey(text: string): KeyPair {
 /** Follows links and takes any owner and mode, because that is how secrets are mounted. @throws WrongValue */
 export async function readSecretKeyFile(path: string, dir: string): Promise<KeyPair> {
   try {
-    const { bin, state } = contractPaths(dir)
+    const { bin, state, cfg } = contractPaths(dir)
     const real = await realpath(path)
+    const liesIn = async (folder: string) => isWithin(real, await realpath(folder).catch(() => folder))
     for (const folder of [bin, state]) {
-      if (isWithin(real, await realpath(folder).catch(() => folder)))
+      if (await liesIn(folder))
         throw new WrongValue(`lies in ${folder}, which every peer can fetch: keep the key elsewhere`)
     }
+    // The sandbox hides this one path. A dry run or a restore would copy the file to where a program can read it.
+    if ((await liesIn(dir)) && !(await liesIn(cfg)))
+      throw new WrongValue(
+        "lies among the contract's private files: keep the key in cfg/, or outside the node's directory"
+      )
     // Opening a named pipe would otherwise wait for a writer.
     return await withOpen(open(path, constants.O_RDONLY | constants.O_NONBLOCK), async (file) => {
       const found = await file.stat()

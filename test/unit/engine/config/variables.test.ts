@@ -176,4 +176,13 @@ describe('a secret key outside hp.cfg', () => {
     give({ seckeyfile: 'state/key' })
     expect(await failureOf(load())).toMatch('which every peer can fetch')
   })
+
+  it("may not lie among the contract's private files, which dry runs and restores copy", async () => {
+    await createContractDir(dir, { keys })
+    for (const path of ['key', 'cfg/key']) await writeFile(join(dir, path), hex)
+    give({ seckeyfile: 'key' })
+    expect(await failureOf(load())).toMatch("lies among the contract's private files")
+    give({ seckeyfile: 'cfg/key' })
+    expect((await load()).keys.publicKey).toBe(keys.publicKey)
+  })
 })
