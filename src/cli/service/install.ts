@@ -24,7 +24,7 @@ import {
 import { runDoctor } from '../commands/doctor.js'
 import { CliError } from '../errors.js'
 import { findNodeOwner } from '../sudo/owners.js'
-import { printLine, printNote } from '../terminal/output.js'
+import { printLine } from '../terminal/output.js'
 import {
   type BackupFlags,
   type BackupSettings,
@@ -37,7 +37,13 @@ import { findDomain, planSite, proxyAddressOf, readDomain } from './caddy.js'
 import { isHalfMoved, moveNode, readPublicKey } from './move.js'
 import { ACCOUNT, NODES, type Service, serviceOf } from './places.js'
 import { carryOut, type PlanOptions, runSteps, type Step } from './plan.js'
-import { requireMovable, requirePackages, requireUnprivilegedPorts, requireVisiblePaths } from './requirements.js'
+import {
+  requireMovable,
+  requirePackages,
+  requireSettingsInFile,
+  requireUnprivilegedPorts,
+  requireVisiblePaths
+} from './requirements.js'
 import { planSearchPath } from './search-path.js'
 import { refuseSharedPorts } from './shared-ports.js'
 import { accountOf, findAccount, findOwner, type OwnedFolder, runTool } from './tools.js'
@@ -124,14 +130,12 @@ function planMove(node: OwnedFolder, { dir }: Service, verb: string): Step {
 /** Checks a node that lies elsewhere, and plans its move. */
 async function planArrival(node: OwnedFolder, service: Service): Promise<[NodeConfig, Step[]]> {
   const config = await asUser(node.owner, async () => {
-    await requireVisiblePaths(node.path, await readSettings(node.path))
+    const settings = await readSettings(node.path)
+    await requireSettingsInFile(node.path, settings)
+    await requireVisiblePaths(node.path, settings)
     await requireMovable(node.path, service)
     return await loadConfig(node.path)
   })
-  if (config.overridden !== undefined)
-    printNote(
-      `warning: the service will lack ${config.overridden.map(variableOf).join(', ')}: put these settings into hp.cfg, or into the unit with \`systemctl edit\``
-    )
   await refuseSecondCopy(config)
   if (await exists(service.dir))
     throw new CliError(`${service.dir} is there already: rename ${node.path}, whose name becomes the service's`)
@@ -141,8 +145,9 @@ async function planArrival(node: OwnedFolder, service: Service): Promise<[NodeCo
 /** Checks a node that is in its place. It has another owner if the operator has restored or moved it there. */
 async function planTakeover({ path, owner }: OwnedFolder): Promise<[NodeConfig, Step[]]> {
   const isOwn = owner.uid === (await findAccount(ACCOUNT))?.uid && owner.uid === (await stat(NODES)).uid
-  // A former owner cannot enter the service's folder, so root reads for it.
-  const config = await (isOwn ? asUser(owner, () => loadConfig(path)) : loadConfig(path))
+  if (!isOwn) await requireSettingsInFile(path, await readSettings(path))
+  // A former owner cannot enter the service's folder, so root reads for it. A drop-in may give a key that no command sees.
+  const config = await (isOwn ? asUser(owner, () => loadConfig(path, { needsKey: false })) : loadConfig(path))
   await refuseSecondCopy(config)
   // chown follows no link, and changes the top folder last, so that an interrupted run is noticed.
   const run = async () => {

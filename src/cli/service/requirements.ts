@@ -6,7 +6,7 @@ import { requireSpare } from '../../base/system/disk-reserve.js'
 import { ifThere } from '../../base/util/files.js'
 import { isWithin } from '../../base/util/is-within.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { contractPaths, findInPath, type NodeConfig } from '../../engine/config/index.js'
+import { contractPaths, findInPath, type NodeConfig, readNotedVariables } from '../../engine/config/index.js'
 import { CliError } from '../errors.js'
 import { isHidden, NODES, type Service } from './places.js'
 import { runTool } from './tools.js'
@@ -26,9 +26,21 @@ export async function requirePackages(packages: Record<string, string>): Promise
   throw new CliError(`${lack}: install that from your system's packages, and repeat this command`)
 }
 
+/** Without its variables, a node could open a closed network, or delete the history that it was meant to keep. */
+export async function requireSettingsInFile(dir: string, settings: Record<string, unknown>): Promise<void> {
+  const names = Object.keys(await readNotedVariables(dir))
+  if (names.length > 0)
+    throw new CliError(
+      `a service would lack ${names.join(', ')}: put these settings into hp.cfg, delete ${contractPaths(dir).environment}, which lists them, and repeat this command`
+    )
+  // Nodes are told apart by this key alone, both in a move and so that no key runs twice.
+  if (typeof settings.seckeyfile === 'string' && settings.pubkey === undefined)
+    throw new CliError('hp.cfg: a service needs pubkey beside seckeyfile: `hp-p2p id` shows it')
+}
+
 /** Refuses paths in hp.cfg that the unit hides, or that the move would break. */
 export async function requireVisiblePaths(dir: string, settings: Record<string, unknown>): Promise<void> {
-  for (const key of ['binary', 'pubcert', 'pubkeyfile', 'sandboxpaths']) {
+  for (const key of ['binary', 'pubcert', 'pubkeyfile', 'seckeyfile', 'sandboxpaths']) {
     for (const path of [settings[key]].flat()) {
       if (typeof path !== 'string') continue
       const whole = isAbsolute(path) ? path : join(dir, path)

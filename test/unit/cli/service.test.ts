@@ -8,10 +8,10 @@ import { formatSite, readDomain } from '../../../src/cli/service/caddy.js'
 import { listNewPorts, planReload } from '../../../src/cli/service/caddy-server.js'
 import { readOwnFile, writeOwnFile } from '../../../src/cli/service/own-files.js'
 import { serviceOf } from '../../../src/cli/service/places.js'
-import { requireVisiblePaths } from '../../../src/cli/service/requirements.js'
+import { requireSettingsInFile, requireVisiblePaths } from '../../../src/cli/service/requirements.js'
 import { findSharedPorts } from '../../../src/cli/service/shared-ports.js'
 import { compareSite } from '../../../src/cli/service/site-check.js'
-import type { NodeConfig } from '../../../src/engine/config/index.js'
+import { createContractDir, type NodeConfig } from '../../../src/engine/config/index.js'
 
 it('takes a domain as people type it, and nothing that means more to Caddy', () => {
   for (const given of ['a.example', 'A.Example.', ' https://a.example/\r']) expect(readDomain(given)).toBe('a.example')
@@ -92,11 +92,21 @@ it('tells its own files from edited, linked and foreign ones', () =>
     for (const name of ['edited', 'linked', 'foreign']) await expect(read(name)).rejects.toThrow('somebody else')
   }))
 
+it('refuses a node whose settings or public key are not all in hp.cfg', () =>
+  withTempDir(join(tmpdir(), 'hp-service-'), async (root) => {
+    const dir = join(root, 'node')
+    await createContractDir(dir, { variables: { HP_P2P_CFG_RESTRICT: 'true' } })
+    await expect(requireSettingsInFile(dir, {})).rejects.toThrow('a service would lack HP_P2P_CFG_RESTRICT')
+    await expect(requireSettingsInFile(root, { seckeyfile: '/etc/key' })).rejects.toThrow('needs pubkey')
+    await requireSettingsInFile(root, { seckeyfile: '/etc/key', pubkey: 'a'.repeat(64) })
+  }))
+
 it('refuses paths in hp.cfg that a service would not find', async () => {
   await requireVisiblePaths('/home/no-such-user/node', { binary: 'bin/app', sandboxpaths: ['/opt/jdk', '/homework'] })
   const lost = [
     { binary: '/opt/hp-node/bin/app' },
     { pubcert: '../cert.pem' },
+    { seckeyfile: '/home/no-such-user/key' },
     { sandboxpaths: ['/home/no-such-user'] }
   ]
   for (const settings of lost)
