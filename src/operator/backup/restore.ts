@@ -36,6 +36,8 @@ import { restorePrivateFiles } from './private-files.js'
 import { withLedgerStore, withStateStore } from './stores.js'
 import type { Manifest } from './write-backup.js'
 
+const KEYLESS =
+  'a backup without keys holds no private files and no integrations: copy them from the old directory before the first start'
 const NO_PRIVATE_FILES =
   'the release that made this backup saved no private files: if the contract keeps any beside state/, such as a key, copy them from the old directory before the first start'
 
@@ -252,6 +254,8 @@ class Restore {
     const isNewKey = await settleRestoredKey(this.#dir, keys)
     const config = await loadConfig(this.#dir, { checkFiles: false })
     const notes = keys && !privateFiles ? [NO_PRIVATE_FILES] : []
+    // With a new key, the command's advice says so.
+    if (!keys && !isNewKey) notes.push(KEYLESS)
     await loadConfig(this.#dir).catch((error: Error) => {
       notes.push(error.message.replaceAll(this.#dir, '<dir>'))
     })

@@ -74,6 +74,7 @@ it('runs, lists, backs up and restores a node whose settings and key come from t
   for (const name of ['whole', 'keyless']) {
     const report = await callWith(key, ['restore', at(name), at(`${name}-node`)])
     expect(report).toMatchObject({ publicKey, isNewKey: false })
+    expect(JSON.stringify(report).includes('no private files')).toBe(name === 'keyless')
     expect(await readConfig(`${name}-node`)).not.toHaveProperty('seckey')
   }
 })
