@@ -2,7 +2,8 @@
  * Copies a folder's encrypted backups to a destination, for `backup --copy-to`. The command does this, and not the
  * node, so that the destination's credentials never reach a process that serves the network. The invariants:
  * - A backup has arrived only when it has been read back from the destination, with the checksum in its name.
- * - Nothing is deleted, here or there, until all backups that the destination should keep have arrived.
+ * - Nothing is deleted, here or there, until all backups that the destination should keep have arrived. Only a full
+ *   disk here is an exception: an old backup gives way, because an outage there must not end the backups here too.
  * - The destination keeps its own newest backups, whatever this machine has. So an empty folder here empties nothing.
  * - Only files with this node's names are deleted, and never the newest with its key.
  */
@@ -105,6 +106,8 @@ class Copying {
     const there = new Map((await destination.list()).filter(isOwn).map(({ name, bytes }) => [name, bytes]))
     const here = new Map((await listBackups(rotation)).filter(isOwn).map((each) => [each.name, each]))
     if (!here.has(this.#newest)) throw new Error('this command does not see that file where the node has written it')
+    if (there.has(this.#newest))
+      throw new Error('the destination has that file before it was sent, and so leads to the folder itself')
     this.#record.verified = this.#record.verified.filter((name) => there.has(name))
     const names = [...new Set([...there.keys(), ...here.keys()])].map((name) => ({ name }))
     const surplus: string[] = []

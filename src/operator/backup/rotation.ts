@@ -30,6 +30,7 @@ import {
   readEncryptedName,
   sortByAge
 } from './names.js'
+import { readBackupStatus } from './record.js'
 
 export interface Rotation {
   folder: string
@@ -71,7 +72,8 @@ export async function rotateBackups(rotation: Rotation, backup: NewBackup): Prom
   busy.add(publicKey)
   try {
     const { made, countBefore } = await addBackup(rotation, backup)
-    return backup.prunes ? await pruneBackups(rotation, made, countBefore) : made
+    if (backup.prunes) return await pruneBackups(rotation, made, countBefore)
+    return noteRoom(rotation, made, (await listBackups(rotation)).length, countBefore)
   } catch (error) {
     throw toArchiveError(error, `backups cannot be kept in ${folder}`)
   } finally {
@@ -86,7 +88,8 @@ async function addBackup(rotation: Rotation, backup: NewBackup): Promise<{ made:
   await syncUpwards(folder)
   await remove(await list(folder, (name) => isUnfinished(name, publicKey)))
   const stem = await findFreeStem(rotation)
-  const before = sortByAge(await listBackups(rotation))
+  // After a wrong clock, only the record knows which backup is the latest.
+  const before = sortByAge(await listBackups(rotation), basename(readBackupStatus(nodeDir).last?.path ?? ''))
   let path = join(folder, backup.isEncrypted ? draftName(stem) : `${stem}.hpb`)
   const result = await backup.write(path).catch(async (error: unknown) => {
     if (!(error instanceof ReserveError) || !(await makeRoom(rotation, before, error.neededBytes))) throw error
@@ -130,10 +133,15 @@ export async function pruneBackups(
   const future = older.findLast(({ name }) => isInFuture(name))
   if (future !== undefined)
     notes.push(`${future.path} is dated in the future, so it counts as the oldest: check this machine's clock`)
-  const kept = older.length + 1 - surplus
-  if (kept >= Math.min(keep, (countBefore ?? older.length) + 1)) return { ...made, notes }
-  const note = `the disk of ${folder} has room for only ${formatCount(kept, 'backup')} of ${keep}, so older ones are deleted`
-  return { ...made, notes: [...notes, note], roomFor: kept }
+  return noteRoom(rotation, { ...made, notes }, older.length + 1 - surplus, countBefore ?? older.length)
+}
+
+/** Warns if a short disk has cost backups that should have been kept. A later count replaces an earlier one. */
+function noteRoom({ folder, keep }: Rotation, made: BackupResult, kept: number, countBefore: number): BackupResult {
+  if (kept >= Math.min(keep, countBefore + 1)) return made
+  const start = `the disk of ${folder} has room for only `
+  const note = `${start}${formatCount(kept, 'backup')} of ${keep}, so older ones are deleted`
+  return { ...made, notes: [...made.notes.filter((each) => !each.startsWith(start)), note], roomFor: kept }
 }
 
 /** Returns false, and deletes nothing, if the backup cannot fit beside the last good one and the last with the key. */

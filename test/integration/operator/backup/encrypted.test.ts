@@ -199,6 +199,15 @@ describe('copies', () => {
     expect((await night(2)).notes).toContain('far:bucket still has 1 older backup: no remove')
   })
 
+  it('have not arrived at a destination that leads back to their own folder', async () => {
+    vi.spyOn(destination, 'list').mockImplementationOnce(async () => {
+      for (const name of listHere()) there.set(name, fs.readFileSync(at(`backups/${name}`)))
+      return [...there].map(([name, bytes]) => ({ name, bytes: bytes.length }))
+    })
+    await expect(night(2)).rejects.toThrow('leads to the folder itself')
+    expect(readBackupStatus(node.dir).copy?.last).toBeNull()
+  })
+
   it('are made by one command at a time, and are old after two days, whatever is backed up here', async () => {
     const ends = await Promise.allSettled([night(1), night(1)])
     expect(ends.flatMap((end) => (end.status === 'rejected' ? end.reason.code : []))).toEqual(['busy'])

@@ -121,6 +121,30 @@ it('makes room at the cost of a damaged backup, and not of the last good one', a
   expect(listed()).toEqual([good])
 })
 
+it.each([-30, 30])('spares the latest backup for room after the clock was wrong by %d days', async (days) => {
+  await night()
+  const nowMs = Date.now()
+  vi.setSystemTime(nowMs + days * 86_400_000)
+  const latest = await night()
+  vi.setSystemTime(nowMs)
+  room = 2.5
+  const pin = node.state.pin.bind(node.state)
+  vi.spyOn(node.state, 'pin').mockImplementationOnce(pin).mockRejectedValueOnce(new Error('the node stops'))
+  await expect(night()).rejects.toThrow('the node stops')
+  expect(listed()).toEqual([latest])
+})
+
+it('warns of backups that gave way although the pruning waits for a copy', async () => {
+  await night()
+  await night()
+  room = 2.5
+  vi.setSystemTime(Date.now() + 86_400_000)
+  expect((await backUp(node, disk, { keep: 14, prune: false })).notes).toContainEqual(
+    expect.stringContaining('room for only 2 backups')
+  )
+  expect(health().state).toBe('warning')
+})
+
 it('deletes nothing for a backup that cannot fit, and says so until one succeeds', async () => {
   const made = [await night(), await night()]
   room = 1.9
