@@ -32,8 +32,9 @@ async function accept(page: Page): Promise<void> {
 }
 
 async function invite(admin: Page, name: string, role: string): Promise<string> {
-  await admin.getByLabel('Name').fill(name)
-  await admin.getByLabel('Role').selectOption(role)
+  const form = admin.getByRole('form', { name: 'Invite' })
+  await form.getByLabel('Name').fill(name)
+  await form.getByLabel('Role').selectOption(role)
   await click(admin, 'Invite')
   const link = await admin.getByRole('textbox', { name: 'Link' }).inputValue()
   await click(admin, 'Close')

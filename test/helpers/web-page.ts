@@ -70,9 +70,10 @@ export async function takeLink(page: Page): Promise<string> {
 
 export async function invite(page: Page, name: string, role: string): Promise<string> {
   await goTo(page, bold('Members'))
-  await page.getByLabel(bold('Name')).fill(name)
-  await page.getByLabel(bold('Role')).selectOption(role)
-  await button(page, 'Invite').click()
+  const form = page.getByRole('form', { name: 'Invite' })
+  await form.getByLabel(bold('Name')).fill(name)
+  await form.getByLabel(bold('Role')).selectOption(role)
+  await button(form, 'Invite').click()
   return takeLink(page)
 }
 

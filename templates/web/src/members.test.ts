@@ -94,6 +94,34 @@ test('a sole administrator replaces their own key, but only with a key that agre
   await assert.rejects(join('thief', address), /used or replaced/)
 })
 
+test('a program has the role that an administrator gives it, until it is removed', async () => {
+  const { network, as, me } = await start()
+  const program = { name: 'Back office', role: 'editor', key: network.user('office').key } as const
+  await assert.rejects(as('office').request('addProgram', program), /Only members/)
+  const id = await as('ada').request('addProgram', program)
+  assert.deepEqual(await me('office'), { ...program, id, organization: 'North', link: null, isProgram: true })
+  await assert.rejects(as('office').request('addProgram', program), /role Administrator/)
+  await assert.rejects(as('ada').request('addProgram', program), /another account/)
+  await assert.rejects(as('ada').request('newLink', { id, link: (await makeLink(PAGE)).key }), /needs no link/)
+  await as('ada').request('removeMember', id)
+  assert.equal(await me('office'), null)
+  await assert.rejects(as('sam').request('addProgram', program), /another account/)
+  await as('ada').request('addProgram', { ...program, role: 'viewer' })
+  assert.equal((await me('office'))?.role, 'viewer')
+})
+
+test("naming a person's key as a program takes nothing from that person", async () => {
+  const { network, as, invite, join, me } = await start()
+  const add = (name: string) => as('sam').request('addProgram', { name, role: 'admin', key: network.user(name).key })
+  await assert.rejects(add('ada'), /another account/)
+  await add('cleo')
+  const { id, address } = await invite('ada')
+  await join('cleo', address)
+  assert.equal((await me('cleo'))?.id, id)
+  await as('ada').request('removeMember', id)
+  assert.equal(await me('cleo'), null)
+})
+
 test('the members of a removed organization have no access', async () => {
   const { as } = await startWith({ ada: ['North', 'admin'], sam: ['South', 'admin'] }, ['North'])
   assert.equal((await as('ada').read('members')).length, 1)

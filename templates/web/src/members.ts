@@ -3,10 +3,13 @@
  *
  * - An account has a key or a link that waits to be used, and never both. A new link thus revokes the key at once.
  * - Every key is remembered, so that none is accepted twice. Each kind has its own list, because an administrator can
- *   name any key as a link, and could otherwise use up another organization's link, or the key of somebody who joins.
+ *   name any key as a link or a program, and could otherwise use up another organization's link, or the key of somebody
+ *   who joins.
+ * - A program, such as a back office, is a member that an administrator adds by its public key. Its key belongs to that
+ *   organization for good, so its calls never count for another one.
  * - Administrators cannot demote or remove themselves, so an organization always keeps one. Every member can replace
  *   their own key, in one step that never leaves the account without a key.
- * - Keys and links count only while the program lists their organization. The accounts stay, because data names them.
+ * - Keys and links count only while the contract lists their organization. The accounts stay, because data names them.
  *
  * Store a member's `id` in your own data, because the key changes after a lost device.
  */
@@ -28,6 +31,7 @@ export interface Member {
   key: string | null
   /** `by` is the administrator who has made the link, and so knows its secret. */
   link: (Link & { by: string }) | null
+  isProgram?: true
 }
 
 const ADMIN_LINKS = built.adminLinks
@@ -46,13 +50,18 @@ export function membersOf({ state }: Ledger, organization: string): Member[] {
   return state.range<Member>({ prefix: `member/${organization}/`, limit: MEMBERS_MAX }).entries.map(([, one]) => one)
 }
 
-/** The keys of an organization's members who have at least this role, for `emitTo` and `seal`. */
+/** The keys of an organization's members who have at least this role, for `emitTo`. */
 export function keysOf(ledger: Ledger, organization: string, least: Role): string[] {
   return membersOf(ledger, organization).flatMap((member) => (hasRole(member, least) && member.key) || [])
 }
 
-/** A member's own key, a link that an administrator has made, or a link of the program. */
-type Kind = 'key' | 'link' | 'admin-link'
+/** The same without programs, for `seal`. A node keeps a program's key, so its operator could open the file. */
+export function peopleKeysOf(ledger: Ledger, organization: string, least: Role): string[] {
+  return membersOf(ledger, organization).flatMap((one) => (!one.isProgram && hasRole(one, least) && one.key) || [])
+}
+
+/** A person's key, a program's key, a link that an administrator has made, or a link that is built into the contract. */
+type Kind = 'key' | 'program' | 'link' | 'admin-link'
 
 const isUsed = ({ state }: Ledger, kind: Kind, key: string) => state.get(`${kind}/${key}`) !== undefined
 
@@ -64,7 +73,7 @@ function ownerOf(ledger: Ledger, kind: Kind, key: string): Member | undefined {
 }
 
 function findMember(ledger: Ledger, user: string): Member | null {
-  const member = ownerOf(ledger, 'key', user)
+  const member = ownerOf(ledger, isUsed(ledger, 'key', user) ? 'key' : 'program', user)
   return member?.key === user ? member : null
 }
 
@@ -85,6 +94,13 @@ function store(ledger: Ledger, member: Member): void {
 function claim(ledger: Ledger, kind: Kind, key: string, id: string): void {
   if (isUsed(ledger, kind, key)) throw new Refusal('This passkey or link has been used before. Make a new one.')
   ledger.state.set(`${kind}/${key}`, id)
+}
+
+/** An organization may add a program again that it has removed. */
+function isFreeForProgram(ledger: Ledger, organization: string, key: string): boolean {
+  if (isUsed(ledger, 'key', key)) return false
+  const id = ledger.state.get<string>(`program/${key}`)
+  return id === undefined || (memberById(ledger, id) === undefined && id.replace(/\/\d+$/, '') === organization)
 }
 
 /** Makes an account. Tests give it a key, to save the link. */
@@ -121,7 +137,7 @@ function manage(ledger: Ledger, user: string, id: string): { admin: Member; memb
   return { admin, member }
 }
 
-/** Returns what a link leads to. One of the program has no account yet. */
+/** Returns what a link leads to. One that is built in has no account yet. */
 function openLink(ledger: Ledger, key: string): { organization: string; member?: Member } {
   const listedFor = ORGANIZATIONS.find((name) => ADMIN_LINKS[name]?.key === key)
   const member = listedFor === undefined ? ownerOf(ledger, 'link', key) : undefined
@@ -192,8 +208,22 @@ export const memberCalls = {
     }
   ),
 
+  addProgram: call(
+    v.object({ name: Name, role: v.picklist(ROLES), key: Key }),
+    ({ name, role, key }, ledger, { user }) => {
+      const { organization } = authorize(ledger, user, 'admin')
+      if (!isFreeForProgram(ledger, organization, key))
+        throw new Refusal('This key is or was that of another account. Give the program a new one.')
+      const member = addMember(ledger, organization, name, role)
+      ledger.state.set(`program/${key}`, member.id)
+      store(ledger, { ...member, key, isProgram: true })
+      return member.id
+    }
+  ),
+
   newLink: call(v.object({ id: Id, link: Key }), ({ id, link }, ledger, { user }) => {
     const { admin, member } = manage(ledger, user, id)
+    if (member.isProgram) throw new Refusal('A program needs no link. Remove it, and add its new key.')
     cancelLinksBy(ledger, member)
     giveLink(ledger, member, link, admin)
   }),

@@ -28,7 +28,8 @@ function MemberFields({ name = '', role = 'editor' }: Partial<Member>) {
   )
 }
 
-function Status({ member: { key, link } }: { member: Member }) {
+function Status({ member: { key, link, isProgram } }: { member: Member }) {
+  if (isProgram) return 'Program'
   if (key !== null) return 'Joined'
   if (link === null || 1000 * link.expires < Date.now()) return 'Needs a new link'
   return (
@@ -64,6 +65,9 @@ export function Members({ me }: PageProps) {
 
   const invite = ({ name = '', role }: Record<string, string>) =>
     withLink(name, (link) => api.request('invite', { name, role: role as Role, link }))
+
+  const addProgram = ({ name = '', role, key = '' }: Record<string, string>) =>
+    api.request('addProgram', { name, role: role as Role, key: key.trim().toLowerCase() })
 
   async function change(id: string, { name = '', role }: Record<string, string>): Promise<void> {
     await api.request('changeMember', { id, name, role: role as Role })
@@ -121,22 +125,42 @@ export function Members({ me }: PageProps) {
           </p>
         </Form>
       </article>
+      <article>
+        <h2>Add a program</h2>
+        <Form button="Add program" run={addProgram}>
+          <MemberFields />
+          <label>
+            Public key
+            {/* Every node stores a request, even a refused one, so a token that is pasted here must not be sent. */}
+            <input name="key" pattern="\s*[0-9a-fA-F]{64}\s*" title="64 hex digits" autoComplete="off" required />
+            <small>
+              The operator of your node gets it from <code>hp-p2p integration add</code>.
+            </small>
+          </label>
+        </Form>
+      </article>
       {chosen && (
         <Dialog title={chosen.name} onClose={() => choose(null)}>
           <Form button="Save" run={(fields) => change(chosen.id, fields)}>
             <MemberFields name={chosen.name} role={chosen.role} />
           </Form>
           <hr />
-          <Form
-            quiet
-            button="New link"
-            run={() => withLink(chosen.name, (link) => api.request('newLink', { id: chosen.id, link }))}
-          >
-            <p>
-              After a lost device, a new link leads to the same account. It signs the member out everywhere, and files
-              that were sealed for the member must be sealed again.
-            </p>
-          </Form>
+          {chosen.isProgram ? (
+            <label>
+              Public key <input value={chosen.key ?? ''} readOnly />
+            </label>
+          ) : (
+            <Form
+              quiet
+              button="New link"
+              run={() => withLink(chosen.name, (link) => api.request('newLink', { id: chosen.id, link }))}
+            >
+              <p>
+                After a lost device, a new link leads to the same account. It signs the member out everywhere, and files
+                that were sealed for the member must be sealed again.
+              </p>
+            </Form>
+          )}
           <hr />
           <Form quiet button="Remove" run={() => api.request('removeMember', chosen.id)}>
             <label>
