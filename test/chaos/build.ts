@@ -12,12 +12,20 @@ export interface Build {
   /** The program `hp-p2p`. */
   main: string
   wireVersion: number
+  hasIntegrations: boolean
   client: Pick<typeof client, 'HotPocketClient' | 'wsOpener'>
   prepareContract: typeof prepareContract
   createContractDir: typeof createContractDir
 }
 
-export const OWN_BUILD: Build = { main: MAIN, wireVersion: WIRE.newest, client, prepareContract, createContractDir }
+export const OWN_BUILD: Build = {
+  main: MAIN,
+  wireVersion: WIRE.newest,
+  hasIntegrations: true,
+  client,
+  prepareContract,
+  createContractDir
+}
 
 /** Loads a checkout of release 0.3 or later, in which `npm run build` has run. */
 export async function loadBuild(root: string): Promise<Build> {
@@ -30,6 +38,7 @@ export async function loadBuild(root: string): Promise<Build> {
   return {
     main,
     wireVersion: (await load<{ WIRE: typeof WIRE }>('base/model/wire.js')).WIRE.newest,
+    hasIntegrations: existsSync(join(dist, 'users/integrations')),
     client: await load<Build['client']>('library/client.js'),
     prepareContract: (await load<Pick<Build, 'prepareContract'>>('cli/devnet/contract.js')).prepareContract,
     createContractDir: (await load<Pick<Build, 'createContractDir'>>('engine/config/index.js')).createContractDir

@@ -6,11 +6,9 @@ import { NEEDS_LINUX, skipFor } from '../helpers/needs.js'
 
 const variant = VARIANTS.find(({ name }) => name === 'python-db') as Variant
 
-it('one order explains what users of a database see during a kill and a partition', {
-  ...skipFor(lackOf(variant)),
-  ...NEEDS_LINUX,
-  timeout: 600_000
-}, async () => {
+const OPTIONS = { ...skipFor(lackOf(variant)), ...NEEDS_LINUX, timeout: 600_000 }
+
+it('one order explains what users of a database see during a kill and a partition', OPTIONS, async () => {
   const { histories, findings, error, faults, keptIn } = await runHistory({
     ...{ seed: 12, variant, users: 3, pauseMs: 100, seconds: 0 },
     script: ['kill', 'partition'],
@@ -22,4 +20,19 @@ it('one order explains what users of a database see during a kill and a partitio
   expect([...faults.keys()]).toEqual(['kill', 'partition'])
   expect(histories[0]?.order.length).toBeGreaterThan(0)
   expect(histories[0]?.finals).toHaveLength(4)
+})
+
+it('a failing receiver gets every event, and each reply runs once, across kills and a restore', OPTIONS, async () => {
+  const { webhooks, findings, error, keptIn } = await runHistory({
+    ...{ seed: 5, variant, users: 3, pauseMs: 100, seconds: 0 },
+    script: ['kill', 'kill-again'],
+    operations: ['webhooks', 'restore'],
+    override: { validators: 1, roundtimeMs: 45_000, sandbox: 'off', holdMaxMs: 3000, ballastBytes: [] }
+  })
+  expect(describeFindings(findings), `the evidence is in ${keptIn}`).toEqual([])
+  expect(error, `the evidence is in ${keptIn}`).toBeNull()
+  expect(webhooks.map(({ replies }) => replies.length > 0)).toEqual([true, true])
+  expect(webhooks[0]?.hooks.flatMap(({ steps }) => steps)).toContainEqual(
+    expect.objectContaining({ response: 'redirect' })
+  )
 })

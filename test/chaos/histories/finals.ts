@@ -11,12 +11,7 @@ const PAGE = 5000
 const CALL_MS = 120_000
 const LOOK_AT_ALL: Look = { verb: 'look', id: 'final', first: 0, count: CELLS }
 
-export async function askFinals(
-  nodes: NodeProcess[],
-  watch: Watch,
-  patienceMs: number,
-  dialect: Dialect
-): Promise<Omit<History, 'calls'>> {
+export function createAsker(watch: Watch, patienceMs: number, dialect: Dialect) {
   /** These messages change nothing, so they are sent again until the contract has replied. */
   const ask = async (node: NodeProcess, path: string, message: string): Promise<string> => {
     const endMs = performance.now() + patienceMs
@@ -41,7 +36,16 @@ export async function askFinals(
       if (ids.length < PAGE) return log
     }
   }
+  return { ask, askLog }
+}
 
+export async function askFinals(
+  nodes: NodeProcess[],
+  watch: Watch,
+  patienceMs: number,
+  dialect: Dialect
+): Promise<Omit<History, 'calls'>> {
+  const { ask, askLog } = createAsker(watch, patienceMs, dialect)
   const finals: FinalState[] = []
   for (const [index, node] of nodes.entries()) {
     // A read includes what its node has answered, so after this request the node must have everything.

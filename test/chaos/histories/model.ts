@@ -27,6 +27,14 @@ export type Rule =
   | 'lost file'
   | 'lost late save'
   | 'stuck client'
+  | 'lost event'
+  | 'wrong event'
+  | 'event order'
+  | 'event id'
+  | 'lost reply'
+  | 'wrong reply'
+  | 'replied twice'
+  | 'stuck webhook'
 
 export interface Finding {
   rule: Rule

@@ -35,7 +35,7 @@ export class Operators {
     private readonly patienceMs: number
   ) {}
 
-  async #command<T>(...args: string[]): Promise<T> {
+  async command<T>(...args: string[]): Promise<T> {
     const { main } = this.network.node(0)
     const options = { timeout: 2 * this.patienceMs, maxBuffer: 2 ** 28 }
     const { stdout } = await promisify(execFile)(process.execPath, [main, ...args, '--json'], options)
@@ -47,7 +47,7 @@ export class Operators {
     const startMs = this.now()
     const file = join(this.network.dir, `node${node}.${++this.#files}.backup`)
     try {
-      const made = await this.#command<BackupResult>('backup', this.network.node(node).dir, file)
+      const made = await this.command<BackupResult>('backup', this.network.node(node).dir, file)
       this.backups.set(node, { ...made, node, startMs })
       this.timeline.tell(`node ${node}: backup with the state of ledger ${made.seq}, and ledgers up to ${made.tip}`)
       return true
@@ -63,13 +63,13 @@ export class Operators {
   async deploy(validators: number[]): Promise<void> {
     await writeFile(join(this.project, 'bin', 'release.txt'), `${++this.#files}\n`)
     const dirs = validators.map((node) => this.network.node(node).dir)
-    await this.#command('deploy', ...dirs, this.project, '--wait', String(this.patienceMs / 1000))
+    await this.command('deploy', ...dirs, this.project, '--wait', String(this.patienceMs / 1000))
     this.timeline.tell('a new program is in force')
   }
 
   async #hashOf(node: number, seq: number): Promise<string> {
     const { dir } = this.network.node(node)
-    return (await this.#command<{ hash: string }>('ledger', 'show', String(seq), dir)).hash
+    return (await this.command<{ hash: string }>('ledger', 'show', String(seq), dir)).hash
   }
 
   /** Remembers ledgers that a node holds, if it is told to keep them all. */
@@ -105,7 +105,7 @@ export class Operators {
     for (const { node, path, startMs } of this.backups.values()) {
       const { dir } = this.network.node(node)
       await rename(dir, `${dir}.lost`)
-      const { seq, tip } = await this.#command<RestoreReport>('restore', path, dir)
+      const { seq, tip } = await this.command<RestoreReport>('restore', path, dir)
       await this.network.placeLog(node)
       this.forgetArchive(node, startMs)
       this.timeline.tell(`node ${node}: restored with the state of ledger ${seq}, and ledgers up to ${tip}`)
@@ -116,6 +116,6 @@ export class Operators {
 
   async forgetVotes(): Promise<void> {
     const validators = this.network.nodes.slice(0, this.network.manifest.validators)
-    for (const { dir } of validators) await this.#command('forget-votes', dir)
+    for (const { dir } of validators) await this.command('forget-votes', dir)
   }
 }

@@ -9,6 +9,9 @@
  * - `order ID FIRST COUNT` answers with that part of the log, or with `-` if it is empty.
  * - `events ID FIRST COUNT` does the same for the log of events. That has `write:ID:TIME` for each write, and
  *   `job:ID:DUE:TIME` for each run of a job, where TIME is the ledger's. A web server has neither jobs nor this log.
+ * - `listen ID` makes its user a listener. Once there is one, each write emits its position on the topic `write/ID`, or on
+ *   `ask/ID` at every eighth position. Every third of these events is private to the listeners.
+ * - `reply JSON` is logged as its user's key and that JSON, and `replies ID FIRST COUNT` answers with a part of that log.
  *
  * A write or a look answers with the position before it, and a digest. The digest covers the whole message, the cells
  * that it found, and the digest of the last write. So it fits only one order of all earlier writes.

@@ -14,7 +14,7 @@ import { Timeline } from '../timeline.js'
 import { Watch } from '../watch.js'
 import { type Caller, HttpCaller, httpUrlOf, LibraryCaller } from './callers.js'
 import { type Dialect, PLAIN, speaking, WEB } from './dialects.js'
-import { askFinals } from './finals.js'
+import { askFinals, createAsker } from './finals.js'
 import type { Call, History } from './history.js'
 import { checkHistory, type Finding, survivingCalls } from './model.js'
 import { OpenPage } from './open-page.js'
@@ -29,6 +29,8 @@ import {
 } from './scenario.js'
 import { type Variant, writeRegister, writeSite } from './variants.js'
 import { checkVisits, fetchOutcome, type Visit, Visitors, WRITING_PAGES } from './visitors.js'
+import { checkWebhooks, type WebhookHistory } from './webhook-model.js'
+import { Webhooks } from './webhooks.js'
 import { OVERLOAD, Workload } from './workload.js'
 
 /** `npm run chaos` judges how fast a network heals. Here only a network that stands still for good may fail. */
@@ -66,6 +68,8 @@ export interface HistoryOutcome {
   histories: History[]
   /** The variant `web-site` has these instead. */
   visits: Visit[]
+  /** One for each history, if the nodes have webhooks. */
+  webhooks: WebhookHistory[]
   findings: Finding[]
   /** Why the run has not reached its end: a node has crashed, the chain has forked, or the network has not healed. */
   error: Error | null
@@ -95,11 +99,13 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
     try {
       const error = await run.play().catch((caught: Error) => caught)
       const { histories, visits, findings, faults, moves } = run
+      const webhooks = run.webhooks?.histories ?? []
       isKept = error !== undefined || findings.length > 0
       if (isKept) {
         const keep = (name: string, text: string) => writeFile(join(network.dir, name), `${text}\n`)
         await keep('history.json', JSON.stringify(histories).replaceAll('{"user"', '\n{"user"'))
         await keep('visits.jsonl', visits.map((visit) => JSON.stringify(visit)).join('\n'))
+        await keep('webhooks.json', JSON.stringify(webhooks, null, 1))
         await keep('findings.txt', findings.map(({ rule, words }) => `${rule}: ${words}`).join('\n'))
         await keep('timeline.txt', [...run.timeline.lines, error?.stack ?? ''].join('\n'))
         await cp(project, join(network.dir, 'project'), { recursive: true })
@@ -107,6 +113,7 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
       return {
         histories,
         visits,
+        webhooks,
         findings,
         error: error ?? null,
         faults: faults.counts,
@@ -115,6 +122,7 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
       }
     } finally {
       await Promise.all(run.pages.map(({ caller }) => caller.close()))
+      await run.webhooks?.close()
       await run.watch.stop()
       await network.destroy(isKept)
     }
@@ -131,6 +139,7 @@ class HistoryRun {
   visits: Visit[] = []
   /** These clients stay open across the restore, and then work beside the new users. */
   readonly pages: OpenPage[] = []
+  webhooks: Webhooks | undefined
   watch: Watch
   moves = 0
   readonly #operators: Operators
@@ -164,6 +173,11 @@ class HistoryRun {
     await this.#startNodes()
     await this.watch.untilInStep(1, PATIENCE_MS)
     if (options.variant.store === 'site') return void (await this.#serveVisitors())
+    if (this.#does('webhooks') && this.build.hasIntegrations && this.#dialect === PLAIN) {
+      this.webhooks = new Webhooks(network, this.#operators, this.timeline, options.seed, PATIENCE_MS)
+      await this.webhooks.add()
+      this.#count('webhooks')
+    }
     await this.#serve([], async () => {
       await this.#rounds()
       if (!this.#does('restore')) return
@@ -239,6 +253,8 @@ class HistoryRun {
     await watch.untilInStep(watch.newest, PATIENCE_MS)
     Object.assign(history, await askFinals(network.nodes, watch, PATIENCE_MS, dialect))
     this.findings.push(...checkHistory({ ...history, calls: [...before, ...history.calls] }))
+    const delivered = await this.webhooks?.finish(watch, history.order.length, createAsker(watch, PATIENCE_MS, dialect))
+    if (delivered !== undefined) this.findings.push(...checkWebhooks(delivered))
     await watch.stopNodes()
     this.findings.push(...(await this.#operators.checkArchive()))
   }
@@ -299,6 +315,7 @@ class HistoryRun {
   async #restore(): Promise<void> {
     const newest = await this.#operators.restoreAll()
     this.#count('restore')
+    this.webhooks?.restoredTo(newest)
     this.watch = new Watch(this.network, this.timeline)
     const { nodes, manifest } = this.network
     await Promise.all(nodes.slice(0, manifest.validators).map((node) => node.start()))
@@ -364,6 +381,7 @@ class HistoryRun {
       await this.#runRound(faults, operations)
       await this.#untilHealed(watch.newest + 1)
       this.timeline.tell(`healed at ledger ${watch.newest}, after ${this.#calls.length} calls`)
+      await this.webhooks?.resumeStopped()
       await this.#untilServed()
     }
   }

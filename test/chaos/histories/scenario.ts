@@ -9,7 +9,7 @@ export const HISTORY_FAULTS = FAULT_KINDS.filter((kind) => kind !== 'disk-full' 
 /** A program gets the agreed clock and bytes only in a sandbox. */
 export const FOR_SERVERS: Partial<Manifest> = { sandbox: 'auto' }
 
-export const OPERATIONS = ['backup', 'deploy', 'absence', 'restore'] as const
+export const OPERATIONS = ['backup', 'deploy', 'absence', 'restore', 'webhooks'] as const
 export type Operation = (typeof OPERATIONS)[number]
 
 /** Saving these bytes takes long enough for ledgers to close meanwhile. */

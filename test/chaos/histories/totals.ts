@@ -32,11 +32,12 @@ export class Totals {
   readonly #requests = new Map<string, number>()
   readonly #reads = new Map<string, number>()
   readonly #faults = new Map<string, number>()
+  readonly #deliveries = new Map<string, number>()
   #writes = 0
   #jobs = 0
   #moves = 0
 
-  add(variant: string, { histories, visits, faults, moves }: HistoryOutcome): void {
+  add(variant: string, { histories, visits, webhooks, faults, moves }: HistoryOutcome): void {
     add(this.#runs, variant)
     for (const call of [...histories.flatMap(({ calls }) => calls), ...visits]) {
       add(call.isRead ? this.#reads : this.#requests, labelOf(call))
@@ -46,6 +47,10 @@ export class Totals {
     this.#writes += visits.filter(({ page, outcome }) => page !== 'login' && outcome.kind === 'answered').length
     this.#jobs += histories[0]?.events?.filter((event) => event.startsWith('job:')).length ?? 0
     this.#moves += moves
+    for (const { steps } of webhooks.flatMap(({ hooks }) => hooks)) {
+      for (const step of steps) add(this.#deliveries, 'stop' in step ? `resumed (${step.stop})` : step.response)
+    }
+    if (webhooks.length > 0) add(this.#deliveries, 'replies', webhooks.at(-1)?.replies.length)
   }
 
   summary(): string {
@@ -59,6 +64,7 @@ export class Totals {
       `faults and operations: ${list(this.#faults)}`,
       `requests: ${list(this.#requests)}`,
       `reads: ${list(this.#reads)}`,
+      `webhooks: ${list(this.#deliveries)}`,
       `${this.#writes} writes and ${this.#jobs} runs of jobs took effect, and users moved ${this.#moves} times`
     ].join('\n')
   }

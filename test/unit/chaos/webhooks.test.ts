@@ -1,0 +1,67 @@
+import { expect, it } from 'vitest'
+import type { Rule } from '../../chaos/histories/model.js'
+import {
+  checkWebhooks,
+  type Delivery,
+  type HookHistory,
+  type WebhookHistory
+} from '../../chaos/histories/webhook-model.js'
+
+const ORDER = [...'abcdefghi']
+
+/** The write at each position has a ledger of its own. */
+const sent = (position: number, more: Partial<Delivery> = {}): Delivery => ({
+  ...{
+    id: `evt_${position}`,
+    topic: `${position % 8 ? 'write' : 'ask'}/${ORDER[position]}`,
+    position,
+    seq: 10 + position
+  },
+  ...{ isSigned: true, pid: 1, response: 'accepted', body: `to ${position}`, ...more }
+})
+const [a, b, c] = [sent(0), sent(1), sent(2)]
+const failed = (position: number) => sent(position, { response: '500', body: 'failed' })
+const again = (position: number) => sent(position, { pid: 2 })
+const replyTo = ({ id, topic, position, body }: Delivery) => ({ key: 'key0', id, topic, value: position, body })
+const rulesOf = (history: WebhookHistory) => [...new Set(checkWebhooks(history).map(({ rule }) => rule))]
+
+function historyOf(...lists: HookHistory['steps'][]): WebhookHistory {
+  const hooks = lists.map((steps, index) => ({ name: `hook${index}`, key: `key${index}`, replies: false, steps }))
+  return { hooks, replies: [], order: ORDER, due: 3 }
+}
+
+it.each<[string, HookHistory['steps'], Rule[]]>([
+  ['repeats what has failed, and a part after a restart', [a, failed(1), b, b, c, again(1), again(2)], []],
+  ['goes on after a gap that it has told of', [a, { stop: 'pruned', from: 12 }, c], []],
+  ['leaves out more than that gap', [{ stop: 'pruned', from: 11 }, c], ['lost event']],
+  ['skips an event', [a, c], ['lost event']],
+  ['goes on after a failure', [a, failed(1), c], ['lost event']],
+  ['lacks the last event', [a, b, failed(2)], ['lost event']],
+  ['goes back without a restart', [a, b, c, b], ['event order']],
+  ['sends the event of a refused write', [a, sent(1, { topic: 'write/x', id: 'evt_x' }), b, c], ['wrong event']],
+  ['signs wrongly', [a, b, sent(2, { isSigned: false })], ['wrong event']],
+  ['has an id of its own', [a, b, sent(2, { id: 'evt_other' })], ['event id']],
+  ['sees a fork without a restore', [a, b, { stop: 'forked', from: 12 }, c], ['stuck webhook']]
+])('a webhook that %s breaks the expected rules', (_, steps, rules) => {
+  expect(rulesOf(historyOf(steps, [a, b, c]))).toEqual(rules)
+})
+
+it.each<[string, Delivery[], Rule[]]>([
+  ['one for each event', [a, sent(8)], []],
+  ['one too few', [a], ['lost reply']],
+  ['two for an event that came twice', [a, sent(0, { body: 'again' }), sent(8)], ['replied twice']],
+  ['one with the body of a failure', [failed(0), sent(8)], ['wrong reply']]
+])('replies, %s, break the expected rules', (_, replied, rules) => {
+  const steps = [failed(0), a, sent(0, { body: 'again' }), sent(8)]
+  const hooks = [{ name: 'hook', key: 'key0', replies: true, steps }]
+  expect(rulesOf({ hooks, replies: replied.map(replyTo), order: ORDER, due: 9 })).toEqual(rules)
+})
+
+it.each<[string, Delivery[], Rule[]]>([
+  ['begins again', [again(0), again(1), sent(2, { topic: 'write/x', id: 'evt_x', pid: 2 })], []],
+  ['keeps its place behind the undone event', [], ['lost event']],
+  ['uses the id of the undone event', [sent(2, { topic: 'write/x' })], ['event id']]
+])('after a restore, a webhook that %s breaks the expected rules', (_, steps, rules) => {
+  const restored = { before: historyOf([a, b, c]), seq: 11 }
+  expect(rulesOf({ ...historyOf(steps), order: [...'abx'], restored })).toEqual(rules)
+})
