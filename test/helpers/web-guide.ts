@@ -16,7 +16,8 @@ import { installBetterSqlite } from './sqlite-builds.js'
 import { PATIENCE_MS, waitUntil } from './wait.js'
 
 export const PAGE = readFileSync(new URL('../../docs/web-application.md', import.meta.url), 'utf8')
-const STAYS = /^(hp-p2p (dev|run|join)|npx vite|node worker)\b/
+const STAYS = /^(hp-p2p (dev|run|join)|npx vite|node service|SECRET)\b/
+const TRUST_REGISTRY = 'NODE_EXTRA_CA_CERTS="$HP_REGISTRY_CA_CERTS"'
 export const NETWORK_ID = /\b(\w{64}-\d+-\d+-[\w-]+)/
 const HAS_SQLITE = !process.version.startsWith('v20') || (await findInPath('c++')) !== null
 
@@ -60,6 +61,7 @@ export async function startReader(page = PAGE) {
   const fillIn = (text: string) => text.replace(/<([a-z ]+)>/g, (all, name) => known[name] ?? all)
   writeFileSync(join(dir, 'hp-p2p'), `#!/bin/sh\nexec '${process.execPath}' '${MAIN}' "$@"\n`, { mode: 0o755 })
   const running = new Map<ChildProcess, { command: string; ended: Promise<unknown> }>()
+  const exported: Record<string, string> = { PATH: `${dir}:${process.env.PATH}` }
   let cwd = dir
 
   async function pressCtrlC(commands = /./): Promise<void> {
@@ -74,7 +76,7 @@ export async function startReader(page = PAGE) {
     const folder = ['', 'north'].includes(firm) ? cwd : join(dir, firm)
     mkdirSync(folder, { recursive: true })
     // Vitest's NODE_ENV would make Vite build the page for development.
-    const env = { ...process.env, NODE_ENV: undefined, PATH: `${dir}:${process.env.PATH}` }
+    const env = { ...process.env, NODE_ENV: undefined, ...exported }
     const child = spawn('bash', ['-c', `${fillIn(command)} ${flags[command] ?? ''}`], {
       cwd: folder,
       env,
@@ -94,7 +96,7 @@ export async function startReader(page = PAGE) {
 
   /** The other tests' build of better-sqlite3 saves a compilation. */
   async function installPackages(): Promise<void> {
-    await type('NODE_EXTRA_CA_CERTS="$HP_REGISTRY_CA_CERTS" npm install --prefer-offline --no-audit --no-fund')
+    await type(`${TRUST_REGISTRY} npm install --prefer-offline --no-audit --no-fund`)
     if (!process.version.startsWith('v20')) return
     cpSync(await installBetterSqlite(), join(cwd, 'node_modules'), {
       recursive: true,
@@ -110,6 +112,9 @@ export async function startReader(page = PAGE) {
       if ('path' in step) writeFileSync(join(cwd, step.path), fillIn(step.content))
       else if (skipped?.test(step.command)) continue
       else if (step.command.startsWith('cd ')) cwd = join(cwd, step.command.slice('cd '.length))
+      else if (step.command.startsWith('export '))
+        Object.assign(exported, Object.fromEntries([fillIn(step.command).slice('export '.length).split('=')]))
+      else if (step.command === 'npm install standardwebhooks') await type(`${TRUST_REGISTRY} ${step.command}`)
       else if (step.command === 'npm install --save-exact better-sqlite3@12.11.1') await installPackages()
       else printed = await type(step.command, step.shown, step.firm)
       if (last.test('path' in step ? step.path : step.command)) return printed

@@ -1,10 +1,5 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { readFile, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { json } from 'node:stream/consumers'
 import { expect, it, onTestFinished } from 'vitest'
 import { HotPocketClient, type SubscribeOptions } from '../../src/client/node.js'
 import { adminRequest } from '../../src/operator/admin-api/index.js'
@@ -86,42 +81,6 @@ it('the command line and HTTP give the same events from a cursor', async () => {
     if (/"value":.*\n/.test(text)) break
   }
   expect(text).toContain('"topic":"count","value":30,')
-})
-
-it("the manual's worker delivers what it missed while it was down, and repeats a failed call", async () => {
-  const cwd = await makeTempDir()
-  await callCli(['client', '--package', join(cwd, 'node_modules/hp-p2p')])
-  await writeFile(join(cwd, 'worker.mjs'), await readSample('docs/events.md', 'Call a webhook'))
-  const readCursor = () => readFile(join(cwd, 'worker.cursor'), 'utf8')
-  const calls: { key: unknown; event: unknown; cursor: string }[] = []
-  const server = createServer(async (request, response) => {
-    calls.push({ key: request.headers['idempotency-key'], event: await json(request), cursor: await readCursor() })
-    response.writeHead(calls.length === 1 ? 503 : 204).end()
-  }).listen(0, '127.0.0.1')
-  onTestFinished(() => server.close().closeAllConnections())
-  await once(server, 'listening')
-  const webhook = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-
-  async function startWorker() {
-    const worker = spawn(process.execPath, ['worker.mjs', 'worker', validator.userUrl, 'co*', webhook], { cwd })
-    onTestFinished(() => void worker.kill('SIGKILL'))
-    let printed = ''
-    for (const stream of [worker.stdout, worker.stderr]) stream.on('data', (data) => (printed += data))
-    await waitUntil('the worker', () => printed.includes('following co*'), { describe: () => printed })
-    return worker
-  }
-
-  await writeFile(join(cwd, 'worker.cursor'), `${await cluster.newestSeq()}\n`)
-  const first = await startWorker()
-  await sender.ask(count(40))
-  await waitUntil('the next cursor', async () => calls[1] !== undefined && (await readCursor()) !== calls[1].cursor)
-  first.kill('SIGKILL')
-  await once(first, 'close')
-  await sender.ask(count(41))
-  await startWorker()
-  await waitUntil('three calls', () => calls.length >= 3)
-  expect(calls.map(({ event }) => event)).toEqual([40, 40, 41].map((value) => ({ topic: 'count', value })))
-  expect(calls.map(({ key }) => key === calls[0]?.key)).toEqual([true, true, false])
 })
 
 it("an observer's users are told when `listeners` has no place for them", async () => {
