@@ -114,7 +114,9 @@ export async function startReader(page = PAGE) {
       else if (step.command.startsWith('cd ')) cwd = join(cwd, step.command.slice('cd '.length))
       else if (step.command.startsWith('export '))
         Object.assign(exported, Object.fromEntries([fillIn(step.command).slice('export '.length).split('=')]))
-      else if (step.command === 'npm install standardwebhooks') await type(`${TRUST_REGISTRY} ${step.command}`)
+      // In the project, npm would remove the copy of better-sqlite3, which package.json does not name.
+      else if (step.command === 'npm install standardwebhooks')
+        await type(`${TRUST_REGISTRY} ${step.command} --prefix .. --prefer-offline --no-audit`)
       else if (step.command === 'npm install --save-exact better-sqlite3@12.11.1') await installPackages()
       else printed = await type(step.command, step.shown, step.firm)
       if (last.test('path' in step ? step.path : step.command)) return printed

@@ -6,7 +6,7 @@ import type { Browser, Locator, Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { addAuthenticator } from './browser.js'
 import { PATIENCE_MS, waitUntil } from './wait.js'
-import { PAGE } from './web-guide.js'
+import { PAGE, type Reader } from './web-guide.js'
 
 export const ITEM = '<img src=x onerror=alert(1)> Ü'
 export const SECRET = 'Nobody else may read these terms.'
@@ -107,4 +107,26 @@ export async function replaceKey(page: Page, by: string): Promise<string> {
   await page.getByLabel('I have these words').check()
   await button(page, 'Replace my key').click()
   return phrase
+}
+
+/** The last step of the page. */
+export async function tryBackOffice({ followTo, known }: Reader, north: Page, south: Page): Promise<void> {
+  const added = (await followTo(/^hp-p2p integration add/, /^hp-p2p deploy/))()
+  const token = find(/(hpt_\w+)/, added)
+  Object.assign(known, { token, secret: find(/(whsec_\S+)/, added) })
+  await goTo(north, 'Members')
+  const form = north.getByRole('form', { name: 'Add program' })
+  await form.getByLabel('Name').fill('Back office')
+  const key = form.getByLabel(bold('Public key'))
+  // A token that is pasted by mistake must not get into a ledger.
+  await key.fill(token)
+  expect(await form.locator('input:invalid').count()).toBe(1)
+  await key.fill(` ${find(/public key +(\w+)/, added).toUpperCase()} `)
+  await button(form, 'Add program').click()
+  await north.getByRole('row', { name: /Back office Editor Program/ }).waitFor()
+  await goTo(north, 'Orders')
+  await followTo(/^npm install standardwebhooks/)
+  const approve = button(south.getByRole('article').filter({ hasText: 'Rivets' }), 'Approve')
+  await Promise.all([followTo(/office\.mjs$/), approve.click()])
+  await see(north, 'North buys from South: approved')
 }

@@ -1,15 +1,9 @@
-import { readFileSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
-import { json } from 'node:stream/consumers'
+import { writeFileSync } from 'node:fs'
 import type { Page } from 'playwright-core'
 import { describe, expect, it } from 'vitest'
-import { parseCursor } from '../../src/base/codec/events/cursor.js'
 import { readNodePid } from '../../src/base/system/directory-lock.js'
-import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { openPage } from '../helpers/browser.js'
-import { onCleanup } from '../helpers/cluster.js'
 import { findFreePort } from '../helpers/ports.js'
-import { readSample } from '../helpers/samples.js'
 import { PATIENCE_MS, waitUntil } from '../helpers/wait.js'
 import { NETWORK_ID, OPTIONS, type Reader, startReader } from '../helpers/web-guide.js'
 import {
@@ -35,10 +29,9 @@ import {
   signInByPhrase,
   TERMS,
   takeLink,
+  tryBackOffice,
   waitForServed
 } from '../helpers/web-page.js'
-
-const WORKER = /^node worker/
 
 /** Cleo's device gives no key from a passkey, so she has a phrase. She then loses that, and gets a new link. */
 async function tryLostDevice(admin: Page, old: Page, fresh: Page): Promise<void> {
@@ -70,36 +63,6 @@ async function tryLostDevice(admin: Page, old: Page, fresh: Page): Promise<void>
   await see(fresh, 'sealed for other keys')
   await goTo(fresh, 'Account')
   await fresh.getByRole('heading', { name: 'Cleo' }).waitFor()
-}
-
-/** The webhook fails at first. The worker then stops, misses an order, and delivers it after its restart. */
-async function tryWorker(reader: Reader, north: Page, south: Page): Promise<void> {
-  const calls: { key: unknown; event: unknown }[] = []
-  const readCursor = () => readFileSync(reader.path('../worker.cursor'), 'utf8')
-  const server = createServer(async (request, response) => {
-    calls.push({ key: request.headers['idempotency-key'], event: await json(request) })
-    response.writeHead(calls.length === 1 ? 503 : 204).end()
-  }).listen(reader.webhook, '127.0.0.1')
-  onCleanup(async () => void server.close().closeAllConnections())
-  const start = reader.steps.find((step) => 'command' in step && WORKER.test(step.command))!
-  writeFileSync(reader.path('worker.mjs'), await readSample('docs/events.md', 'Call a webhook'))
-  reader.known.link = await invite(south, 'Worker', 'viewer')
-  const printed = await reader.followTo(WORKER)
-  await order(north, 'Nuts')
-  await waitUntil('the second attempt', () => calls.length > 1, { describe: printed })
-  // The cursor must follow the ledgers while the firm has no events, or a limited history would overtake it.
-  const { seq } = await adminRequest(reader.path('.devnet/node1'), '/v1/status')
-  await invite(north, 'Otto', 'viewer')
-  await waitUntil('a later cursor', () => (parseCursor(readCursor())?.seq ?? 0) > seq, { describe: readCursor })
-  await reader.pressCtrlC(WORKER)
-
-  await button(south, 'Invoice').click()
-  await button(south, 'Invoice').waitFor({ state: 'detached' })
-  reader.steps.unshift(start)
-  await reader.followTo(WORKER)
-  await waitUntil('the missed invoice', () => calls.length > 2)
-  const ordered = { key: calls[0]?.key, event: { topic: 'orders/ordered', value: { item: 'Nuts' } } }
-  expect(calls).toMatchObject([ordered, ordered, { event: { topic: 'orders/invoiced', value: { id: 2 } } }])
 }
 
 /** A second validator stands still, which halts the network. */
@@ -224,7 +187,6 @@ describe('the page "Build a web application"', () => {
     writeFileSync(path('order-1.json'), await download(north, 'Receipt'))
     known.id = find(NETWORK_ID, (await followTo(/^hp-p2p status/))())
     await followTo(/^hp-p2p verify/)
-    await tryWorker(reader, north, south)
     for (const page of browser.contexts().flatMap((context) => context.pages())) await page.goto('about:blank')
     await reader.pressCtrlC()
     await followTo(/^npm test$/)
@@ -247,6 +209,7 @@ describe('the page "Build a web application"', () => {
     await order(north, 'Washers')
     await attach(north)
     await button(north, 'Open terms').waitFor()
+    await tryBackOffice(reader, north, south)
     const pidOf = async (dir: string) => (await readNodePid(path(dir))) ?? expect.fail(`${dir} has no process`)
     process.kill(await pidOf('../node'), 'SIGKILL')
     await cleo.goto(origins[2]!)
@@ -254,7 +217,7 @@ describe('the page "Build a web application"', () => {
     expect((await download(cleo, 'Open terms')).equals(TERMS)).toBe(true)
     expect(await cleo.locator('body').innerText()).not.toMatch(/[0-9a-f]{8}/)
     // A page that was open goes on by itself.
-    await button(south, 'Invoice').click()
+    await button(south, 'Invoice').last().click()
     await see(north, 'invoiced')
 
     await tryHalt(cleo, await pidOf('../west/node'))

@@ -24,6 +24,7 @@ import {
   see,
   signInByPhrase,
   TERMS,
+  tryBackOffice,
   waitForServed
 } from '../helpers/web-page.js'
 
@@ -77,7 +78,7 @@ it("the web guide's application is deployed, changed and recovered, apart from i
   const reader = await startReader()
   const { base, origins, followTo, type, path } = reader
   const trialLink = linkIn(await followTo(/North$/, /^npm test/))
-  await followTo(/^hp-p2p new/, /South|^npx|^node worker|^hp-p2p (dev|status|verify)/)
+  await followTo(/^hp-p2p new/, /South|^hp-p2p (dev|status|verify)/)
   await followTo(/^hp-p2p run/)
   await type(`! ${DEPLOY}`, 'deployment.json lists no organization…')
   const [northLink = '', southLink = ''] = linksIn(await followTo(/^npm run deployment/))
@@ -105,6 +106,7 @@ it("the web guide's application is deployed, changed and recovered, apart from i
   await attach(north)
   expect((await download(south, 'Open terms')).equals(TERMS)).toBe(true)
   await type("hp-p2p requests ../node --search 'attach 1'", 'attach 1 [upload … begins\nattach 1 [upload … ends]')
+  await tryBackOffice(reader, north, south)
   await tryOwnKey(north)
 
   await type('npm run deployment -- remove South')
@@ -123,7 +125,7 @@ it("the web guide's application is deployed, changed and recovered, apart from i
   await order(north, 'Nuts')
   await north.getByRole('heading', { name: 'Nuts' }).waitFor()
   await north.getByRole('button', { name: 'Order', disabled: false }).waitFor()
-  expect(await north.getByRole('heading', { level: 2 }).allInnerTexts()).toEqual(['Nuts', ITEM])
+  expect(await north.getByRole('heading', { level: 2 }).allInnerTexts()).toEqual(['Nuts', 'Rivets', ITEM])
   expect(await north.getByRole('alert').allInnerTexts()).toEqual([])
 
   await tryDevelopment(reader, north, trialLink)
