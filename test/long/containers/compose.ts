@@ -158,7 +158,7 @@ export function testCompose(): void {
     await up()
     await nodes.waitUntilLevel()
     await compose('stop')
-    for (const name of SERVICES) await compose('run', '--rm', '-T', name, 'hp-p2p', 'forget-votes')
+    for (const name of SERVICES) await compose('run', '--rm', '-T', name, 'hp-p2p', 'forget-votes', '/data/node')
     await up()
     expect(await nodes.waitUntilAllAreWell()).toEqual(identities)
     await nodes.add(1)

@@ -148,7 +148,7 @@ export function testKubernetes(): void {
     // No ledger can close now, and the pods must get ready all the same.
     await waitForRollout()
     await replacePods(['../stopped'])
-    for (const index of PODS.keys()) await nodes.exec(index, 'hp-p2p', 'forget-votes')
+    for (const index of PODS.keys()) await nodes.exec(index, 'hp-p2p', 'forget-votes', '/data/node')
     await replacePods([])
     expect(await nodes.waitUntilAllAreWell()).toEqual(identities)
     await nodes.add(1)

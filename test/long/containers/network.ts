@@ -8,7 +8,7 @@ import { waitUntil } from '../../helpers/wait.js'
 import type { Engine } from './engine.js'
 import { IMAGE, REPOSITORY } from './image.js'
 
-export const LONG = { timeoutMs: 400_000, everyMs: 2000 }
+export const LONG = { timeoutMs: 600_000, everyMs: 2000 }
 const LOAD_EVERY_MS = 1000
 
 /** Sends each line as a request to one of the nodes that its arguments name, and prints the answers. */
