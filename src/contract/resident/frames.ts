@@ -43,6 +43,8 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
   }
   // The reads differ only in their users, so the rest of the object is written once.
   const shared = JSON.stringify(Object.assign(facts, ofKind, budgeted)).slice(0, -1)
+  // A path in `changed` may have characters of several bytes.
+  const extraBytes = Buffer.byteLength(shared) - shared.length
   const parts: Uint8Array[] = []
   let text = ''
   for (const users of usersOfEach(execution)) {
@@ -54,7 +56,7 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
       for (const input of inputs) parts.push(input)
     }
     const ledger = `${shared},"users":${JSON.stringify(users.map(({ key }) => key).sort())}}`
-    text += headOf('ledger', '-', ledger.length) + ledger
+    text += headOf('ledger', '-', ledger.length + extraBytes) + ledger
   }
   parts.push(Buffer.from(text))
   return Buffer.concat(parts)
