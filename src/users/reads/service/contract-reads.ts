@@ -42,7 +42,7 @@ import { GROUP_LIMITS, GroupSize } from './group-size.js'
 import type { Lease } from './lease.js'
 import { QUEUE_LIMITS, ReadQueue, type Turn } from './read-queue.js'
 import { ReplicaPool } from './replica-pool.js'
-import { RunnerPool } from './runner-pool.js'
+import { RUNNER_LIMITS, RunnerPool } from './runner-pool.js'
 
 /** Reads alternate between replicas while the state changes, and find their runners again. */
 export const RUNNERS_PER_READ = 2
@@ -73,10 +73,11 @@ interface Job {
   needed: Position
   /** The ledger that the user has named. It may be far ahead, so the read takes no turn until this node has it. */
   after: number
+  askedMs: number
 }
 
 /** A turn, or a read that only warms a further runner. */
-type Run = Turn & { isWarmUp?: boolean }
+type Run = Turn & { isWarmUp?: boolean; isLate?: boolean }
 
 export class ContractReads implements Reads, OrderedReads {
   /** Monitoring sets this to count and time the reads. */
@@ -94,6 +95,7 @@ export class ContractReads implements Reads, OrderedReads {
   readonly #borrowers = new Set<Promise<unknown>>()
   /** A recent read that was quick. No interface starts a program without work, so a further runner repeats this one. */
   #sample: ExecutionUser | null = null
+  #wasServer = false
   #agreed: { hash: Hash; config: ConsensusConfig } | null = null
   /** For each runner of an adapted server, the state that its own copy holds, and when it last served. */
   readonly #copies = new WeakMap<Reader, { version: StateVersion; usedMs: number }>()
@@ -183,7 +185,7 @@ export class ContractReads implements Reads, OrderedReads {
     const { seq, timeMs } = this.#findNeeded()
     const needed = { seq: after > 0 ? Math.max(seq, after) : seq, timeMs }
     // A view would keep the socket's whole buffer alive while the read waits.
-    const job = { user: { key: user, inputs: [new Uint8Array(content)] }, needed, after }
+    const job = { user: { key: user, inputs: [new Uint8Array(content)] }, needed, after, askedMs: performance.now() }
     const answer = this.#queue.run(payer, content.length, signal, job)
     this.observer?.(answer)
     return answer
@@ -242,8 +244,10 @@ export class ContractReads implements Reads, OrderedReads {
   async #serveGroup(jobs: Job[], turn: Turn): Promise<Answer[] | null> {
     const users = jobs.map(({ user }) => user)
     const latest = (key: keyof Position) => Math.max(...jobs.map(({ needed }) => needed[key]))
+    // A server's reads form no groups, so a crowd waits in the queue, while each turn waits only briefly for a runner.
+    const isLate = this.#wasServer && jobs.some(({ askedMs }) => performance.now() - askedMs > RUNNER_LIMITS.patienceMs)
     try {
-      const answers = await this.#serve(users, { seq: latest('seq'), timeMs: latest('timeMs') }, turn)
+      const answers = await this.#serve(users, { seq: latest('seq'), timeMs: latest('timeMs') }, { ...turn, isLate })
       return answers.length === jobs.length ? answers : null
     } catch (error) {
       if (!(error instanceof ReadError) || error.code !== 'failed') throw error
@@ -269,7 +273,7 @@ export class ContractReads implements Reads, OrderedReads {
 
   /** @returns null if the program in bin/ has had no ledger on this state yet */
   async #run(users: ExecutionUser[], { stateDir, version }: Lease, turn: Run): Promise<Answer[] | null> {
-    const { signal, isApart } = turn
+    const { signal, isApart, isLate = false } = turn
     const config = await this.#configOf(version.configHash)
     const firstLedger = await this.#firstLedgers.find(version.seq, config.program)
     if (firstLedger === 'due') return null
@@ -279,7 +283,7 @@ export class ContractReads implements Reads, OrderedReads {
     const mayWait = !isApart && !turn.isWarmUp && this.#sample !== null
     const outcome = await this.#runners.use({
       purpose: { stateDir, isApart },
-      waiting: mayWait ? { signal, warmAnother: () => this.#warmAnother(version) } : undefined,
+      waiting: mayWait ? { signal, isLate, warmAnother: () => this.#warmAnother(version) } : undefined,
       work: (runner, startMs) =>
         this.#options.programs.use(config.program, async (installed) => {
           if (installed.program?.hash !== config.program) return 'switched'
@@ -295,7 +299,8 @@ export class ContractReads implements Reads, OrderedReads {
     if (outcome.status === 'failed')
       throw new ReadError('failed', `the contract failed in a read-only run: ${outcome.reason}`)
     const { outputs, following, durationMs } = outcome
-    if (following === undefined || this.#isServer(execution)) this.#groupSize.reset()
+    this.#wasServer = this.#isServer(execution)
+    if (following === undefined || this.#wasServer) this.#groupSize.reset()
     else if (!isApart && !turn.isWarmUp) this.#groupSize.succeeded(users.length, durationMs)
     if (following !== undefined && !isApart && durationMs < GROUP_LIMITS.timeoutMs) this.#keepSample(users)
     return [outputs, ...(following ?? [])].map((own) => ({
@@ -305,6 +310,8 @@ export class ContractReads implements Reads, OrderedReads {
   }
 
   #keepSample([user]: ExecutionUser[]): void {
+    // A read that is not confined may act on the world, as by calling a paid service, so none is repeated for warmth.
+    if (!isConfined(this.#options)) return
     if (user?.inputs.every(({ length }) => length <= QUEUE_LIMITS.groupBytes)) this.#sample = user
   }
 
@@ -393,11 +400,15 @@ async function killOrphans(readLogs: string, create: (place: RunnerPlace) => Con
   }
 }
 
-function checkReadsAllowed({ config, chain, runner }: ContractReadsOptions): string | null {
+function isConfined({ config, runner }: ContractReadsOptions): boolean {
+  return runner.sandbox.active && config.contract.sandbox.network === 'none'
+}
+
+function checkReadsAllowed(options: ContractReadsOptions): string | null {
+  const { config, chain } = options
   const { mode } = config.reads ?? DEFAULT_READS
   if (mode === 'off') return 'this node serves no reads, because its hp.cfg has "reads": "off"'
   // An `fdlist` contract may know nothing of reads, and act on each as on an agreed input.
-  const isConfined = runner.sandbox.active && config.contract.sandbox.network === 'none'
-  if (mode === 'on' || isConfined || chain.agreed.interface === 'hotpocket') return null
+  if (mode === 'on' || isConfined(options) || chain.agreed.interface === 'hotpocket') return null
   return 'this node serves no reads, because its contract is not confined: if the contract obeys "readonly", set "reads": "on" in hp.cfg'
 }

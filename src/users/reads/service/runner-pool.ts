@@ -32,6 +32,8 @@ interface Purpose {
 /** How a call waits for a busy runner. */
 export interface Waiting {
   signal: AbortSignal
+  /** True if the call has used up its patience before it came here. */
+  isLate?: boolean
   /** Uses the pool, without waiting, for a read that nobody awaits. It never rejects. */
   warmAnother(): Promise<void>
 }
@@ -135,7 +137,7 @@ export class RunnerPool<R extends Runner> {
     return !this.#idle.some(isWarm) && (this.#isWarming || [...this.#busy].some(isWarm))
   }
 
-  #wait(purpose: Purpose, { signal, warmAnother }: Waiting): Promise<Slot<R>> {
+  #wait(purpose: Purpose, { signal, isLate, warmAnother }: Waiting): Promise<Slot<R>> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted()
       const leave = (): void => {
@@ -162,6 +164,7 @@ export class RunnerPool<R extends Runner> {
       }, RUNNER_LIMITS.patienceMs)
       signal.addEventListener('abort', onAbort)
       this.#waiters.add(waiter)
+      if (isLate && !this.#isWarming) void this.#warm(warmAnother)
     })
   }
 

@@ -1,0 +1,85 @@
+// The queue and the pool of runners work together here. The programs and the replica are stand-ins.
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import type { Execution } from '../../../../src/contract/index.js'
+import { ContractReads, type ContractReadsOptions } from '../../../../src/users/reads/service/contract-reads.js'
+import { log } from '../../engine/state/helpers.js'
+
+const { create, version } = vi.hoisted(() => ({ create: vi.fn(), version: { seq: 1, timeMs: 0, configHash: '' } }))
+vi.mock('../../../../src/engine/replication/runner.js', () => ({
+  createRunner: create,
+  contractLimits: () => ({ execTimeoutMs: 10_000 })
+}))
+vi.mock('../../../../src/engine/replication/driver/read-chain.js', () => ({ readConfig: async () => ({}) }))
+vi.mock('../../../../src/users/reads/service/first-ledger.js', () => ({
+  FirstLedgers: class {
+    find = async () => 'done'
+  }
+}))
+vi.mock('../../../../src/users/reads/service/replica-pool.js', () => ({
+  ReplicaPool: class {
+    lease = async () => ({ stateDir: 'replica', version, release: async () => true })
+    stop = async () => {}
+  }
+}))
+
+beforeEach(() => void vi.useFakeTimers())
+afterEach(() => void vi.useRealTimers())
+
+/** An adapted server whose first instance is warm, and which takes `readMs` for each read. */
+async function rig(network: 'none' | 'host', readMs: number) {
+  const executed: string[] = []
+  create.mockReset().mockImplementation(() => ({
+    start: async () => {},
+    stop: async () => {},
+    setLimits: () => {},
+    kill: () => {},
+    execute: async ({ users }: Execution) => {
+      executed.push(String(users[0]?.key))
+      await new Promise((resolve) => setTimeout(resolve, readMs))
+      return { status: 'ok', outputs: [], following: [], durationMs: readMs }
+    }
+  }))
+  const reads = new ContractReads({
+    config: {
+      dir: 'node',
+      reads: { mode: 'on', concurrency: 4, timeoutMs: 10_000 },
+      contract: { sandbox: { network }, settings: ['adapter=http'] }
+    },
+    genesis: {},
+    ledgers: { tip: () => version },
+    state: { metaDir: 'meta' },
+    runner: { sandbox: { active: true } },
+    programs: { use: (_: unknown, work: (installed: object) => unknown) => work({}) },
+    agreedState: { current: version },
+    delivered: { timeMs: 0 },
+    source: { hasInputs: false },
+    backlog: { size: 0 },
+    log
+  } as unknown as ContractReadsOptions)
+  onTestFinished(() => reads.stop())
+  let users = 0
+  const readAtOnce = async (count: number): Promise<void> => {
+    const read = () => reads.read(`user ${users++}`, new Uint8Array(1), new AbortController().signal)
+    await Promise.all([...Array.from({ length: count }, read), vi.advanceTimersByTimeAsync(2000)])
+  }
+  await readAtOnce(1)
+  return { executed, readAtOnce }
+}
+
+it('serves a few quick pages from one instance, and a crowd from several', async () => {
+  const { readAtOnce } = await rig('none', 3)
+  await readAtOnce(6)
+  expect(create).toHaveBeenCalledTimes(1)
+  await readAtOnce(100)
+  expect(create).toHaveBeenCalledTimes(4)
+})
+
+it.each([
+  ['none', 1],
+  ['host', 0]
+] as const)('with the network "%s", repeats %i reads to warm another program', async (network, repeats) => {
+  const { executed, readAtOnce } = await rig(network, 30)
+  await readAtOnce(2)
+  expect(create).toHaveBeenCalledTimes(2)
+  expect(executed.length - new Set(executed).size).toBe(repeats)
+})
