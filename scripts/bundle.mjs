@@ -72,6 +72,7 @@ function WITH_RESOLVERS() {
   },
   // A bundle renames classes whose names collide, and errors are known by theirs.
   keepNames: true,
+  minifyIdentifiers: true,
   legalComments: 'none',
   metafile: true,
   // Lines and comments stay, because those name each bundled package, and let bundlers leave parts out.
