@@ -30,7 +30,7 @@ async function examine(name: string) {
 const good = projectOf('good', 'mkdir -p own && { [ -e own/key ] || echo $$ > own/key; } && echo good > state/good')
 
 describe('an operator', { timeout: 240_000 }, () => {
-  it('who goes back twice does not bring back the failing program', async () => {
+  it('who follows the advice twice does not bring back the failing program, and is warned of `previous`', async () => {
     expect(await deploy(good)).toMatchObject({ code: 0 })
     expect(await deploy(projectOf('bad', '[ ! -e state/ran ] && touch state/ran'))).toMatchObject({ code: 0 })
     const [, goodHash, badHash] = await listDeployed()
@@ -44,12 +44,11 @@ describe('an operator', { timeout: 240_000 }, () => {
     const after = await listDeployed()
     expect(after.at(-1)).toBe(goodHash)
     expect(await callCli(words)).toMatchObject({ code: 0, stdout: expect.stringContaining('in force already') })
-    // A script that has deployed the older program on purpose must not believe that it has left it again.
-    const bothWays = expect.stringMatching(`gone back already.*${goodHash}, that is done.*deploy ${badHash}`)
-    expect(await deploy('previous')).toMatchObject({ code: 1, stderr: bothWays })
     expect(await listDeployed()).toEqual(after)
-    const late = await callCli(['deploy', dir, badHash as string, '--dry-run', '--no-try'])
-    expect(late.stderr).toContain('undoes that rollback')
+    // A script may switch between two programs on purpose.
+    const warning = expect.stringMatching(`undoes that rollback.*withdraw.*deploy ${goodHash}`)
+    const switched = await callCli(['deploy', dir, 'previous', '--dry-run', '--no-try'])
+    expect(switched).toMatchObject({ code: 0, stdout: expect.stringContaining(badHash as string), stderr: warning })
   })
 
   it('cannot deploy a backup, or the key alone', async () => {

@@ -26,7 +26,7 @@ const ABOUT = `
 <program> is a file, a folder, the hash of a program that a peer has, "previous" or "original". It replaces bin/ on every
 node once a quorum of validators has approved it. The state stays. To withdraw an approval, deploy the current program.
 If its first execution fails, the network goes back to the program before it.
-"previous" goes back once: if the last deploy went back already, it fails, and names both programs.
+After a rollback, "previous" is the abandoned program, and gets a warning. Several operators should go back by hash.
 A folder's build runs outside the sandbox, also in a dry run. Name another party's program by its hash.
 --wait succeeds only once the program has been executed without a failure, and the validators have agreed on the result.
 

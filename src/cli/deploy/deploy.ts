@@ -163,7 +163,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       const leftAt = traceRollbacks(deployments).abandoned.get(target.hash)
       if (leftAt !== undefined)
         printNote(
-          `warning: the network went back from this program at ledger ${leftAt}, and deploying it undoes that rollback. To withdraw an approval of it, deploy ${nameProgram(inForce)}`
+          `warning: the network went back from this program at ledger ${leftAt}, and deploying it undoes that rollback. If you meant to go back, that was done already: to withdraw this approval, deploy ${nameProgram(inForce)}`
         )
       const signedOnly = (await adminRequest(dir, '/v1/config')).agreed.signedOnly === true
       if (target.wantsSignedOnly && !signedOnly) printNote(TAKES_UNSIGNED)
@@ -247,13 +247,7 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
   }
   const previous = withoutUndone(deployments).at(-2)
   if (previous === undefined) throw new CliError('there is no previous program: this network has run only its original')
-  const leftAt = traceRollbacks(deployments).abandoned.get(previous.hash)
-  if (leftAt === undefined) return previous.hash
-  // An operator who comes late wants the program in force. One who has just deployed it again wants to leave it.
-  const [kept, left] = [deployments.at(-1) as Deployment, previous].map(({ hash }) => nameProgram(hash))
-  throw new CliError(
-    `the network has gone back already, at ledger ${leftAt}, so "previous" would undo that rollback, and nothing was approved. If you meant to go back to ${kept}, that is done. To undo the rollback, deploy ${left}`
-  )
+  return previous.hash
 }
 
 /** A node whose hp.cfg has become invalid since its start must still be able to approve a program. */
