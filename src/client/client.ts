@@ -21,7 +21,7 @@ import { type KeyPair, webKeyTools } from './keys.js'
 import { readNotice } from './messages.js'
 import { warnOfMisspeltOptions } from './misspelt-options.js'
 import { type ClientOptions, checkKeyPair, type Settings, withDefaults } from './options.js'
-import { afterOf, Reader, type ReadOptions } from './reading.js'
+import { afterOf, Reader, type ReadOptions, type ReadResult } from './reading.js'
 import { PendingRequests, sendRequest } from './requests.js'
 import { BatchMaker, type Executed } from './signed/batch.js'
 import { LegacyEvents } from './signed/legacy-events.js'
@@ -107,6 +107,7 @@ export class HotPocketClient {
       transfers: this.#line.transfers,
       inDoubt: this.#outbox.inDoubt,
       connect: (signal) => this.#connector.readsOf(signal),
+      readElsewhere: (...read) => this.#readElsewhere(urls, ...read),
       // Do not fail over while unsigned requests are pending, because their answers would be lost.
       leave: (reads, reason) =>
         this.#connector.connection?.reads !== reads || (this.#requests.size === 0 && this.#connector.leave(reason)),
@@ -246,6 +247,19 @@ export class HotPocketClient {
       if (cutOff !== null) options.onCutOff?.(cutOff)
       return bytes
     })
+  }
+
+  /** Asks the nodes after the present one, through a client of its own that lives until `signal` is aborted. */
+  async #readElsewhere(urls: string[], content: Uint8Array, after: number, signal: AbortSignal): Promise<ReadResult> {
+    const at = Math.max(0, urls.indexOf(this.url ?? ''))
+    const others = [...urls.slice(at + 1), ...urls.slice(0, at)]
+    const spare = new HotPocketClient(others, this.#keyPair, { ...this.#options, signal })
+    await spare.#connector.connectFirst()
+    const result = await spare.#line.withDeadline({ signal, timeoutMs: Number.POSITIVE_INFINITY }, (ending) =>
+      spare.#reader.read(content, Math.max(after, this.seenSeq), ending)
+    )
+    if (result.cutOff === null) this.#line.seen.raise(spare.seenSeq)
+    return result
   }
 
   /**

@@ -29,6 +29,8 @@ export interface ReadHost {
   inDoubt: InDoubtBatches
   /** Waits for a connection. */
   connect(ending: Ending): PendingReads | Promise<PendingReads>
+  /** Runs a read at another node, on a connection of its own that `signal` ends. */
+  readElsewhere(content: Uint8Array, after: number, signal: AbortSignal): Promise<ReadResult>
   /** Gives up the node of these reads. Returns false if the client stays there. */
   leave(reads: PendingReads, reason: string): boolean
   isEnded(): boolean
@@ -51,8 +53,8 @@ const UNANSWERED = new Set<ClientErrorCode>(['timeout', 'busy', 'closed', 'not_c
 /** Runs a client's reads. It tries the other nodes if one is silent, is cut off, or lacks the state for a read. */
 export class Reader {
   readonly #search: Search
-  /** How many nodes in a row were left for their silence. Each doubles the patience, so that a slow read can end. */
-  #silences = 0
+  /** Ends the one read that is being tried at another node too. Null if there is none. */
+  #spare: AbortController | null = null
 
   constructor(private readonly host: ReadHost) {
     this.#search = new Search(host.otherNodes)
@@ -86,32 +88,61 @@ export class Reader {
 
   async #ask(reads: PendingReads, content: Uint8Array, after: number, ending: Ending): Promise<ReadResult> {
     let cutOff: CutOff | null = null
-    const stopWatching = this.host.otherNodes > 0 ? this.#watchSilence(reads) : null
+    const own = reads.read(content, ending, after, (mark) => {
+      cutOff = mark
+    })
+    if (this.host.otherNodes === 0) return { bytes: await own, cutOff }
+    let stopWatching = (): void => {}
     try {
-      const bytes = await reads.read(content, ending, after, (mark) => {
-        cutOff = mark
+      return await new Promise((resolve, reject) => {
+        own.then((bytes) => resolve({ bytes, cutOff }), reject)
+        stopWatching = this.#watchSilence(reads, (signal) => this.host.readElsewhere(content, after, signal), resolve)
       })
-      this.#silences = 0
-      return { bytes, cutOff }
     } finally {
-      stopWatching?.()
+      stopWatching()
     }
   }
 
-  /** Leaves a node that replies to no read. Returns a function that ends the watch. */
-  #watchSilence(reads: PendingReads): () => void {
+  /**
+   * Asks another node too if this one replies to no read. A slow read looks like silence, and starting it again could
+   * cost it its timeout, so the node is left only once the other has answered. Returns a function that ends the watch.
+   */
+  #watchSilence(
+    reads: PendingReads,
+    askOther: (signal: AbortSignal) => Promise<ReadResult>,
+    answer: (result: ReadResult) => void
+  ): () => void {
     const { host } = this
-    const delayMs = Math.min(host.patienceMs * 2 ** this.#silences, TIMER_MS_MAX)
+    const delayMs = Math.min(host.patienceMs, TIMER_MS_MAX)
     let { replies } = reads
+    let spare: AbortController | undefined
+    const endSpare = (): void => {
+      spare?.abort()
+      if (this.#spare === spare) this.#spare = null
+    }
+    const tryOther = async (signal: AbortSignal): Promise<void> => {
+      // The read's own node may still answer, so neither a failure nor old data of the other ends the read.
+      const result = await askOther(signal).catch(() => null)
+      if (signal.aborted) return
+      endSpare()
+      if (result === null || result.cutOff !== null) return
+      answer(result)
+      if (reads.replies === replies) host.leave(reads, 'another node has answered a read sooner')
+    }
     const check = (): void => {
       // A read may wait for long behind the client's other reads.
-      const isSilent = reads.replies === replies
+      if (this.#spare === null && reads.replies === replies && !reads.isLeft) {
+        this.#spare = spare = new AbortController()
+        void tryOther(spare.signal)
+      }
       replies = reads.replies
-      if (isSilent && !reads.isLeft && host.leave(reads, `it has answered no read for ${delayMs} ms`)) this.#silences++
-      else cancel = host.transfers.setTimeout(check, delayMs)
+      cancel = host.transfers.setTimeout(check, delayMs)
     }
     let cancel = host.transfers.setTimeout(check, delayMs)
-    return () => cancel()
+    return () => {
+      cancel()
+      endSpare()
+    }
   }
 
   #movesOn(reads: PendingReads, { cutOff }: ReadResult): boolean {

@@ -4,6 +4,7 @@
  */
 import { describe, expect, it } from 'vitest'
 import { HotPocketClientError } from '../../src/client/errors.js'
+import { HotPocketClient } from '../../src/client/node.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { type Call, COMMAND_USER, JAVASCRIPT_USER, type Seen, startPythonUser } from '../helpers/client-users.js'
@@ -247,6 +248,20 @@ describe.for(Object.entries(TABLE))('%s', ([, scenes]) => {
     ])
     expect(Object.fromEntries(seen)).toEqual(Object.fromEntries(expected))
   })
+})
+
+it('a read that is slow at every node neither starts again nor costs the connection', async () => {
+  const proxies = [await proxyTo({ readLagMs: 700 }), await proxyTo({ call: 'stall' })]
+  const client = await HotPocketClient.connect(
+    proxies.map(({ url }) => url),
+    { patienceMs: 50 }
+  )
+  const { challenge } = client
+  try {
+    expect([await client.read('answer digits'), client.challenge, proxies[0]?.calls]).toEqual(['12', challenge, 1])
+  } finally {
+    await client.close()
+  }
 })
 
 describe('the command', () => {

@@ -13,7 +13,7 @@ afterEach(() => void vi.useRealTimers())
 
 /** Each node runs one read at a time, and answers with its own number. */
 function readerOf(...nodes: { takesMs: number; isCutOff?: boolean }[]) {
-  const client = { moves: 0, read: (): Promise<unknown> => withDeadline({}, read) }
+  const client = { moves: 0, spares: [] as AbortSignal[], read: (): Promise<unknown> => withDeadline({}, read) }
   const connect = (): PendingReads => {
     const at = client.moves % nodes.length
     const send = (message: Uint8Array) =>
@@ -33,6 +33,12 @@ function readerOf(...nodes: { takesMs: number; isCutOff?: boolean }[]) {
     transfers: new Transfers(),
     inDoubt: { isEmpty: true } as InDoubtBatches,
     connect: () => present,
+    readElsewhere: (_content, _after, signal) => {
+      client.spares.push(signal)
+      const at = (client.moves + 1) % nodes.length
+      const result = { bytes: Uint8Array.of(at), cutOff: nodes[at]?.isCutOff ? { seq: 1, ageMs: 1 } : null }
+      return new Promise((resolve) => setTimeout(resolve, nodes[at]?.takesMs, result))
+    },
     isEnded: () => false,
     leave: (reads) => {
       reads.isLeft = true
@@ -67,12 +73,18 @@ it('stays with a node that works through a long queue of reads', async () => {
   expect([await readMany(client, 50), client.moves]).toEqual([[0], 0])
 })
 
-it('lets a read end that takes every node longer than the patience', async () => {
-  const client = readerOf({ takesMs: 25_000 }, { takesMs: 25_000 })
-  expect([await readMany(client), client.moves]).toEqual([[0], 2])
+it('lets a read end that takes every node nearly its whole timeout', async () => {
+  const client = readerOf({ takesMs: 55_000 }, { takesMs: 55_000 })
+  expect([await readMany(client), client.moves]).toEqual([[0], 0])
+  expect(client.spares.map(({ aborted }) => aborted)).toEqual([true])
+})
+
+it('prefers a slow answer to that of a node that is cut off', async () => {
+  const client = readerOf({ takesMs: 15_000 }, { takesMs: 1, isCutOff: true })
+  expect([await readMany(client), client.moves]).toEqual([[0], 0])
 })
 
 it('leaves a silent node once for all its reads', async () => {
   const client = readerOf({ takesMs: 1_000_000 }, { takesMs: 1 })
-  expect([await readMany(client, 50), client.moves]).toEqual([[1], 1])
+  expect([await readMany(client, 50), client.moves, client.spares.length]).toEqual([[1], 1, 1])
 })
