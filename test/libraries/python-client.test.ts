@@ -11,5 +11,5 @@ it('the Python client withstands silent and lying nodes, proxies, threads and fo
 }, async () => {
   const args = ['-B', '-S', fileOf('../fixtures/clients/false_nodes.py')]
   const env = { PYTHONPATH: fileOf('../../dist/sdk') }
-  expect((await promisify(execFile)('/usr/bin/python3', args, { env })).stderr).toMatch(/Ran 30 tests.*\bOK\b/s)
+  expect((await promisify(execFile)('/usr/bin/python3', args, { env })).stderr).toMatch(/Ran 31 tests.*\bOK\b/s)
 })

@@ -160,8 +160,10 @@ class Subscription:
                 self._drop_stream()
                 self._stop_if_closed()
                 is_refused = error.code != "timeout" and error.status in _PROXY_REFUSALS
-                if is_refused or error.code not in ("connect_failed", "timeout", "bad_answer"):
+                # A node that serves no events may only stand in for one that is restarting.
+                if is_refused or error.code not in ("connect_failed", "timeout", "bad_answer", "unsupported"):
                     raise
+                time.sleep(0.1 + os.urandom(1)[0] / 256)
 
     def _stop_if_closed(self) -> None:
         if self._is_closed:
