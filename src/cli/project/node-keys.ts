@@ -1,6 +1,10 @@
 /** Keeps the secret keys of nodes out of a program and a first state, which every peer can fetch, and finds backups there. */
 import { lstatSync } from 'node:fs'
+import { FIRST_DATA } from '../../adapters/data.js'
+import { isWithin } from '../../base/util/is-within.js'
+import { tryParseJson } from '../../base/util/json.js'
 import { forEachFile, readPart } from '../../governance/programs/files.js'
+import type { ContractManifest } from '../../governance/programs/manifest.js'
 import { findSecretKeys, HOLDS_NODE_KEY, isNodeKey } from '../../governance/programs/secret-keys.js'
 import { beginsLikeArchive } from '../../operator/backup/archive.js'
 import { readEncryptionMark } from '../../operator/backup/encryption.js'
@@ -8,6 +12,34 @@ import { CliError } from '../errors.js'
 
 /** Enough for an archive's first line, also behind the header of gzip. */
 const HEAD_BYTES = 1024
+/** A node reads no larger hp.cfg. */
+const CONFIG_BYTES_MAX = 1024 * 1024
+
+async function isJson(place: string): Promise<boolean> {
+  const { size } = lstatSync(place)
+  if (size > CONFIG_BYTES_MAX) return false
+  return tryParseJson((await readPart(place, 0, size)).toString().trim()) !== undefined
+}
+
+/**
+ * Lists the files of a program that are plain copies of another node's hp.cfg, such as samples and the fixtures of
+ * tests. Their keys may be worthless, which nobody can tell, so the program goes without them and is not refused. A copy
+ * that is data, or that the command or a link names, is not listed, because the program needs it.
+ */
+export async function listStrayConfigs(
+  { files, args }: ContractManifest,
+  sourceOf: (path: string) => string,
+  known?: Uint8Array[]
+): Promise<string[]> {
+  const needed = [`bin/${FIRST_DATA}`, ...files.flatMap(({ link }) => link ?? [])]
+  const paths = files.flatMap(({ path, link }) => (link === undefined ? path : []))
+  const found = await findSecretKeys(paths.map(sourceOf), known)
+  const strays = new Set<string>()
+  for (const { place, owner } of found) if (owner === 'node' && (await isJson(place))) strays.add(place)
+  const isNeeded = (path: string) =>
+    needed.some((each) => isWithin(path, each)) || args.some((word) => word.includes(path))
+  return paths.filter((path) => strays.has(sourceOf(path)) && !isNeeded(path))
+}
 
 /**
  * Throws CliError if one of these files holds a node's key. Returns those that hold a user's, which a program may need.

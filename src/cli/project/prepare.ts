@@ -47,7 +47,7 @@ import { refuseFetched } from './fetched.js'
 import { type FirstState, listFirstState, placeOf, writeFirstState } from './first-state.js'
 import { findFirstStateFaults, holdsStoreLibrary } from './first-state-faults.js'
 import { findIncluded, withIncludedFile } from './include.js'
-import { findArchives, refuseNodeKeys } from './node-keys.js'
+import { findArchives, listStrayConfigs, refuseNodeKeys } from './node-keys.js'
 import { adviseOnOldPage, withPage } from './public-folder.js'
 import {
   applyOptions,
@@ -107,7 +107,13 @@ export interface PrepareOptions extends CommandOptions {
 /** Builds, lists and checks a program. Whatever would keep a node from taking it is refused here, with an error in words. */
 export async function prepareProgram(named: string, options: PrepareOptions): Promise<Program> {
   const program = await prepareNamed(named, options)
-  const { manifest, sourceOf, firstState, notes } = program
+  const { sourceOf, firstState, notes } = program
+  const strays = await listStrayConfigs(program.manifest, sourceOf, options.secretKeys)
+  const manifest = { ...program.manifest, files: program.manifest.files.filter(({ path }) => !strays.includes(path)) }
+  if (strays.length > 0)
+    notes.push(
+      `warning: the program goes without ${listSome(strays)}, because every peer could fetch a node's key there`
+    )
   const code = manifest.files.filter(({ link }) => link === undefined).map(({ path }) => sourceOf(path))
   const data = firstState === null ? [] : [...firstState.taken].map((path) => placeOf(firstState, path))
   const places = [...new Set(code), ...data]
@@ -118,7 +124,7 @@ export async function prepareProgram(named: string, options: PrepareOptions): Pr
     notes.push(
       `warning: a backup or an export of ledgers, with all the data that it holds, is in ${listSome(archives)}. Every peer can fetch that, and in public/ anybody can: move it out of the program and its data`
     )
-  return program
+  return { ...program, manifest }
 }
 
 async function prepareNamed(named: string, options: PrepareOptions): Promise<Program> {

@@ -1,7 +1,7 @@
 // A node's secret key must reach no program and no state, under any name and by any way.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
@@ -14,7 +14,7 @@ import { StateStore } from '../../../src/engine/state/index.js'
 import { checkStateBeforeFirstStart } from '../../../src/governance/programs/first-start.js'
 import { PIECE_BYTES } from '../../../src/governance/programs/manifest.js'
 import { readManifest, readPiece } from '../../../src/governance/programs/published.js'
-import { findSecretKey } from '../../../src/governance/programs/secret-keys.js'
+import { findSecretKey, listFilesBelow } from '../../../src/governance/programs/secret-keys.js'
 import { PageFiles } from '../../../src/users/http/service/page-files.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
@@ -82,10 +82,10 @@ it('a known key is recognised by itself, and what only looks like a key is not',
 })
 
 it.each<[string, Tree, object]>([
-  ['bin/lib/settings.old', {}, {}],
-  ['public/node.dat', {}, {}],
+  ['bin/lib/settings.js', { 'bin/lib/settings.js': `export default ${text}` }, {}],
+  ['bin/named', {}, { binargs: ['bin/named'] }],
   ['state/copy/cfg/hp.cfg', {}, {}],
-  ['notes/saved', { 'bin/notes': '-> ../notes' }, {}],
+  ['notes/saved', { 'notes/saved': `#\n${text}`, 'bin/notes': '-> ../notes' }, {}],
   ['bin/data/saved', {}, { adapter: 'stdio', data: ['bin/data/'] }]
 ])('`new` refuses a project that has it in %s', async (path, tree, json) => {
   const project = await projectOf({ [path]: text, ...tree }, json)
@@ -96,6 +96,15 @@ it.each<[string, Tree, object]>([
     expect.stringContaining(`${path} holds a node's secret key`),
     false
   ])
+})
+
+it('`new` leaves a plain copy out of a program that does not name it', async () => {
+  const project = await projectOf({ 'bin/test/sample.cfg': text, 'public/node.dat': text, 'public/index.html': '' })
+  const dir = join(await makeTempDir(), 'node')
+  const { code, stderr } = await callCli(['new', dir, '--binary', project])
+  expect([code, stderr]).toEqual([0, expect.stringMatching(/goes without \S*node.dat, bin\/test\/sample.cfg/)])
+  const files = await listFilesBelow(join(dir, 'bin'))
+  expect(files.map((file) => basename(file)).sort()).toEqual(['index.html', 'run'])
 })
 
 it('`new` refuses it as an argument of the program, and in a folder for HotPocket', async () => {
