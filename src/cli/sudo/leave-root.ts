@@ -81,8 +81,17 @@ async function enterNodes(
   }
 }
 
-/** @param getsSecrets the new directory gets a key or data that its owner has not had before */
-function enterPlace(dir: string, { getsSecrets = false, builds = false } = {}): Promise<void> {
+/** True if the command gives its new node a port that only root may open. */
+function hasLowPort(command: Command): boolean {
+  const { peerport, tcpport, pubport, hpport } = command.opts()
+  return [peerport, tcpport, pubport, hpport].some((port) => port > 0 && port < 1024)
+}
+
+/**
+ * @param getsSecrets the new directory gets a key or data that its owner has not had before
+ * @param needsRoot the node stays root's if only root and the caller of sudo can change its place
+ */
+function enterPlace(dir: string, { getsSecrets = false, builds = false, needsRoot = false } = {}): Promise<void> {
   return withWalk(async (walk) => {
     const owner = findPlaceOwner(walk, dir)
     const squatted = getsSecrets ? findSquatted(owner.way) : undefined
@@ -91,7 +100,7 @@ function enterPlace(dir: string, { getsSecrets = false, builds = false } = {}): 
         `${squatted.path} belongs to ${nameUser(squatted.uid)}, who would get the node's key and data: name another place`
       )
     if (owner.isService) become(await accountOf(owner.uid), { builds })
-    else await goOnAs(owner.uid, { builds })
+    else if (!(needsRoot && isTrusted(owner.uid) && isFixed(owner.way))) await goOnAs(owner.uid, { builds })
   })
 }
 
@@ -139,11 +148,11 @@ const RULES: Record<string, Rule> = {
   query: (command) => enterNodes(command, { takesFile: true }),
   'ledger verify': (command) => enterNodes(command, { takesFile: true }),
   'state hash': (command) => enterNodes(command, { takesFolder: true }),
-  new: (command) => enterPlace(argumentOf(command), { builds: true }),
+  new: (command) => enterPlace(argumentOf(command), { builds: true, needsRoot: hasLowPort(command) }),
   init: (command) => enterPlace(argumentOf(command), { builds: true }),
   restore: (command) => enterPlace(argumentOf(command, 1), { getsSecrets: true }),
   join: async (command) => {
-    await enterPlace(argumentOf(command), { getsSecrets: true })
+    await enterPlace(argumentOf(command), { getsSecrets: true, needsRoot: hasLowPort(command) })
     giveUpRoot()
   },
   check: (command) => enterProgram(argumentOf(command)),

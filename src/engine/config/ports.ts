@@ -36,7 +36,11 @@ function reportPort(key: string, host: string, port: number, code: string, repor
     const ipKey = key === 'adminport' ? 'adminip' : 'ip'
     report('port-denied', ipKey, `${ipKey}: ${host} is not an address of this machine: use one that is, or 0.0.0.0`)
   } else if (code === 'EACCES' && port < 1024) {
-    report('port-denied', key, `${at} may not be bound by this user: choose a port above 1023`)
+    report(
+      'port-denied',
+      key,
+      `${at} may not be bound by this user: choose a port above 1023, or give the node's whole directory to root and start it as root`
+    )
   } else report('port-denied', key, `${at} cannot be bound (${code})`)
 }
 

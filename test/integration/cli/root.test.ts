@@ -60,6 +60,12 @@ describe('root', NEEDS_USERS, () => {
     expect([fs.readdirSync(machine.at('operator')), ownersOf(machine.at('operator'))]).toEqual([['shop'], [OPERATOR]])
   })
 
+  it('keeps a new node that needs a low port, but not in a stranger’s folder', async () => {
+    const folders = [machine.folder('own', OPERATOR, 0o755), machine.folder('foreign', STRANGER, 0o755)]
+    for (const folder of folders) expect((await sudo(`new ${folder}/node --pubport 443`)).code).toBe(0)
+    expect(folders.map((folder) => ownersOf(`${folder}/node`))).toEqual([[0], [STRANGER]])
+  })
+
   it('restores into no place that a stranger has taken first', async () => {
     const taken = machine.folder('tmp/taken', STRANGER, 0o755)
     const { code } = await sudo(`restore ${machine.at('node.hpb')} ${taken}`)
