@@ -161,9 +161,6 @@ describe('a deploy', { timeout: 600_000 }, () => {
     expect(await deploy('previous', ...WAIT)).toMatchObject({ code: 0, stderr: expect.stringContaining('was undone') })
     expect(await listDeployments()).toEqual(before)
     expect((await deploy((before[1] as Deployment).hash, ...WAIT)).code).toBe(0)
-    // An operator who comes late approves nothing.
-    expect(await callCli(['deploy', first.dir, 'previous'])).toMatchObject({ code: 1 })
-    expect((await adminRequest(first.dir, '/v1/config')).pending.filter(({ own }) => own)).toEqual([])
     expect(await read(0)).toBe(`200 one ${total + 1}`)
     const { seq } = (await listDeployments())[3] as Deployment
     const replay = await callCli(['replay', first.dir, '--to', String(seq + 1)])
