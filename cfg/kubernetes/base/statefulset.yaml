@@ -52,9 +52,9 @@ spec:
           image: hp-p2p
           args: [hp-p2p, run]
           env:
-            # With its compiled code kept there, the readiness probe costs less.
-            - name: XDG_CACHE_HOME
-              value: /tmp/cache
+            # The build of a deploy writes there, and the readiness probe keeps its compiled code there.
+            - name: HOME
+              value: /tmp
           envFrom:
             - configMapRef:
                 name: hp-p2p-settings
@@ -100,11 +100,12 @@ spec:
           args:
             - sh
             - -c
-            # The time is kept in a file, or each restart would push an older backup out. A failure must not end the
-            # loop, because a pod with a stopped container is not ready.
+            # The time is kept in a file, or each restart would push an older backup out. A time in the future does not
+            # count. A failure must not end the loop, because a pod with a stopped container is not ready.
             - |
               while true; do
-                if [ -z "`find /backups/.tried -mmin -1440 2>/dev/null`" ] && hp-p2p health --ready >/dev/null 2>&1; then
+                recent=`find /backups/.tried -mmin -1440 ! -newermt '1 hour' 2>/dev/null`
+                if [ -z "$recent" ] && hp-p2p health --ready >/dev/null 2>&1; then
                   hp-p2p backup /backups --keep "$KEEP" ${RECIPIENT:+--recipient "$RECIPIENT"} ${COPY_TO:+--copy-to "$COPY_TO"}
                   touch /backups/.tried
                 fi
