@@ -160,7 +160,8 @@ describe('a deploy', { timeout: 600_000 }, () => {
     const before = await listDeployments()
     expect(await deploy('previous', ...WAIT)).toMatchObject({ code: 0, stderr: expect.stringContaining('was undone') })
     expect(await listDeployments()).toEqual(before)
-    expect((await deploy((before[1] as Deployment).hash, ...WAIT)).code).toBe(0)
+    for (const named of [(before[1] as Deployment).hash, 'previous', 'previous'])
+      expect((await deploy(named, ...WAIT)).code).toBe(0)
     expect(await read(0)).toBe(`200 one ${total + 1}`)
     const { seq } = (await listDeployments())[3] as Deployment
     const replay = await callCli(['replay', first.dir, '--to', String(seq + 1)])
