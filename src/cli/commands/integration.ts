@@ -40,7 +40,7 @@ async function readLines(word: string): Promise<string[]> {
 
 async function readHeaders(words: string[]): Promise<Record<string, string>> {
   const headers = new Map<string, string>()
-  for (const word of words)
+  for (const word of words.filter((each) => each !== ''))
     for (const line of await readLines(word)) {
       // No error quotes the line, which may be a secret.
       const [, name, value = ''] = /^\s*([^:\s]+)\s*:(.*)$/s.exec(line) ?? []

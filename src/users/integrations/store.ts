@@ -141,5 +141,12 @@ export class IntegrationStore {
 
 function renewWebhook(old: Webhook | undefined, changes: GivenWebhook | undefined, seq: number) {
   if (old === undefined && changes === undefined) return undefined
-  return { ...parseWebhook({ ...old, ...changes }), secret: createSecret(), afterSeq: old?.afterSeq ?? seq }
+  const settings = parseWebhook({ ...old, ...changes })
+  const kept = changes?.headers === undefined ? Object.keys(settings.headers) : []
+  // A header may be one service's API key, which no other host must get.
+  if (old !== undefined && kept.length > 0 && new URL(old.url).origin !== new URL(settings.url).origin)
+    throw new IntegrationError(
+      `The webhook's headers (${kept.join(', ')}) are meant for ${new URL(old.url).origin}: give those for the new URL with --header, or --header '' for none.`
+    )
+  return { ...settings, secret: createSecret(), afterSeq: old?.afterSeq ?? seq }
 }

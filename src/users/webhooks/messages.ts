@@ -7,9 +7,11 @@ import { DeliveryError, type WebhookEvent, type WebhookResponse } from './types.
 
 const SECRET_PREFIX = 'whsec_'
 /** The names of the headers and query parameters that carry credentials. */
-const CREDENTIAL = /auth|key|token|secret|pass|cookie|signature|app_?id/i
+const CREDENTIAL = /auth(?!ors?$)|key(?!word)|token|secret|pass|cookie|^sig$|signature|app_?id/i
 /** A shorter text could be in a response by chance. */
 const SECRET_LENGTH_MIN = 8
+/** No way of escaping changes letters and digits, and so many in a row give a secret away. */
+const TELLING_PART = /[a-z0-9]{16,}/gi
 
 /** The time tells ledgers of the same number apart, in another network or after a restore. An id must have no dot. */
 export const eventIdOf = (seq: number, timeMs: number, index: number): string => `evt_${seq}_${timeMs}_${index}`
@@ -55,8 +57,7 @@ function secretsOf({ url, headers, secret }: Webhook): { name: string; secret: s
   const credentials = (kind: string, pairs: Iterable<[string, string]>) =>
     [...pairs]
       .filter(([name]) => CREDENTIAL.test(name))
-      // The scheme of an Authorization header is no secret, and an echo may leave it out.
-      .map(([name, value]) => ({ name: `the ${kind} ${name}`, secret: value.replace(/^[a-z]+ +/i, '') }))
+      .flatMap(([name, value]) => secretsIn(value).map((secret) => ({ name: `the ${kind} ${name}`, secret })))
   return [
     { name: "the webhook's secret", secret: secret.slice(SECRET_PREFIX.length) },
     ...credentials('header', Object.entries(headers)),
@@ -66,5 +67,17 @@ function secretsOf({ url, headers, secret }: Webhook): { name: string; secret: s
   ].filter((each) => each.secret.length >= SECRET_LENGTH_MIN)
 }
 
-/** As it is, in a URL, and in JSON that escapes slashes. */
-const formsOf = (secret: string): string[] => [secret, encodeURIComponent(secret), secret.replaceAll('/', '\\/')]
+/** An echo may leave out the scheme of an Authorization header, and may decode Basic authentication. */
+function secretsIn(value: string): string[] {
+  const bare = value.replace(/^[a-z]+ +/i, '')
+  if (!/^basic /i.test(value)) return [bare]
+  // The user's name is the API key only if there is no password.
+  const [user = '', ...password] = Buffer.from(bare, 'base64').toString().split(':')
+  return [bare, password.join(':') || user]
+}
+
+/** As it is, in a URL, in JSON that escapes slashes, and its longest part that survives any other escapes. */
+function formsOf(secret: string): string[] {
+  const parts = [...(secret.match(TELLING_PART) ?? [])].sort((a, b) => b.length - a.length)
+  return [secret, encodeURIComponent(secret), secret.replaceAll('/', '\\/'), ...parts.slice(0, 1)]
+}

@@ -39,6 +39,21 @@ it('a stopped node keeps an integration without its token, and lists it without 
   expect([(await run('remove', 'erp')).code, (await run('remove', 'erp')).code]).toEqual([0, 1])
 })
 
+it("renew takes a webhook's headers to no other host", async () => {
+  const { dir, run, issue } = await makeNode()
+  await issue('add', 'erp', ...WEBHOOK, '--header', 'X-Api-Key: SECRET')
+  const { token, webhook } = await issue('renew', 'erp', '--webhook', 'https://erp.example/other')
+  expect(webhook?.headers).toEqual(['x-api-key'])
+  for (const url of ['https://other.example/', 'http://erp.example/'])
+    expect(await run('renew', 'erp', '--webhook', url)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('x-api-key')
+    })
+  expect((await IntegrationStore.open(dir)).findByToken(token)).toBeDefined()
+  const moved = await issue('renew', 'erp', '--webhook', 'https://other.example/', '--header', '')
+  expect(moved.webhook).toMatchObject({ origin: 'https://other.example', headers: [] })
+})
+
 it.each([
   [['a b'], 'name has up to 64'],
   [['a', '--reply'], 'need --webhook'],

@@ -123,4 +123,24 @@ describe('the messages', () => {
     for (const echo of echoes) expect(() => replyTo(`{"you":"${echo}"}`), echo).toThrow('must not reach the ledgers')
     expect(replyTo('application/json, Bearer, EUR-and-more')).toContain('Bearer')
   })
+
+  const KEY = 'q7Zr2mXw9Lk4Tb6Vd8Hs'
+  const echoAt = (settings: Partial<Webhook>, echo: string) => () =>
+    encodeReply({ ...webhook, ...settings }, event, { status: 200, body: Buffer.from(echo) })
+
+  it.each<[string, Partial<Webhook>, string]>([
+    ['of a signed URL', { url: `https://a.example/?sig=${KEY}` }, KEY],
+    ['with other escapes', { headers: { 'x-api-key': `${KEY}+a=` } }, `"${KEY}\\u002Ba="`],
+    ['among cookies', { headers: { cookie: `a=b; session=${KEY}` } }, `{"session":"${KEY}"}`],
+    ['of Basic', { headers: { authorization: `Basic ${btoa(`${KEY}:`)}` } }, `{"user":"${KEY}"}`]
+  ])('find the echo of a key %s', (_, settings, echo) => {
+    expect(echoAt(settings, echo)).toThrow('must not reach the ledgers')
+  })
+
+  it('take no part of the question for a key', () => {
+    const id = '5d1f0c52-7a0e-4c8b-9f43-2b6e8a91d7c4'
+    const url = `https://a.example/accounts/${id}?author=shakespeare&keyword=invoices`
+    const headers = { authorization: `Basic ${btoa(`name-of-the-account:${KEY}`)}` }
+    expect(echoAt({ url, headers }, `${id} shakespeare invoices name-of-the-account`)).not.toThrow()
+  })
 })
