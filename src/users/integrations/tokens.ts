@@ -16,6 +16,8 @@ const WHOLE_TOKEN = new RegExp(`${TOKEN_PREFIX}[0-9a-f]{64}`, 'i')
 const MEANS_TOKEN = new RegExp(`(^|[\\s"'<])${TOKEN_PREFIX}`, 'i')
 /** What a script sends if its variable is empty or was not expanded, or holds the webhook's secret. */
 const LOST_TOKEN = /^bearer( +(null|undefined|None|\$\{?\w+\}?|whsec_.*))?$/i
+/** Browsers send one of these with a page's calls. */
+const OF_PAGES = ['origin', 'referer', 'sec-fetch-site']
 const FORM = 'send it once, and only as "Authorization: Bearer TOKEN"'
 
 export function badToken(reason: string): HttpError {
@@ -60,7 +62,7 @@ export class Tokens {
     if (isMisplaced || WHOLE_TOKEN.test(url))
       throw badToken(`this request has an integration's token in a wrong place: ${FORM}`)
     if (!isMeant) {
-      if (given === undefined || !exchange.path.startsWith(API_PREFIX) || !this.#lacksToken(given)) return undefined
+      if (given === undefined || !this.#lacksToken(exchange, given)) return undefined
       throw badToken(`Authorization has no token after "Bearer": an integration's token begins with ${TOKEN_PREFIX}`)
     }
     const [, token] = /^bearer +(\w+)$/i.exec(given) ?? []
@@ -76,8 +78,10 @@ export class Tokens {
   }
 
   /** True if a caller has plainly meant to send a token. Such a call would otherwise run as a stranger. */
-  #lacksToken(authorization: string): boolean {
-    const isLost = LOST_TOKEN.test(authorization)
+  #lacksToken(exchange: Exchange, authorization: string): boolean {
+    if (!exchange.path.startsWith(API_PREFIX)) return false
+    // Many pages send "Bearer null" until their user signs in, and must not break when the node gets an integration.
+    const isLost = LOST_TOKEN.test(authorization) && OF_PAGES.every((name) => exchange.header(name) === undefined)
     return this.store.list().some(({ publicKey }) => isLost || authorization.endsWith(publicKey))
   }
 }

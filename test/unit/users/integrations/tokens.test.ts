@@ -95,6 +95,16 @@ describe('a token', () => {
     expect((await lost('null')).status).toBe(200)
   })
 
+  it('is not missed in the call of a page whose user has not signed in', async () => {
+    const { ask, user } = await startWithToken()
+    for (const sign of [{ Referer: 'http://a.example/' }, { 'Sec-Fetch-Site': 'same-origin' }]) {
+      const read = (word: string) =>
+        ask('/v1/read?message=a', { headers: { ...sign, Authorization: `Bearer ${word}` } })
+      const replies = await Promise.all(['', 'null', 'undefined', 'hpt_0', user].map(read))
+      expect(replies.map(({ status }) => status)).toEqual([200, 200, 200, 401, 401])
+    }
+  })
+
   it.each(['renew', 'remove'] as const)('ends its streams and unsent requests at %s, and no others', async (verb) => {
     const { ask, open, opened, routes, calls, node, store, token, headers, user } = await startWithToken()
     const subscribers: Subscriber[] = []
