@@ -109,8 +109,7 @@ class Upload {
     const { exchange, integration, offer } = this
     const { calls, requests } = this.parts
     try {
-      // A repetition is read only to compare it.
-      const fingerprint = await this.#readFile(!(await requests.hasTaken(integration, idempotencyKey)))
+      const fingerprint = await this.#readFile(() => requests.hasTaken(integration, idempotencyKey))
       // An upload may take longer than a dated key lives, so every key counts as one without a time.
       const key = { text: idempotencyKey, expiryMs: null }
       const end = { message: encodeStep(this.#key, 'end 0', offer.message), isRaw: false, key, fingerprint }
@@ -126,9 +125,11 @@ class Upload {
   }
 
   /** Reads the body, and returns the upload's fingerprint. */
-  async #readFile(isStored: boolean): Promise<Buffer> {
+  async #readFile(hasRun: () => Promise<boolean>): Promise<Buffer> {
     const { size, about } = this.offer
     const { node } = this.parts
+    // A repetition is read only to compare it.
+    const isStored = !(await hasRun())
     if (isStored) await this.#begin()
     const hash = createHash('sha256').update(`upload ${size} `).update(about)
     const pieceBytes = Math.max(1, Math.min(UPLOAD.pieceBytes, node.facts().inputBytes - UPLOAD.headBytes))
@@ -138,6 +139,8 @@ class Upload {
       if (isStored && (await this.#send(`piece ${offset}`, piece)) !== offset + piece.length)
         throw new HttpError(502, 'bad_response', 'the contract has not stored a piece of the file: upload it again')
       offset += piece.length
+      // The last step looks its key up in the ledgers, and has no time to read those of a whole large file at once.
+      await hasRun().catch(() => {})
     }
     return hash.digest()
   }

@@ -62,6 +62,25 @@ describe('an upload', () => {
     expect([steps.length, steps.filter((step) => step === 'end').length]).toEqual([count, 1])
   })
 
+  it('leaves its last step no backlog of ledgers to search for the key', async () => {
+    const { put, node, chain, steps } = await start()
+    const unread = new Set<object>()
+    let most = 0
+    node.decide = async (submission) => {
+      const outcome = await chain.submit(submission)
+      const ledger = chain.ledgers.at(-1)!
+      const { inputs } = ledger
+      const get = () => {
+        unread.delete(ledger)
+        return inputs
+      }
+      most = Math.max(most, unread.add(Object.defineProperty(ledger, 'inputs', { get })).size)
+      return outcome
+    }
+    expect((await put('a', randomBytes(150_000))).status).toBe(200)
+    expect([steps, most]).toEqual([['begin', 'piece', 'piece', 'piece', 'end'], 2])
+  })
+
   it('is refused before its body is asked for, and leaves nothing when the handler refuses it', async () => {
     const { put, open, cancelled, token, node } = await start()
     const lines = [`Authorization: Bearer ${token}`, 'Content-Length: 9', 'Expect: 100-continue']
