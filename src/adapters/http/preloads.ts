@@ -64,28 +64,31 @@ const PYTHON = `
 import os, socket, sys
 
 def stop_polling(Server):
-    # serve_forever wakes twice a second to see whether shutdown has been called. A connection can tell it that.
-    serve, no_actions = Server.serve_forever, Server.service_actions
-    if serve.__module__ != "socketserver":
+    # serve_forever wakes twice a second to look at the flag that shutdown sets, as some programs do. A connection can wake it.
+    serve, flag = Server.serve_forever, "_BaseServer__shutdown_request"
+    is_stock = lambda method: getattr(method, "__module__", None) == "socketserver"
+    is_stream = lambda self: isinstance(getattr(self, "socket", None), socket.socket) and self.socket.type == socket.SOCK_STREAM
+    if not is_stock(serve):
         return
 
     def serve_forever(self, poll_interval=0.5):
-        is_plain = type(self).service_actions is no_actions and type(self).shutdown is wake_and_shut_down
-        is_stream = isinstance(getattr(self, "socket", None), socket.socket) and self.socket.type == socket.SOCK_STREAM
-        return serve(self, None if is_plain and is_stream else poll_interval)
+        is_plain = is_stock(self.service_actions) and self.service_actions.__qualname__ == "BaseServer.service_actions"
+        return serve(self, None if is_plain and is_stream(self) else poll_interval)
 
-    def wake_and_shut_down(self):
-        self._BaseServer__shutdown_request = True
+    def set_flag(self, value):
+        vars(self)[flag] = value
+        if not value or not is_stream(self):
+            return
         try:
             name = socket.SocketType.getsockname(self.socket)
             with socket.socket(self.socket.family if isinstance(name, tuple) else socket.AF_UNIX) as bell:
                 bell.settimeout(1)
                 bell.connect(name)
-        except (AttributeError, OSError, TypeError):
+        except OSError:
             pass
-        self._BaseServer__is_shut_down.wait()
 
-    Server.serve_forever, Server.shutdown = serve_forever, wake_and_shut_down
+    Server.serve_forever = serve_forever
+    setattr(Server, flag, property(lambda self: vars(self)[flag], set_flag))
 
 def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
     first, below, port = os.environ["HP_SOCKET"], int(os.environ["HP_SWAP_BELOW"]), os.environ.get("HP_PORT")
