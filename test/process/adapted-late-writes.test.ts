@@ -46,7 +46,7 @@ import http.server, signal, threading, time
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         if self.path == "/timer": threading.Timer(0.4, lambda: open("notes", "w").write("timer")).start()
-        if self.path == "/alarm": signal.setitimer(signal.ITIMER_REAL, 0.3)
+        if self.path == "/alarm": signal.alarm(19); signal.setitimer(signal.ITIMER_REAL, 0.3)
         self.send_response(200); self.end_headers(); self.wfile.write(b"%d" % (1000 * time.monotonic()))
 server = http.server.HTTPServer(("", 8000), Handler)
 signal.signal(signal.SIGALRM, lambda *_: open("notes", "w").write("alarm"))
@@ -55,14 +55,14 @@ server.serve_forever()
 open("notes", "w").write("stopped")`
   const NODE = `require('http').createServer((_, response) => response.end(String(Math.round(performance.now())))).listen(3000)`
   /** The ledgers are a second apart, and a wait would take the server's clock further. */
-  async function expectNoWait(send: (messages: string[]) => Promise<{ answers: string[] }>): Promise<void> {
-    const readClock = async () => Number(brief((await send(['POST /'])).answers[0] ?? '').slice(4))
+  async function expectNoWait(send: Awaited<ReturnType<typeof openAdapted>>['send'], minutes = 0): Promise<void> {
+    const readClock = async () => Number(brief((await send(['POST /'], { minutes })).answers[0] ?? '').slice(4))
     await readClock()
     expect(-(await readClock()) + (await readClock())).toBeCloseTo(1000, -1)
   }
 
   it('is not waited for if Node.js has no timer', async () => {
-    await expectNoWait((await openAdapted(jsonOf({ linger: 1500 }), { 'bin/app.js': NODE })).send)
+    await expectNoWait((await openAdapted(jsonOf({ linger: 100 }), { 'bin/app.js': NODE })).send)
   })
 
   it('nor in Python, unless a timer or an alarm may save, and the server still shuts down', NEEDS_PYTHON, async () => {
@@ -73,7 +73,27 @@ open("notes", "w").write("stopped")`
       await send([`POST /${cause}`], { minutes: 1 })
       expect(fileOf('notes')).toBe(cause)
     }
+    // The longer alarm is over by the ledgers' time, however fast they are executed.
+    await expectNoWait(send, 2)
     await send(['POST /'], { minutes: DAY })
+    expect(fileOf('notes')).toBe('stopped')
+  })
+
+  it.each([
+    [
+      'a signal sets the flag of `shutdown`',
+      'stop = lambda *_: setattr(server, "_BaseServer__shutdown_request", True)'
+    ],
+    ['the server has `service_actions`', 'stop = lambda *_: setattr(server, "due", 1)\nserver.service_actions = act']
+  ])('leaves a Python server its way to end if %s', NEEDS_PYTHON, async (_, stopping) => {
+    const program = PYTHON.replace(
+      /signal.signal\(signal.SIGTERM.*/,
+      `def act():\n    if hasattr(server, "due"): server._BaseServer__shutdown_request = True\n${stopping}\nsignal.signal(signal.SIGTERM, stop)`
+    )
+    const options = { shutdown: true, timeout: 19, bytecode: false }
+    const json = { ...jsonOf(options), binary: 'python3', binargs: ['bin/app.py'] }
+    const { send, fileOf } = await openAdapted(json, { 'bin/app.py': program })
+    await send(['POST /'])
     expect(fileOf('notes')).toBe('stopped')
   })
 })

@@ -22,11 +22,14 @@ static struct alarm {
   long deadline_ns, real_due_ns, interval_ns;
 } alarms[ALARMS];
 static int count, are_counted;
-/* The real time by which all short alarms have rung, also those that do not count or were cancelled. */
+/*
+ * The monotonic time by which all short alarms have rung, also those that do not count or were cancelled. By real time, a node
+ * that catches up or replays would expect an alarm where the others have not.
+ */
 static long rung_ns;
 
 int may_alarm_ring(void) {
-  return read_clock(CLOCK_MONOTONIC) < rung_ns;
+  return monotonic_time() < rung_ns;
 }
 
 void reset_alarms(int are_followed) {
@@ -53,10 +56,10 @@ static void note_alarm(struct task *task, long kind, int id, long length_ns, lon
   for (struct alarm *alarm = alarms + count; alarm-- > alarms;)
     if (alarm->process == task->process && alarm->kind == kind && alarm->id == id) *alarm = alarms[--count];
   if (length_ns <= 0) return;
-  long real_due_ns = read_clock(CLOCK_MONOTONIC) + length_ns, last_ns = interval_ns ? NEVER : real_due_ns;
+  long last_ns = interval_ns ? NEVER : monotonic_time() + length_ns;
   if (length_ns <= SHORT_ALARM_NS && last_ns > rung_ns) rung_ns = last_ns;
   if (!are_counted || count == ALARMS) return;
-  alarms[count++] = (struct alarm){task->process, kind, id, monotonic_time() + length_ns, real_due_ns, interval_ns};
+  alarms[count++] = (struct alarm){task->process, kind, id, monotonic_time() + length_ns, read_clock(CLOCK_MONOTONIC) + length_ns, interval_ns};
 }
 
 enum verdict before_alarm(struct task *task) {

@@ -174,7 +174,9 @@ int has_untimed_work(void) {
   long now_ns = read_clock(CLOCK_MONOTONIC);
   for (struct task *task = 0; (task = next_in_world(task));) {
     int has_paused_timer = task->timer.is_interrupted && !task->timer.is_set;
-    if (is_ignored(task) || has_paused_timer || (!task->is_monitor && is_napping(task, now_ns))) return 1;
+    if (is_ignored(task) || has_paused_timer) return 1;
+    /* On a busy machine, a thread may wait for a processor long after its nap. */
+    if (task->nap_ends_ns && !task->is_monitor && (is_napping(task, now_ns) || count_runs(task->id, task->is_stopped) == BUSY)) return 1;
   }
   return 0;
 }
