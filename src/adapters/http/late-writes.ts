@@ -4,8 +4,8 @@
  * request with an unsafe method has succeeded without writing data. Once the server has saved later than that, a learned
  * wait takes the place of `linger` (learned-wait.ts).
  *
- * Invariant: no earlier request can make a ledger's wait shorter than the options ask for. It is left out only if the
- * tracer sees no timer that could end within it.
+ * Invariant: no earlier request can make a ledger's wait shorter than the options ask for. `overtime` is left out if the
+ * tracer sees no timer that could end within it. `linger` and the learned wait never are, as it does not see every cause of a save.
  */
 
 import { fileClock, nextFileTime } from '../changes.js'
@@ -29,6 +29,11 @@ interface Writes {
   findDataSince(timeNs: bigint): string | null
   /** Brings into the state what has been saved beside the code. */
   collect(): Promise<unknown>
+}
+
+interface LateSave {
+  path: string
+  afterMs: number
 }
 
 const mustSave = ({ method, headers }: HttpRequest): boolean =>
@@ -69,8 +74,8 @@ export class LateWrites {
     const knownMs = Math.max(linger ?? 0, this.learned.ms)
     const mostMs = Math.max(knownMs, (linger ?? 0) + overtimeOf(this.options))
     const measures = this.#hasResponded && this.learned.takeSigns()
-    if (!this.#awaitsSave && !measures)
-      return linger === undefined && knownMs === 0 ? undefined : await world.pass(knownMs)
+    const passKnown = async () => (linger === undefined && knownMs === 0 ? undefined : await world.pass(knownMs))
+    if (!this.#awaitsSave && !measures) return await passKnown()
     // The times of files decide on these waits, and they can differ between nodes.
     world.noteGuess()
     if (measures) {
@@ -78,10 +83,15 @@ export class LateWrites {
       this.mayHoldUnsaved ||= this.#awaitsSave
       return leftMs > 0 ? await world.pass(leftMs) : undefined
     }
+    // Under the tracer of release 0.7, the server may save during the look for a timer. All nodes must notice that save.
+    const sinceNs = await nextFileTime()
     const firstMs = await world.findFirstTimer(mostMs + MARGIN_MS)
     this.mayHoldUnsaved = true
-    if (firstMs === null) return
-    const late = await this.#watch(firstMs, linger === undefined ? mostMs : knownMs, mostMs)
+    if (firstMs === null) {
+      await this.writes.collect()
+      if (this.writes.findDataSince(sinceNs) === null) return await passKnown()
+    }
+    const late = await this.#watch(sinceNs, firstMs ?? 0, linger === undefined ? mostMs : knownMs, mostMs)
     if (late === null)
       console.error(`[adapter] Note: no save came in ${mostMs} ms. The option "overtime" sets that wait.`)
     else if (late.afterMs > knownMs && !this.hasSavedLate)
@@ -109,10 +119,10 @@ export class LateWrites {
    *
    * @param firstMs the time of the first timer, which passes in any case
    */
-  async #watch(firstMs: number, leastMs: number, mostMs: number): Promise<{ path: string; afterMs: number } | null> {
-    let sinceNs = await nextFileTime()
+  async #watch(beganNs: bigint, firstMs: number, leastMs: number, mostMs: number): Promise<LateSave | null> {
+    let sinceNs = beganNs
     let afterMs = 0
-    let late: { path: string; afterMs: number } | null = null
+    let late: LateSave | null = null
     for (let stepMs = this.options.linger ?? POLL_MS; ; stepMs = POLL_MS) {
       await world.pass(stepMs)
       afterMs += stepMs

@@ -1,5 +1,6 @@
 /** How long the end of a ledger waits for a late write, with a clock that only counts. */
 import { afterEach, expect, it, vi } from 'vitest'
+import { fileClock } from '../../../src/adapters/changes.js'
 import { LateWrites } from '../../../src/adapters/http/late-writes.js'
 import { LearnedWait } from '../../../src/adapters/http/learned-wait.js'
 import { parseRequest } from '../../../src/adapters/http/message.js'
@@ -8,11 +9,12 @@ import { world } from '../../../src/adapters/world.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
 const NEVER = Number.POSITIVE_INFINITY
+const UNLEARNED = { ms: 0, noteLateWrite: () => {}, takeSigns: () => false, measure: async () => 0 }
 
 afterEach(() => void vi.restoreAllMocks())
 
 /** Returns a function that runs a ledger whose one POST is saved after `savedMs`, and gives the length of its wait. */
-function open(options: Partial<AdapterOptions>) {
+function open(options: Partial<AdapterOptions>, learnedMs = 0) {
   let [nowMs, dueMs] = [0, NEVER]
   vi.spyOn(console, 'error').mockReturnValue()
   vi.spyOn(world, 'pass').mockImplementation(async (ms) => {
@@ -23,7 +25,7 @@ function open(options: Partial<AdapterOptions>) {
     dueMs = NEVER
     return 'notes'
   }
-  const learned = { ms: 0, noteLateWrite: () => {}, takeSigns: () => false, measure: async () => 0 }
+  const learned = { ...UNLEARNED, ms: learnedMs }
   const late = new LateWrites({ ...DEFAULT_OPTIONS, ...options }, { findDataSince, collect: async () => {} }, learned)
   return async (savedMs: number): Promise<number> => {
     nowMs = 0
@@ -48,6 +50,28 @@ it.each([
   const post = open(options)
   for (let round = 0; round < 20; round++)
     expect([await post(0), await post(900), await post(3000), await post(NEVER)]).toEqual(waits)
+})
+
+it('leaves out only `overtime` if the tracer sees no timer, because it does not see every cause of a save', async () => {
+  vi.spyOn(world, 'findFirstTimer').mockResolvedValue(null)
+  const waits = [await open({})(NEVER), await open({ linger: 1500 })(NEVER), await open({}, 450)(NEVER)]
+  expect(waits).toEqual([0, 1500, 450])
+})
+
+it.each([300, null])('notices a save while the tracer of release 0.7 looks for a timer, and finds %s', async (ms) => {
+  let savedNs = -1n
+  vi.spyOn(console, 'error').mockReturnValue()
+  vi.spyOn(world, 'isLogical', 'get').mockReturnValue(true)
+  vi.spyOn(world, 'pass').mockResolvedValue()
+  vi.spyOn(world, 'findFirstTimer').mockImplementation(async () => {
+    savedNs = fileClock()
+    return ms
+  })
+  const writes = { findDataSince: (timeNs: bigint) => (savedNs >= timeNs ? 'notes' : null), collect: async () => {} }
+  const late = new LateWrites(DEFAULT_OPTIONS, writes, UNLEARNED)
+  late.noteResponse(parseRequest(Buffer.from('POST /api')), 200, 0n)
+  await late.linger()
+  expect(late).toMatchObject({ hasSavedLate: true, mayHoldUnsaved: false })
 })
 
 it('marks a wait as a guess if it follows from the times of files', async () => {
