@@ -2,14 +2,14 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { ALLOWED } from '../differential/drawn/allowed.js'
-import { drawScene } from '../differential/drawn/draw.js'
+import { drawScene, OLD_FAULTS } from '../differential/drawn/draw.js'
 import { withOracle } from '../differential/drawn/run.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
 import { Random } from '../sim/random.js'
 
-const SEEDS = [2, 7, 17, 31, 35]
+const SEEDS = [2, 7, ...OLD_FAULTS.map(({ seed }) => seed)]
 const NEEDS = NEEDS_PYTHON.skip ? NEEDS_PYTHON : skipFor(findTracingLack())
 
 it('drawn servers answer and store under the adapter as they do alone', NEEDS, async () => {

@@ -109,6 +109,17 @@ function drawCall(random: Random, { routes, files }: Plan): Call {
   }
 }
 
+/** The adapter of release 0.7 fails the first call of these seeds. A change of the draws needs new ones. */
+export const OLD_FAULTS = [
+  {
+    seed: 517,
+    what: 'a HEAD that uses up a link',
+    shows: /"method":"HEAD".*\nroute: {"effect":"remove".*"head":"none"/
+  },
+  { seed: 136, what: 'a GET that is still saving', shows: /"method":"GET".*\nroute: .*"timing":"slow"/ },
+  { seed: 590, what: 'a deletion in a cache', shows: /"method":"GET".*"name":"cache\/.*\nroute: {"effect":"remove"/ }
+]
+
 export function drawScene(random: Random, length: number): { plan: Plan; calls: Call[] } {
   const files = [...new Set([PLAIN_NAMES, PLAIN_NAMES, PLAIN_NAMES, LISTED_NAMES].map((names) => random.pick(names)))]
   const plan = { routes: Array.from({ length: 4 }, () => drawRoute(random)), files, hasLog: random.chance(0.3) }
