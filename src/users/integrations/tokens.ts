@@ -3,7 +3,8 @@
  *
  * An adapted server's requests go into the ledgers with their headers, where every peer reads them. So a request that
  * holds a token anywhere in its head either runs as that integration, without the header, or is refused. That covers
- * the tokens of other nodes too, which a misdirected call would bring.
+ * the tokens of other nodes too, which a misdirected call would bring. Without its prefix, only a token of this node
+ * can be told from the values that an adapted server has issued.
  */
 import { badRequest, HttpError } from '../http/errors.js'
 import type { Exchange } from '../http/exchange.js'
@@ -12,6 +13,8 @@ import { type IntegrationStore, TOKEN_PREFIX } from './store.js'
 import type { Integration } from './types.js'
 
 const WHOLE_TOKEN = new RegExp(`${TOKEN_PREFIX}[0-9a-f]{64}`, 'i')
+/** A damaged prefix may end with hex digits, as `hpt%5F` does, so the last 64 of a run count. */
+const HEX_RUN = /(?<![0-9a-f])[0-9a-f]{64,}/gi
 /** Also a token that is cut off, quoted, or sent with another scheme. */
 const MEANS_TOKEN = new RegExp(`(^|[\\s"'<])${TOKEN_PREFIX}`, 'i')
 /** What a script sends if its variable is empty or was not expanded, or holds the webhook's secret. */
@@ -25,9 +28,9 @@ export function badToken(reason: string): HttpError {
 }
 
 /** `curl -u` and many tools put a token into Basic authentication. */
-function hidesToken(value: string): boolean {
+function decodeBasic(value: string): string {
   const [, encoded] = /^basic +(\S+)$/i.exec(value) ?? []
-  return WHOLE_TOKEN.test(encoded === undefined ? value : Buffer.from(encoded, 'base64').toString('latin1'))
+  return encoded === undefined ? value : Buffer.from(encoded, 'base64').toString('latin1')
 }
 
 export class Tokens {
@@ -55,12 +58,14 @@ export class Tokens {
     const isMeant = given !== undefined && MEANS_TOKEN.test(given)
     // Of several Authorization lines, `header` gives only the first, while an adapted server would get all.
     const lines = exchange.request.headersDistinct.authorization ?? []
-    const holders = rawHeaders.filter(hidesToken).length
+    const holders = rawHeaders.filter((value) => this.#holdsToken(decodeBasic(value))).length
     const isMisplaced = isMeant
       ? lines.length > 1 || holders > 1
       : holders > 0 || lines.some((line) => MEANS_TOKEN.test(line))
-    if (isMisplaced || WHOLE_TOKEN.test(url))
-      throw badToken(`this request has an integration's token in a wrong place: ${FORM}`)
+    if (isMisplaced || this.#holdsToken(url))
+      throw badToken(
+        `this request has an integration's token in a wrong place, or without its prefix ${TOKEN_PREFIX}: ${FORM}`
+      )
     if (!isMeant) {
       if (given === undefined || !this.#lacksToken(exchange, given)) return undefined
       throw badToken(`Authorization has no token after "Bearer": an integration's token begins with ${TOKEN_PREFIX}`)
@@ -75,6 +80,13 @@ export class Tokens {
     if (exchange.header('hp-user') !== undefined || exchange.header('hp-signature') !== undefined)
       throw badRequest('a request has one user: send either the token, or HP-User and HP-Signature')
     return integration
+  }
+
+  #holdsToken(text: string): boolean {
+    if (WHOLE_TOKEN.test(text)) return true
+    if (this.store.list().length === 0) return false
+    const isOwn = (run: string) => this.store.findByToken(TOKEN_PREFIX + run.slice(-64).toLowerCase()) !== undefined
+    return text.match(HEX_RUN)?.some(isOwn) ?? false
   }
 
   /** True if a caller has plainly meant to send a token. Such a call would otherwise run as a stranger. */

@@ -77,6 +77,8 @@ function readOffer(exchange: Exchange): Offer {
     throw badRequest('an upload has one message: send either HP-Message or ?message=')
   const message = inQuery ?? Buffer.from(inHeader ?? '', 'latin1')
   const name = decodeName(exchange.path.slice(FOLDER.length)) || 'file'
+  if (/[/\\]|^\.\.?$/.test(name))
+    throw badRequest("the file's name must not be a path: leave out its folders, or put them into the message")
   // curl names no type for -T, and that of a form for --data-binary.
   const named = exchange.header('content-type')?.replace(/^application\/x-www-form-urlencoded$/, '')
   const type = named || mediaTypeOf(name).replace(/;.*/, '')

@@ -54,6 +54,10 @@ describe('a token', () => {
     ['unknown', () => [`Authorization: Bearer hpt_${'0'.repeat(64)}`]],
     ['cut off', (token) => [`Authorization: Bearer ${token.slice(0, 30)}`]],
     ['quoted', (token) => [`Authorization: Bearer "${token}"`]],
+    ['without its prefix', (token) => [`Authorization: Bearer ${token.slice(4)}`]],
+    ['behind a damaged prefix', (token) => [`Authorization: Bearer hpt%5F${token.slice(4).toUpperCase()}`]],
+    ['a password without its prefix', (token) => [`Authorization: Basic ${btoa(`erp:${token.slice(4)}`)}`]],
+    ['in another header without its prefix', (token) => [`X-Api-Key: ${token.slice(4)}`]],
     ['without a scheme', (token) => [`Authorization: ${token}`]],
     ['of another scheme', (token) => [`Authorization: Token ${token}`]],
     ['a password', (token) => [`Authorization: Basic ${btoa(`erp:${token}`)}`]],
@@ -75,7 +79,7 @@ describe('a token', () => {
 
   it('leaves other Authorization headers their meaning', async () => {
     const { ask, reached, user } = await startAdapted()
-    const others = ['Bearer own', 'Bearer null', `Basic ${btoa('a:b')}`]
+    const others = ['Bearer own', 'Bearer null', `Bearer ${'ab'.repeat(32)}`, `Basic ${btoa('a:b')}`]
     for (const Authorization of others) await ask('/a', { body: 'b', headers: { Authorization } })
     expect(reached()).toEqual(
       others.map((value) => ({ user: expect.not.stringMatching(user), input: expect.stringContaining(value) }))

@@ -22,16 +22,19 @@ async function start() {
   mkdirSync(join(dir, 'state'))
   const driver = new ContractDriver(dir, ['node', join(project, 'bin/contract.mjs')], true)
   const steps: string[] = []
+  let finished = 0
   started.chain.contract = async (_, payload) => {
     const message = Buffer.from(payload)
     steps.push(message.toString('latin1', 0, 80).split(' ')[2] ?? '')
-    return (await driver.send([message]))[0] as RequestAnswer
+    return (await driver.send([message]).finally(() => finished++))[0] as RequestAnswer
   }
   const put = (path: string, body: Buffer | string, headers = {}) =>
     started.ask(`/v1/upload/${path}`, { method: 'PUT', body, headers: { ...started.headers, ...headers } })
   const stored = (...names: string[]) => join(dir, 'state/hp-files', ...names)
+  // The driver runs one step at a time, so the next upload must wait for the end of the cancellation.
+  const hasCancelled = () => steps.at(-1) === 'cancel' && finished === steps.length
   const cancelled = () =>
-    waitUntil('no unfinished upload', () => steps.at(-1) === 'cancel' && !existsSync(stored('unfinished.json')))
+    waitUntil('no unfinished upload', () => hasCancelled() && !existsSync(stored('unfinished.json')))
   return { ...started, put, steps, stored, cancelled }
 }
 
@@ -96,6 +99,12 @@ describe('an upload', () => {
     })
     node.hasLibrary = false
     expect(faultOf(await put('a', 'bytes'))).toBe('422 no_uploads refused')
+  })
+
+  it('takes no path for a name', async () => {
+    const { put, steps } = await start()
+    for (const name of ['..%2F..%2Fx', '%2Fx', 'a/x', '..%5Cx']) expect((await put(name, 'a')).status, name).toBe(400)
+    expect(steps).toEqual([])
   })
 
   it('says what is wrong with its request', async () => {
