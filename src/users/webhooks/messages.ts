@@ -7,7 +7,7 @@ import { DeliveryError, type WebhookEvent, type WebhookResponse } from './types.
 
 const SECRET_PREFIX = 'whsec_'
 /** The names of the headers and query parameters that carry credentials. */
-const CREDENTIAL = /auth(?!ors?$)|key(?!word)|token|secret|pass|cookie|^sig$|signature|app_?id/i
+const CREDENTIAL = /auth(?!or(?!i[sz]))|key(?!word)|token|secret|pass(?!enger)|cookie|^sig$|signature|app_?id/i
 /** A shorter text could be in a response by chance. */
 const SECRET_LENGTH_MIN = 8
 /** No way of escaping changes letters and digits, and so many in a row give a secret away. */
@@ -57,7 +57,7 @@ function secretsOf({ url, headers, secret }: Webhook): { name: string; secret: s
   const credentials = (kind: string, pairs: Iterable<[string, string]>) =>
     [...pairs]
       .filter(([name]) => CREDENTIAL.test(name))
-      .flatMap(([name, value]) => secretsIn(value).map((secret) => ({ name: `the ${kind} ${name}`, secret })))
+      .flatMap(([name, value]) => secretsIn(name, value).map((secret) => ({ name: `the ${kind} ${name}`, secret })))
   return [
     { name: "the webhook's secret", secret: secret.slice(SECRET_PREFIX.length) },
     ...credentials('header', Object.entries(headers)),
@@ -67,13 +67,16 @@ function secretsOf({ url, headers, secret }: Webhook): { name: string; secret: s
   ].filter((each) => each.secret.length >= SECRET_LENGTH_MIN)
 }
 
-/** An echo may leave out the scheme of an Authorization header, and may decode Basic authentication. */
-function secretsIn(value: string): string[] {
+/** An echo may leave out the scheme of an Authorization header, decode Basic authentication, or show one cookie. */
+function secretsIn(name: string, value: string): string[] {
+  // Short cookies hold settings, such as a language, which a response may well repeat.
+  if (name === 'cookie') return [value, ...(value.match(/(?<==)[^;]{16,}/g) ?? [])]
   const bare = value.replace(/^[a-z]+ +/i, '')
   if (!/^basic /i.test(value)) return [bare]
-  // The user's name is the API key only if there is no password.
-  const [user = '', ...password] = Buffer.from(bare, 'base64').toString().split(':')
-  return [bare, password.join(':') || user]
+  const [user = '', ...rest] = Buffer.from(bare, 'base64').toString().split(':')
+  const password = rest.join(':')
+  // The user's name is the API key if the password is empty or a placeholder, such as X.
+  return [bare, password.length > 1 ? password : user]
 }
 
 /** As it is, in a URL, in JSON that escapes slashes, and its longest part that survives any other escapes. */

@@ -132,6 +132,8 @@ describe('the messages', () => {
     ['of a signed URL', { url: `https://a.example/?sig=${KEY}` }, KEY],
     ['with other escapes', { headers: { 'x-api-key': `${KEY}+a=` } }, `"${KEY}\\u002Ba="`],
     ['among cookies', { headers: { cookie: `a=b; session=${KEY}` } }, `{"session":"${KEY}"}`],
+    ['beside a longer cookie', { headers: { cookie: `a=${'b'.repeat(40)}; session=${KEY}` } }, `{"session":"${KEY}"}`],
+    ['of Basic with a placeholder', { headers: { authorization: `Basic ${btoa(`${KEY}:X`)}` } }, `{"user":"${KEY}"}`],
     ['of Basic', { headers: { authorization: `Basic ${btoa(`${KEY}:`)}` } }, `{"user":"${KEY}"}`]
   ])('find the echo of a key %s', (_, settings, echo) => {
     expect(echoAt(settings, echo)).toThrow('must not reach the ledgers')
@@ -139,7 +141,7 @@ describe('the messages', () => {
 
   it('take no part of the question for a key', () => {
     const id = '5d1f0c52-7a0e-4c8b-9f43-2b6e8a91d7c4'
-    const url = `https://a.example/accounts/${id}?author=shakespeare&keyword=invoices`
+    const url = `https://a.example/accounts/${id}?author=shakespeare&keyword=invoices&author_name=shakespeare&passenger=shakespeare`
     const headers = { authorization: `Basic ${btoa(`name-of-the-account:${KEY}`)}` }
     expect(echoAt({ url, headers }, `${id} shakespeare invoices name-of-the-account`)).not.toThrow()
   })
