@@ -5,7 +5,7 @@ import { isWithin } from '../../base/util/is-within.js'
 import { tryParseJson } from '../../base/util/json.js'
 import { forEachFile, readPart } from '../../governance/programs/files.js'
 import type { ContractManifest } from '../../governance/programs/manifest.js'
-import { findSecretKeys, HOLDS_NODE_KEY, isNodeKey } from '../../governance/programs/secret-keys.js'
+import { findSecretKeys, HOLDS_INTEGRATIONS, HOLDS_NODE_KEY, isNodeKey } from '../../governance/programs/secret-keys.js'
 import { beginsLikeArchive } from '../../operator/backup/archive.js'
 import { readEncryptionMark } from '../../operator/backup/encryption.js'
 import { CliError } from '../errors.js'
@@ -50,6 +50,10 @@ export async function refuseNodeKeys(places: string[], known?: Uint8Array[]): Pr
   const found = await findSecretKeys(places, known)
   const [first, ...more] = found.filter(({ owner }) => isNodeKey(owner))
   if (first === undefined) return found.map(({ place }) => place)
+  if (first.owner === 'integration')
+    throw new CliError(
+      `${first.place} ${HOLDS_INTEGRATIONS}. Every peer could fetch that, and act as those users: keep copies of integrations.json outside the program and its data`
+    )
   const others =
     more.length === 0
       ? ''

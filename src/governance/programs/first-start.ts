@@ -4,7 +4,7 @@ import { isReachable } from '../../base/util/files.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { contractPaths, type NodeConfig } from '../../engine/config/index.js'
 import { forEachFile } from './files.js'
-import { findSecretKey, HOLDS_NODE_KEY, listFilesBelow } from './secret-keys.js'
+import { findSecretKey, HOLDS_INTEGRATIONS, HOLDS_NODE_KEY, listFilesBelow } from './secret-keys.js'
 
 /**
  * Searches the state of a node that has never run for secret keys. Another node's key gets only a warning, because a
@@ -22,5 +22,7 @@ export async function checkStateBeforeFirstStart({ dir, keys }: NodeConfig, log:
     if (owner === 'known')
       throw new NodeError(`${place} holds this node's secret key, and every peer could fetch it: move it out of state/`)
     if (owner === 'node') log.warn(`${place} ${HOLDS_NODE_KEY}, and every peer can fetch it: give that node a new key`)
+    if (owner === 'integration')
+      log.warn(`${place} ${HOLDS_INTEGRATIONS}, and every peer can fetch it: remove them, and add new ones`)
   })
 }

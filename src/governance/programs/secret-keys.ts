@@ -5,6 +5,7 @@
  * Files are judged by their content, because a backup or a copy of hp.cfg may have any name. A secret key proves itself:
  * its second half is the public key of its first. It is a node's if a list of validators and a program stand near it, as
  * in hp.cfg, which a backup and a tar file hold as plain text. The keys of known nodes are found without that context.
+ * In integrations.json, a seed proves itself by the public key beside it.
  *
  * This guards against accidents. It looks into gzip and zip, but cannot see through other packing or encryption.
  */
@@ -14,7 +15,7 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { constants, createGunzip, inflateRawSync } from 'node:zlib'
-import { isKeyPair } from '../../base/crypto/index.js'
+import { createKeyPair, isKeyPair } from '../../base/crypto/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import { readRange } from '../../base/util/files.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
@@ -22,13 +23,18 @@ import { forEachFile, listBelow, readPart } from './files.js'
 import { CONTRACT_FILES_MAX, PIECE_BYTES } from './manifest.js'
 
 /** `known` is one of the keys that the caller has named. A `user` key has the form of a client's key file. */
-export type KeyOwner = 'known' | 'node' | 'user'
+export type KeyOwner = 'known' | 'node' | 'integration' | 'user'
+/** A file with several keys is judged by the first of these. */
+const BY_HARM = ['node', 'integration', 'user'] as const
 
 /** The second name is that of HotPocket's hp.cfg. */
-const FIELDS = ['seckey', 'private_key']
-const WIDE_FIELD = Buffer.from('seckey', 'utf16le').subarray(0, -1)
+const FIELDS = ['seckey', 'private_key', 'tokenHash']
+const WIDE_FIELDS = ['seckey', 'tokenHash'].map((field) => Buffer.from(field, 'utf16le').subarray(0, -1))
 /** Quotes vary, because a bundler may have inlined the file, as an object or as a string. */
 const SECRET = /(?:seckey|private_key)\W{1,12}(?:ed)?([0-9a-f]{128})(?![0-9a-f])/gi
+const SEED = /seed\W{1,12}([0-9a-f]{64})(?![0-9a-f])/g
+/** An integration's public key and the hash of its token are at most this far from its seed. */
+const RECORD_BYTES = 512
 /** Every hp.cfg has both. A client's settings may list the validators too, but name no program. */
 const NODE_FIELDS = [/unl(?:\W|\\[nrt]){1,80}[0-9a-f]{64}/gi, /(?:binary|bin_path)\W{0,4}:/g]
 /** These are at most this far from the key. Up to 1,024 addresses of peers lie between. */
@@ -41,7 +47,9 @@ const ZIP_TAIL_BYTES = 4 * 1024 * 1024
 const ZIP_RECORD = Buffer.from('PK\x01\x02', 'latin1')
 
 export const HOLDS_NODE_KEY = "holds a node's secret key"
-export const isNodeKey = (owner: KeyOwner | null): boolean => owner === 'known' || owner === 'node'
+export const HOLDS_INTEGRATIONS = "holds the secret keys of a node's integrations"
+/** True for the keys that a node keeps, which no program needs. */
+export const isNodeKey = (owner: KeyOwner | null): boolean => owner !== null && owner !== 'user'
 
 /** `dev` checks the same files after each edit, and peers fetch a file in many pieces. */
 const verdicts = new BoundedMap<string, { stamp: string; owner: Promise<KeyOwner | null> }>(CONTRACT_FILES_MAX)
@@ -100,7 +108,8 @@ async function scan(pieces: AsyncIterable<Buffer>, spellings: Buffer[]): Promise
     if (spellings.some((spelling) => bytes.includes(spelling))) return 'known'
     const owner = judge(bytes)
     if (owner === 'node' && spellings.length === 0) return owner
-    if (found !== 'node') found = owner ?? found
+    const both: (KeyOwner | null)[] = [found, owner]
+    found = BY_HARM.find((each) => both.includes(each)) ?? null
   }
   return found
 }
@@ -122,7 +131,7 @@ async function* overlap(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
 }
 
 function judge(bytes: Buffer): KeyOwner | null {
-  const isWide = bytes.includes(WIDE_FIELD)
+  const isWide = WIDE_FIELDS.some((field) => bytes.includes(field))
   if (!isWide && !FIELDS.some((field) => bytes.includes(field))) return null
   // Without its zeros, ASCII in UTF-16 reads as it does in UTF-8.
   const text = isWide ? bytes.toString('latin1').replaceAll('\0', '') : bytes.toString('latin1')
@@ -136,7 +145,15 @@ function judge(bytes: Buffer): KeyOwner | null {
     if (isInConfig) return 'node'
     owner = 'user'
   }
-  return owner
+  return holdsIntegration(text) ? 'integration' : owner
+}
+
+function holdsIntegration(text: string): boolean {
+  for (const { 1: seed = '', index } of text.matchAll(SEED)) {
+    const record = text.slice(Math.max(0, index - RECORD_BYTES), index + RECORD_BYTES)
+    if (record.includes('tokenHash') && record.includes(createKeyPair(Buffer.from(seed, 'hex')).publicKey)) return true
+  }
+  return false
 }
 
 /** Yields a file's bytes, and then what it holds in packed form. */

@@ -6,6 +6,7 @@ import { gzipSync } from 'node:zlib'
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
+import { refuseNodeKeys } from '../../../src/cli/project/node-keys.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
 import { contractPaths, createContractDir, keyFieldsOf, loadConfig } from '../../../src/engine/config/index.js'
 import { LedgerStore } from '../../../src/engine/ledger/index.js'
@@ -16,6 +17,7 @@ import { PIECE_BYTES } from '../../../src/governance/programs/manifest.js'
 import { readManifest, readPiece } from '../../../src/governance/programs/published.js'
 import { findSecretKey, listFilesBelow } from '../../../src/governance/programs/secret-keys.js'
 import { PageFiles } from '../../../src/users/http/service/page-files.js'
+import { IntegrationStore } from '../../../src/users/integrations/store.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { type Tree, writeTree } from '../../helpers/trees.js'
@@ -63,6 +65,20 @@ it('hp.cfg is recognised however it is saved or packed', async () => {
   }
   for (const [form, content] of Object.entries(forms))
     expect(await findSecretKey(await fileOf(content)), form).toBe('node')
+})
+
+it("a copy of a node's integrations is recognised, and refused in a program", async () => {
+  const { dir } = await makeNode()
+  const { integration } = await (await IntegrationStore.open(dir)).add('erp', undefined, 0)
+  const saved = readFileSync(contractPaths(dir).integrations, 'utf8')
+  const ownerOf = async (content: string | Buffer) => await findSecretKey(await fileOf(content))
+  for (const content of [saved, JSON.stringify(saved), Buffer.from(saved, 'utf16le'), gzipSync(saved), userKey + saved])
+    expect(await ownerOf(content)).toBe('integration')
+  expect([await ownerOf(saved + text), await ownerOf(saved.replace(integration.seed, 'ab'.repeat(32)))]).toEqual([
+    'node',
+    null
+  ])
+  await expect(refuseNodeKeys([await fileOf(saved)])).rejects.toThrow('act as those users')
 })
 
 it('a known key is recognised by itself, and what only looks like a key is not', async () => {
