@@ -11,7 +11,15 @@ import { type NodeNames, namesKey } from './names.js'
 import { parseConfigText, readConfigText } from './read.js'
 import { parseSecretKey, readSecretKeyFile } from './secret-key.js'
 import { WrongValue } from './specs.js'
-import { findVariables, keysOf, ownVariables, parseVariable, type Variables, WITHHELD } from './variables.js'
+import {
+  findVariables,
+  keysOf,
+  ownVariables,
+  parseVariable,
+  readNotedVariables,
+  type Variables,
+  WITHHELD
+} from './variables.js'
 
 type Values = Record<string, unknown>
 
@@ -110,6 +118,19 @@ export interface Settings {
   publicKeyAlone?: string
 }
 
+/** A start takes no variable from the note, but the note shows where a missing key is. @throws ConfigError */
+async function refuseLostVariable(dir: string): Promise<void> {
+  const noted = await readNotedVariables(dir).catch((): Variables => ({}))
+  const name = [variableOf('seckeyfile'), variableOf('seckey')].find((each) => each in noted)
+  if (name === undefined) return
+  const was = noted[name] === WITHHELD ? name : `${name}=${noted[name]}`
+  throw configError(
+    'missing-key',
+    'seckey',
+    `${name} is not set, and hp.cfg has no seckey: start the node with ${was}, as before`
+  )
+}
+
 /** @throws ConfigError */
 export async function readSettings(dir: string, options: SettingsOptions = {}): Promise<Settings> {
   const { text, mode } = await readConfigText(dir)
@@ -125,7 +146,10 @@ export async function readSettings(dir: string, options: SettingsOptions = {}): 
     if (!(error instanceof ConfigError) || options.needsKey !== false || expected === undefined) throw error
     return { ...settings, values: withKey(values, createKeyPair()), publicKeyAlone: expected }
   }
-  if (keys === null) return settings
+  if (keys === null) {
+    if (values.seckey === undefined) await refuseLostVariable(dir)
+    return settings
+  }
   if (values.pubkey !== undefined && expected !== keys.publicKey) {
     const holder = settings.keyFile ?? variableOf('seckey')
     const source = variableOf('pubkey') in variables ? variableOf('pubkey') : 'the pubkey of hp.cfg'

@@ -148,6 +148,12 @@ describe('a secret key outside hp.cfg', () => {
     expect(await readFileOfNode()).not.toMatch('seckey')
   })
 
+  it('is missed by the name of its variable at a start without it', async () => {
+    await mount(hex)
+    await createContractDir(dir)
+    expect(await failureOf(load({ variables: {} }))).toMatch(/^HP_P2P_CFG_SECKEYFILE is not set.*SECKEYFILE=\//)
+  })
+
   it('is in no message and no note, wherever it was put by mistake', async () => {
     give({ seckey: hex })
     await createContractDir(dir)
