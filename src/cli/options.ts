@@ -75,6 +75,14 @@ export function collect(text: string, previous: string[] | undefined): string[] 
   return [...(previous ?? []), text]
 }
 
+/** Refuses a second value, which would silently replace the first. Commander's own error would quote a secret one. */
+export function onlyOnce(flag: string): (text: string, previous: string | undefined) => string {
+  return (text, previous) => {
+    if (previous !== undefined && previous !== text) throw usageError(`${flag} takes one value: give it only once`)
+    return text
+  }
+}
+
 /** Converts any node address that hp.cfg accepts into a multiaddr. */
 export function nodeAddress(pasted: string): string {
   const given = unwrap(pasted)

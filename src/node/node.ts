@@ -288,6 +288,7 @@ async function assemble(
 
   const webhooks = await Webhooks.open({
     ...baseFor('webhooks'),
+    dir: config.dir,
     integrations,
     events: subscriptions,
     requests,

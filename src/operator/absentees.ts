@@ -4,11 +4,12 @@
  * comes from a peer, so a hostile peer cannot give the operator instructions.
  */
 
+import { shellWord } from '../base/util/shell-word.js'
 import { explainAbstention, isAbstentionCause } from '../consensus/abstention.js'
 import type { NonVotingReason } from '../network/index.js'
 import type { Absentee } from './admin-api/index.js'
 import { IF_MOVED, mayLackPath } from './missing-peers.js'
-import { quorumNeeded } from './node-view.js'
+import { type NodeView, quorumNeeded } from './node-view.js'
 import { type Obstacle, Voters, type VotersView } from './voters.js'
 
 /**
@@ -28,7 +29,11 @@ type Outlook = 'closes' | 'halted' | 'too-few-remember' | 'halted-until-votes-ar
  * @param isStalled true if no ledger has closed for a long time
  * @param mayLackLedgers true if another node may yet bring later ledgers
  */
-export function findAbsentees(node: VotersView, isStalled: boolean, mayLackLedgers = false): Absentee[] {
+export function findAbsentees(
+  node: VotersView & Pick<NodeView, 'config'>,
+  isStalled: boolean,
+  mayLackLedgers = false
+): Absentee[] {
   const { unl } = node.chain.agreed
   const size = { validators: unl.length, quorum: quorumNeeded(node) }
   const voters = new Voters(node, isStalled)
@@ -48,13 +53,18 @@ export function findAbsentees(node: VotersView, isStalled: boolean, mayLackLedge
   const mayRun = ({ publicKey, obstacle }: (typeof absent)[number]): boolean =>
     obstacle.cause === 'down' ? mayLackPath(voters.peer(publicKey), node.network) : APART.includes(obstacle.cause)
   const isHaltSure = isStuck && node.driver.isValidator && absent.filter((each) => !mayRun(each)).length > spare
+  // A lone validator has no other to wait for, so a standstill would prove nothing more.
+  const isAlone = size.validators === 1 && node.driver.isValidator && !mayLackLedgers
   return absent.map(({ publicKey, obstacle }) => ({
     publicKey,
     cause: nameCause(obstacle),
     found: describeObstacle(obstacle),
-    remedy: adviseOn(obstacle, outlook, isHaltSure)
+    remedy: isAlone && hasLostVotes(obstacle) ? adviseAlone(node.config.dir) : adviseOn(obstacle, outlook, isHaltSure)
   }))
 }
+
+const adviseAlone = (dir: string): string =>
+  `it is the only validator, so requests wait: if no node and no backup has later ledgers, stop it, run \`hp-p2p forget-votes ${shellWord(dir)}\`, and start it`
 
 function hasLostVotes(obstacle: Obstacle): boolean {
   return obstacle.cause === 'self-reported' && LOST_VOTES.includes(obstacle.reason)

@@ -40,6 +40,11 @@ export function examineBackups({ last, failure }: BackupStatus): DoctorCheck {
   return check('backup', 'warning', room, 'give the backups a larger disk')
 }
 
+export const warnOfBackups = (status: BackupStatus): string[] =>
+  [examineBackups(status), ...examineCopies(status)]
+    .filter(({ state }) => state === 'warning')
+    .map(({ name, found }) => `${name}: ${found}`)
+
 /** Says nothing while there is no backup to copy. */
 export function examineCopies({ last: made, copy }: BackupStatus): DoctorCheck[] {
   const name = 'backup copy'

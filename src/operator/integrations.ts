@@ -28,8 +28,13 @@ export function operateIntegrations(
     return rowOf(integration)
   }
   const issue = async (issuing: Promise<Issued>, what: string): Promise<IssuedIntegration> => {
-    const { integration, token } = await issuing.catch(refuse)
-    return { ...note(integration, what), token, ...(integration.webhook && { secret: integration.webhook.secret }) }
+    const { integration, token, before } = await issuing.catch(refuse)
+    const { webhook } = integration
+    const issued = { ...note(integration, what), token, ...(webhook && { secret: webhook.secret }) }
+    const dropped = Object.keys(before?.webhook?.headers ?? {}).filter(
+      (name) => !issued.webhook?.headers.includes(name)
+    )
+    return dropped.length === 0 ? issued : { ...issued, droppedHeaders: dropped }
   }
   return {
     list: () => store.list().map(rowOf),

@@ -18,6 +18,7 @@ import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from './a
 import { describeChain, describeOwnAbstention, mayLackLedgers } from './after-restore.js'
 import { describeTimeAhead, timeAheadMs } from './agreed-time.js'
 import { readBackupStatus } from './backup/index.js'
+import { warnOfBackups } from './backups.js'
 import { describeUnmetNeeds } from './deploys.js'
 import { describeRisks } from './doctor/risks.js'
 import { examineNode } from './doctor/running.js'
@@ -80,6 +81,7 @@ function statusOf(node: NodeView): NodeStatus {
   const served = gateway.server?.status()
   const { cutOff } = node.reads
   const webhooks = node.webhooks.status()
+  const backup = readBackupStatus(config.dir)
   // The standstill is computed once, so that the sync state and the warnings cannot disagree.
   const standstill = findStandstill(node)
   // Seen from an abandoned chain, healthy validators look faulty, and every remedy for them would be wrong.
@@ -126,7 +128,7 @@ function statusOf(node: NodeView): NodeStatus {
     undoneDeploy: node.trials.undone,
     outputsAwaited: node.fastForward.waiting,
     pendingChanges: pendingChanges(node),
-    backup: readBackupStatus(config.dir),
+    backup,
     uptimeS: Math.floor((Date.now() - node.startedAtMs) / 1000),
     ...(webhooks.length > 0 && { webhooks }),
     userUrls: [served?.address ?? [], served?.hotPocketAddress ?? []].flat(),
@@ -140,6 +142,7 @@ function statusOf(node: NodeView): NodeStatus {
           ...config.warnings,
           ...setupWarnings(node),
           ...warnOfWebhooks(webhooks),
+          ...warnOfBackups(backup),
           ...warningsOf(node, standstill)
         ]
   }

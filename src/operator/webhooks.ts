@@ -6,11 +6,11 @@ import { adviseOnWebhook, describeWebhook, needsOperator } from './admin-api/web
 import { check } from './doctor/check.js'
 import type { NodeView } from './node-view.js'
 
-export function examineWebhooks(webhooks: WebhookStatus[] = []): DoctorCheck[] {
+export function examineWebhooks(dir: string, webhooks: WebhookStatus[] = []): DoctorCheck[] {
   return webhooks.map((each) => {
     const trouble = each.state === 'stopped' ? 'problem' : 'warning'
     const state = needsOperator(each) ? trouble : each.lastError === null ? 'ok' : 'note'
-    return check('webhook', state, `the webhook of ${each.name} ${describeWebhook(each)}`, adviseOnWebhook(each))
+    return check('webhook', state, `the webhook of ${each.name} ${describeWebhook(each)}`, adviseOnWebhook(each, dir))
   })
 }
 

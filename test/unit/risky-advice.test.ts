@@ -29,7 +29,7 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'consensus/invariants.ts': [1, 'warns against the step'],
   'engine/ledger/recovery.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'network/peers/duplicate-keys.ts': [1, 'only while a second node has the key [duplicate-keys]'],
-  'operator/absentees.ts': [3, 'only after a standstill that no other node can end [absentees, refusals]'],
+  'operator/absentees.ts': [4, 'only for a halt that no other node can end [absentees, refusals]'],
   'operator/backups.ts': [1, 'deletes only the record of copies, which the next copy makes anew [encrypted]'],
   'operator/doctor/running.ts': [1, 'only without the agreed state, and into a new directory'],
   'operator/offline/forget-votes.ts': [1, 'only after a recovery, and only without a journal [recover]'],

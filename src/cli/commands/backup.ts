@@ -27,7 +27,7 @@ import { noteIfCutOff } from '../operator/data-age.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask, untilSignal } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
-import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
+import { type JsonOption, onlyOnce, requireContractDir, wholeNumber } from '../options.js'
 import { isServiceBackup, isServiceDir, serviceOf } from '../service/places.js'
 import { mayAccess } from '../sudo/become.js'
 import { isBeyondNode, requireNewFile } from '../sudo/operator-files.js'
@@ -158,16 +158,14 @@ async function adviceOf(report: RestoreReport): Promise<string[]> {
   lines.push(
     `If you restore the whole network, first start the node with the highest ledger, even if it is an observer. This one has ledger ${report.tip}. See "Restore the whole network" in docs/recovery.md.`
   )
-  if (!report.isValidator) return lines
-  lines.push(
-    report.validators === 1
-      ? `It was the only validator at ledger ${report.tip}, and waits for nodes that have later ledgers. If no node and no other backup has any, let it go on from there: hp-p2p forget-votes ${shellWord(report.dir)}`
-      : 'A backup holds no votes, so this validator abstains from the ledgers that it may have voted on, unless the quorum needs all validators.'
-  )
+  if (report.isValidator && report.validators > 1)
+    lines.push(
+      'A backup holds no votes, so this validator abstains from the ledgers that it may have voted on, unless the quorum needs all validators.'
+    )
   return lines
 }
 
-function printNextStep(file: string, dir: string): void {
+function printNextStep(file: string, dir: string, report: RestoreReport): void {
   const [install, run] = [`sudo hp-p2p service install ${shellWord(dir)}`, `hp-p2p run ${shellWord(dir)}`]
   if (process.getuid?.() === 0)
     printNote(
@@ -178,6 +176,10 @@ function printNextStep(file: string, dir: string): void {
       `Next: \`${install}\`, with the options that it had, such as --domain and --copy-to. If this was only a trial, delete the directory.`
     )
   else printLine(`Next: \`${run}\`${hasLeftRoot() ? `, or as a service \`${install}\`` : ''}.`)
+  if (!report.isNewKey && report.isValidator && report.validators === 1)
+    printLine(
+      `But it was the only validator, so it closes no ledger, and requests wait, until you let it go on from ledger ${report.tip}. If no node and no other backup has later ledgers, first run: hp-p2p forget-votes ${shellWord(report.dir)}`
+    )
 }
 
 async function noteAnnounced(dir: string): Promise<void> {
@@ -219,7 +221,7 @@ async function runRestore(
   for (const line of await adviceOf(report)) printNote(line)
   await noteAnnounced(report.dir)
   for (const line of describeUnrenewed(report.approvals, dir)) printNote(line)
-  printNextStep(file, dir)
+  printNextStep(file, dir, report)
 }
 
 export function addBackupCommands(program: Command): void {
@@ -237,7 +239,8 @@ export function addBackupCommands(program: Command): void {
   addRecipientOptions(backup)
     .option(
       '--copy-to <remote:path>',
-      'with --keep and a recipient: keep the backups at this destination of rclone too'
+      'with --keep and a recipient: keep the backups at this destination of rclone too',
+      onlyOnce('--copy-to')
     )
     .option('--json', 'print JSON')
     .addHelpText(

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander'
 import { acquireNodeLock } from '../../base/system/directory-lock.js'
+import { shellWord } from '../../base/util/shell-word.js'
 import { loadConfig } from '../../engine/config/index.js'
 import { AdminError, adminPost, adminRequest } from '../../operator/admin-api/index.js'
 import type {
@@ -15,7 +16,7 @@ import { IntegrationStore } from '../../users/integrations/store.js'
 import { CliError, usageError } from '../errors.js'
 import { describeFile, readNamedText } from '../named-file.js'
 import { orOffline, withLedgersIfAny } from '../operator/node-api.js'
-import { collect, type JsonOption, requireContractDir } from '../options.js'
+import { collect, type JsonOption, onlyOnce, requireContractDir } from '../options.js'
 import { formatTime, printLine, printNote, printValue } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
 import { addWebhookCommands } from './webhook.js'
@@ -60,6 +61,7 @@ async function toRequest(name: string, options: WebhookOptions): Promise<Integra
     topics: topic?.flatMap((each) => each.split(',')),
     method,
     headers: header && (await readHeaders(header)),
+    dropHeaders: header?.includes('') || undefined,
     reply
   }).filter(([, value]) => value !== undefined)
   return { name, webhook: given.length === 0 ? undefined : Object.fromEntries(given) }
@@ -97,6 +99,7 @@ async function issue(verb: 'add' | 'renew', dir: string, name: string, options: 
   )
   if (options.json) printValue(issued)
   else printIssued(issued, verb === 'renew')
+  if (issued.droppedHeaders) printNote(`warning: the webhook no longer sends ${issued.droppedHeaders.join(', ')}`)
   // The token is shown only once, so a fault in hp.cfg must not come before it.
   const users = await loadConfig(dir, { checkFiles: false }).then(
     (config) => config.users,
@@ -106,10 +109,11 @@ async function issue(verb: 'add' | 'renew', dir: string, name: string, options: 
     printNote('warning: this node serves no HTTP, so the token cannot be used: see "pubport" and "pubhttp" in hp.cfg')
 }
 
-function printIssued({ name, publicKey, token, secret }: IssuedIntegration, isRenewed: boolean): void {
+function printIssued(issued: IssuedIntegration, isRenewed: boolean): void {
+  const { name, publicKey, token, secret } = issued
   // A table would wrap these lines in a narrow terminal, and they are meant to be copied.
   printLine(`name        ${name}\npublic key  ${publicKey}\ntoken       ${token}`)
-  if (secret !== undefined) printLine(`secret      ${secret}`)
+  if (secret !== undefined) printLine(`secret      ${secret}\nwebhook     ${describeWebhook(issued)}`)
   const secrets = secret === undefined ? 'the token' : 'the token and the secret'
   printNote(`\nSave ${secrets} now: no command shows ${secret === undefined ? 'it' : 'them'} again.`)
   if (isRenewed) printNote(`The old ${secret === undefined ? 'token has' : 'ones have'} stopped working.`)
@@ -118,7 +122,9 @@ function printIssued({ name, publicKey, token, secret }: IssuedIntegration, isRe
 
 function describeWebhook({ webhook }: IntegrationRow): string {
   if (webhook === undefined) return '-'
-  return `${webhook.method} ${webhook.origin} for ${webhook.topics.join(',')}${webhook.reply ? ', with reply' : ''}`
+  const { method, origin, topics, reply, headers } = webhook
+  const named = headers.length === 0 ? '' : `; headers: ${headers.join(', ')}`
+  return `${method} ${origin} for ${topics.join(',')}${reply ? ', with reply' : ''}${named}`
 }
 
 async function runList(dir: string, { json }: JsonOption): Promise<void> {
@@ -128,7 +134,8 @@ async function runList(dir: string, { json }: JsonOption): Promise<void> {
     (operations) => operations.list()
   )
   if (json) return printValue(rows)
-  if (rows.length === 0) return printNote('This node has no integrations: `hp-p2p integration add NAME` makes one.')
+  if (rows.length === 0)
+    return printNote(`This node has no integrations: \`hp-p2p integration add ${shellWord(dir)} NAME\` makes one.`)
   const columns = [
     { title: 'NAME', value: (row: IntegrationRow) => row.name },
     { title: 'PUBLIC KEY', value: (row: IntegrationRow) => row.publicKey },
@@ -151,10 +158,10 @@ async function runRemove(dir: string, name: string, { json }: JsonOption): Promi
 
 function addWebhookOptions(command: Command): Command {
   return command
-    .option('--webhook <url>', 'send events to this URL; @FILE or @- reads a secret one')
+    .option('--webhook <url>', 'send events to this URL; @FILE or @- reads a secret one', onlyOnce('--webhook'))
     .option('--topic <pattern>', 'the topics to send, such as orders/*; repeatable', collect)
     .option('--reply', "make each response a request of the integration's user")
-    .option('--method <method>', 'POST (default), PUT, PATCH, DELETE or GET')
+    .option('--method <method>', 'POST (default), PUT, PATCH, DELETE or GET', onlyOnce('--method'))
     .option('--header <header>', 'a further "Name: value"; @FILE or @- reads secret ones; repeatable', collect)
 }
 

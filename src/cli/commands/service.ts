@@ -1,6 +1,7 @@
 /** Declares `hp-p2p service`. The work is in ../service, which is loaded only when it is needed. */
 import type { Command } from 'commander'
 import { addRecipientOptions } from '../operator/age-options.js'
+import { onlyOnce } from '../options.js'
 import type { InstallOptions } from '../service/install.js'
 import type { PlanOptions } from '../service/plan.js'
 
@@ -26,7 +27,11 @@ export function addServiceCommands(program: Command): void {
     .option('--domain <name>', 'serve users at https://<name>, through Caddy')
     .option('--node <path>', 'run the service on this Node.js, such as /opt/node24/bin/node')
   addRecipientOptions(install)
-    .option('--copy-to <remote:path>', 'copy the encrypted backups to this destination of rclone')
+    .option(
+      '--copy-to <remote:path>',
+      'copy the encrypted backups to this destination of rclone',
+      onlyOnce('--copy-to')
+    )
     .option('--reset-backups', 'forget the recipients and the destination of an earlier installation')
     .option('--dry-run', 'print the steps, and change nothing')
     .addHelpText('after', ABOUT)

@@ -82,8 +82,8 @@ function formatCopy({ backup }: NodeStatus): string[] {
   ]
 }
 
-function formatWebhook(webhook: WebhookStatus): string[] {
-  const advice = adviseOnWebhook(webhook)
+function formatWebhook(webhook: WebhookStatus, dir: string): string[] {
+  const advice = adviseOnWebhook(webhook, dir)
   return [`${webhook.name} (${webhook.origin}) ${describeWebhook(webhook)}`, ...(advice ? [`-> ${advice}`] : [])]
 }
 
@@ -97,7 +97,7 @@ function formatResilience({ resilience, quorum }: NodeStatus, label: (key: strin
   return remedy === null ? [found] : [found, `-> ${remedy}`]
 }
 
-function formatStatus(status: NodeStatus, names: NodeNames): string {
+function formatStatus(status: NodeStatus, names: NodeNames, dir: string): string {
   const { quorum, pace } = status
   const label = (key: string) => `${key}${formatReason(key === status.publicKey ? 'this node' : names[key])}`
   const formatFinding = ({ publicKey, found, remedy }: Finding) => [`${label(publicKey)} ${found}`, `-> ${remedy}`]
@@ -119,7 +119,7 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
     ['peers', String(status.peers)],
     ['users', `${status.users} connected, ${formatCount(status.pendingInputs, 'input')} waiting`],
     ['HTTP', status.http === undefined ? [] : formatHttp(status.http)],
-    ['webhooks', (status.webhooks ?? []).flatMap(formatWebhook)],
+    ['webhooks', (status.webhooks ?? []).flatMap((each) => formatWebhook(each, dir))],
     ['pace', `${pace.ledgersPerMinute.toFixed(1)} ledgers a minute, the last in ${formatMs(pace.lastLedgerMs)}`],
     ['round time', `${pace.minRoundtimeMs} to ${pace.roundtimeMs} ms`],
     ['execution', formatExecution(status)],
@@ -146,7 +146,7 @@ async function runStatus(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const status = await adminRequest(dir, '/v1/status')
   if (options.json) return printValue(status)
-  printLine(formatStatus(status, await loadNames(dir)))
+  printLine(formatStatus(status, await loadNames(dir), dir))
 }
 
 async function runHealth(dir: string, { ready }: { ready?: boolean }): Promise<void> {

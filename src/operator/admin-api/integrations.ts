@@ -22,12 +22,14 @@ export interface IssuedIntegration extends IntegrationRow {
   token: string
   /** Signs the webhook's deliveries. */
   secret?: string
+  /** The names of the headers that a renewal has dropped, if any. */
+  droppedHeaders?: string[]
 }
 
 export interface IntegrationRequest {
   name: string
-  /** For a renewal, only what is to change. */
-  webhook?: { [Setting in 'url' | 'topics' | 'method' | 'headers' | 'reply']?: unknown } | undefined
+  /** For a renewal, only what is to change. Stored headers of other names stay, unless `dropHeaders` is true. */
+  webhook?: { [Setting in 'url' | 'topics' | 'method' | 'headers' | 'dropHeaders' | 'reply']?: unknown } | undefined
 }
 
 /** Each operation throws `AdminError` 'refused' with the reason. */

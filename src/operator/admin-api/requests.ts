@@ -60,7 +60,14 @@ const anything = v.optional(v.unknown())
 const INTEGRATION = v.strictObject({
   name: v.string(),
   webhook: v.optional(
-    v.strictObject({ url: anything, topics: anything, method: anything, headers: anything, reply: anything })
+    v.strictObject({
+      url: anything,
+      topics: anything,
+      method: anything,
+      headers: anything,
+      dropHeaders: v.optional(v.boolean()),
+      reply: anything
+    })
   )
 })
 const CONNECT = v.strictObject({ address })
@@ -217,7 +224,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     '/v1/integrations/renew',
     operation(
-      "Replaces an integration's token and secret, and those settings of its webhook that are given.",
+      "Replaces an integration's token and secret, and those settings and headers of its webhook that are given. `dropHeaders` drops the other headers.",
       INTEGRATION,
       (source, request) => integrationsOf(source).renew(request)
     )

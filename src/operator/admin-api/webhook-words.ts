@@ -1,6 +1,7 @@
 /** The words in which `status`, `doctor` and the console describe a webhook. */
 import { WEBHOOK_LAG_MS, type WebhookStatus } from '../../base/model/webhook.js'
 import { describeSpan } from '../../base/util/duration.js'
+import { shellWord } from '../../base/util/shell-word.js'
 
 const formatTime = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+/, '')
 
@@ -24,10 +25,14 @@ export function describeWebhook(webhook: WebhookStatus): string {
 }
 
 /** Holds no text of the receiver or the contract. */
-export function adviseOnWebhook({ name, state, event, lastError, resumeFrom }: WebhookStatus): string | null {
-  const resume = `hp-p2p integration resume ${name}`
+export function adviseOnWebhook(
+  { name, state, event, lastError, resumeFrom }: WebhookStatus,
+  dir: string
+): string | null {
+  const which = `${shellWord(dir)} ${name}`
+  const resume = `hp-p2p integration resume ${which}`
   if (state === 'failing')
-    return `remove the cause, and \`${resume}\` tries again at once; \`hp-p2p integration skip ${name} ${event}\` gives this event up`
+    return `remove the cause, and \`${resume}\` tries again at once; \`hp-p2p integration skip ${which} ${event}\` gives this event up`
   if (state === 'ok') return null
   if (lastError?.code === 'gone') return `run \`${resume}\` once the receiver takes events again`
   const first = lastError?.code === 'missing' ? 'connect a node that has them, or ' : ''

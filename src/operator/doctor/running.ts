@@ -55,7 +55,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       ...setupWarnings(node).map((words) => check('role', 'warning', words)),
       examineKey(node),
       ...(await examineNetwork(node)),
-      ...examineWebhooks(status.webhooks),
+      ...examineWebhooks(dir, status.webhooks),
       ...examineRisks(node),
       ...examineStrayErrors(node.strayErrors),
       ...(status.backup ? [examineBackups(status.backup), ...examineCopies(status.backup)] : []),

@@ -32,7 +32,8 @@ export function checkName(name: unknown): string {
   )
 }
 
-export type GivenWebhook = { [Key in keyof WebhookSettings]?: unknown }
+/** With `dropHeaders`, a renewal keeps none of the stored headers. */
+export type GivenWebhook = { [Key in keyof WebhookSettings | 'dropHeaders']?: unknown }
 
 /** Fills in the defaults. @throws IntegrationError */
 export function parseWebhook(given: GivenWebhook): WebhookSettings {
@@ -58,7 +59,8 @@ function parseUrl(text: unknown): string {
   return url.href
 }
 
-function parseHeaders(headers: unknown): Record<string, string> {
+/** @throws IntegrationError */
+export function parseHeaders(headers: unknown): Record<string, string> {
   if (!isObject(headers) || Object.keys(headers).length > HEADERS_MAX)
     throw new IntegrationError(`A webhook may have up to ${HEADERS_MAX} headers.`)
   const checked = Object.entries(headers).map(([given, value]) => {

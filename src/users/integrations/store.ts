@@ -11,8 +11,9 @@ import { resolve } from 'node:path'
 import { createKeyPair } from '../../base/crypto/index.js'
 import { replaceFile } from '../../base/util/durable-file.js'
 import { NodeError } from '../../base/util/node-error.js'
+import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
-import { checkName, type GivenWebhook, IntegrationError, parseRecords, parseWebhook } from './records.js'
+import { checkName, type GivenWebhook, IntegrationError, parseHeaders, parseRecords, parseWebhook } from './records.js'
 import type { Integration, Webhook } from './types.js'
 
 export const TOKEN_PREFIX = 'hpt_'
@@ -32,6 +33,8 @@ export type IntegrationListener = (change: { before?: Integration; after?: Integ
 export interface Issued {
   integration: Integration
   token: string
+  /** The record that a renewal has replaced. */
+  before: Integration | undefined
 }
 
 export class IntegrationStore {
@@ -40,11 +43,15 @@ export class IntegrationStore {
   readonly #listeners = new Set<IntegrationListener>()
   #lastChange: Promise<unknown> = Promise.resolve()
 
-  private constructor(private readonly path: string) {}
+  private readonly path: string
+
+  private constructor(private readonly dir: string) {
+    this.path = resolve(dir, 'cfg', 'integrations.json')
+  }
 
   /** @param dir the node's directory */
   static async open(dir: string): Promise<IntegrationStore> {
-    const store = new IntegrationStore(resolve(dir, 'cfg', 'integrations.json'))
+    const store = new IntegrationStore(dir)
     try {
       store.#use(parseRecords(await readFile(store.path, 'utf8')))
     } catch (error) {
@@ -65,7 +72,9 @@ export class IntegrationStore {
   get(name: string): Integration {
     const found = this.#all.find((each) => each.name === name)
     if (found !== undefined) return found
-    throw new IntegrationError(`This node has no integration "${checkName(name)}": see \`hp-p2p integration ls\`.`)
+    throw new IntegrationError(
+      `This node has no integration "${checkName(name)}": see \`hp-p2p integration ls ${shellWord(this.dir)}\`.`
+    )
   }
 
   findByToken(token: string): Integration | undefined {
@@ -84,7 +93,7 @@ export class IntegrationStore {
       checkName(name)
       if (this.#all.some((each) => each.name === name))
         throw new IntegrationError(
-          `This node has an integration "${name}" already. \`hp-p2p integration renew ${name}\` gives it a new token.`
+          `This node has an integration "${name}" already. \`hp-p2p integration renew ${shellWord(this.dir)} ${name}\` gives it a new token.`
         )
       if (this.#all.length >= INTEGRATIONS_MAX)
         throw new IntegrationError(`A node may have ${INTEGRATIONS_MAX} integrations: remove one first.`)
@@ -94,7 +103,7 @@ export class IntegrationStore {
     })
   }
 
-  /** Replaces the token and the webhook's secret, and those of the webhook's settings that are given. */
+  /** Replaces the token and the webhook's secret, and those of the webhook's settings and headers that are given. */
   renew(name: string, changes: GivenWebhook | undefined, seq: number): Promise<Issued> {
     return this.#inTurn(async () => {
       const before = this.get(name)
@@ -118,7 +127,7 @@ export class IntegrationStore {
     if (all.filter((each) => each.webhook !== undefined).length > WEBHOOKS_MAX)
       throw new IntegrationError(`A node may have ${WEBHOOKS_MAX} webhooks: remove one first.`)
     await this.#save(all, { after, ...(before && { before }) })
-    return { integration: after, token }
+    return { integration: after, token, before }
   }
 
   async #save(all: Integration[], change: Parameters<IntegrationListener>[0]): Promise<void> {
@@ -141,12 +150,14 @@ export class IntegrationStore {
 
 function renewWebhook(old: Webhook | undefined, changes: GivenWebhook | undefined, seq: number) {
   if (old === undefined && changes === undefined) return undefined
-  const settings = parseWebhook({ ...old, ...changes })
-  const kept = changes?.headers === undefined ? Object.keys(settings.headers) : []
+  const given = parseHeaders(changes?.headers ?? {})
+  const stored = changes?.dropHeaders === true ? {} : (old?.headers ?? {})
+  const settings = parseWebhook({ ...old, ...changes, headers: { ...stored, ...given } })
+  const kept = Object.keys(stored).filter((name) => !Object.hasOwn(given, name))
   // A header may be one service's API key, which no other host must get.
   if (old !== undefined && kept.length > 0 && new URL(old.url).origin !== new URL(settings.url).origin)
     throw new IntegrationError(
-      `The webhook's headers (${kept.join(', ')}) are meant for ${new URL(old.url).origin}: give those for the new URL with --header, or --header '' for none.`
+      `The webhook's headers (${kept.join(', ')}) are meant for ${new URL(old.url).origin}: give each again with --header, or drop them with --header ''.`
     )
   return { ...settings, secret: createSecret(), afterSeq: old?.afterSeq ?? seq }
 }

@@ -68,8 +68,10 @@ it('runs, lists, backs up and restores a node whose settings and key come from t
   }
   expect(await readConfig('node')).toEqual(written)
 
-  expect(await callJson(['restore', at('whole'), at('bare')])).toMatchObject({ publicKey, isNewKey: false })
-  expect(await readConfig('bare')).toMatchObject({ seckey, restrict: 'true' })
+  const { stdout } = await callCli(['restore', at('whole'), at('bare')])
+  // It is the only validator, so `run` alone would close no ledger.
+  expect(stdout.trim().split('\n').at(-1)).toContain(`first run: hp-p2p forget-votes ${at('bare')}`)
+  expect(await readConfig('bare')).toMatchObject({ pubkey: publicKey, seckey, restrict: 'true' })
   expect(await callJson(['restore', at('keyless'), at('other')])).toMatchObject({ isNewKey: true })
   for (const name of ['whole', 'keyless']) {
     const report = await callWith(key, ['restore', at(name), at(`${name}-node`)])

@@ -54,7 +54,25 @@ it("renew takes a webhook's headers to no other host", async () => {
   expect(moved.webhook).toMatchObject({ origin: 'https://other.example', headers: [] })
 })
 
+it('renew loses no header unnoticed', async () => {
+  const { dir, run, issue } = await makeNode()
+  const stored = async () => (await IntegrationStore.open(dir)).get('erp').webhook?.headers
+  await issue('add', 'erp', ...WEBHOOK, '--header', 'X-Api-Key: SECRET', '--header', 'Accept: text/csv')
+  const { stdout } = await run('renew', 'erp', '--header', 'ACCEPT: text/xml')
+  expect(await stored()).toEqual({ 'x-api-key': 'SECRET', accept: 'text/xml' })
+  for (const text of [stdout, (await run('ls')).stdout]) expect(text).toContain('headers: x-api-key, accept')
+  for (const words of [
+    ['--header', 'X-Api-Key: '],
+    ['--header', 'Accept: a', '--webhook', 'https://other.example/']
+  ])
+    expect(await run('renew', 'erp', ...words)).toMatchObject({ code: 1, stderr: expect.stringContaining('x-api-key') })
+  const { stderr } = await run('renew', 'erp', '--header', '', '--header', 'Accept: a')
+  expect([await stored(), stderr]).toEqual([{ accept: 'a' }, expect.stringContaining('no longer sends x-api-key\n')])
+  expect((await run('add', 'erp')).stderr).toContain(`hp-p2p integration renew ${dir} erp`)
+})
+
 it.each([
+  [['a', ...WEBHOOK, '--webhook', 'https://other.example/SECRET'], '--webhook takes one value'],
   [['a b'], 'name has up to 64'],
   [['a', '--reply'], 'need --webhook'],
   [['a', '--webhook', 'https://erp.example/SECRET'], 'needs --topic'],

@@ -65,6 +65,13 @@ it('advises to forget votes only when ledgers stand and no return of a validator
   expect(JSON.stringify(findAbsentees(node, true, true))).not.toMatch(/forget-votes/)
 })
 
+it('tells a restored lone validator to forget its votes at once, unless later ledgers may come', async () => {
+  const { node, nonVotingReasons } = await createRig({ unl: unlOf(1) })
+  nonVotingReasons.current = ['journal-lost']
+  expect(findAbsentees(node, false)[0]?.remedy).toContain('`hp-p2p forget-votes /srv/node`')
+  expect(findAbsentees(node, true, true)[0]?.remedy).not.toContain('forget-votes')
+})
+
 it('names a restore or a recovery only to a validator whose network has stood still for a while', async () => {
   const advises = async (unl: string[], isStill: boolean) => {
     const { node } = await createRig({ unl, peers: synced(1, 2) })

@@ -77,7 +77,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
       sinceLossMs: (_validator?: PublicKey): number => 0,
       reachability: () => ({ state: 'public', source: 'peers' })
     },
-    config: { network: { restrict: false, observers: [] as PublicKey[] } },
+    config: { dir: '/srv/node', network: { restrict: false, observers: [] as PublicKey[] } },
     guests: { lists: { list: () => [] as { key: PublicKey; host: PublicKey }[] } },
     peers: { validators },
     ledgers: { tip: () => ({ seq: TIP }) },

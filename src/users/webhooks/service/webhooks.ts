@@ -14,6 +14,7 @@ import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { WEBHOOK_LAG_MS, WEBHOOK_STOPS, WEBHOOKS_META, type WebhookStatus } from '../../../base/model/webhook.js'
 import { DAY_MS } from '../../../base/util/duration.js'
+import { shellWord } from '../../../base/util/shell-word.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
 import { type MetaStore, readStored } from '../../../engine/replication/stored-json.js'
@@ -43,6 +44,8 @@ const STORED = v.record(
 export interface WebhooksOptions extends RepliesOptions, Pick<SenderOptions, 'events' | 'backOff'> {
   ledgers: RepliesOptions['ledgers'] & MetaStore & Pick<LedgerStore, 'first' | 'firstSince' | 'holdFrom' | 'history'>
   integrations: Pick<IntegrationStore, 'list' | 'get' | 'onChange'>
+  /** The node's directory, which advice names. */
+  dir: string
   /** The free space on the disk of the ledgers. */
   freeBytes(): number
   log: Logger
@@ -148,7 +151,7 @@ export class Webhooks {
 
   #cannotPass(sender: Sender): IntegrationError {
     const { name, lastError, resumeFrom } = this.#statusOf(sender)
-    const command = `hp-p2p integration resume ${name} --from ${resumeFrom ?? 'LEDGER'}`
+    const command = `hp-p2p integration resume ${shellWord(this.options.dir)} ${name} --from ${resumeFrom ?? 'LEDGER'}`
     return new IntegrationError(
       `The webhook of ${name} has stopped, because ${lastError?.reason}. Bring the receiver up to date by other means, and run \`${command}\`.`
     )

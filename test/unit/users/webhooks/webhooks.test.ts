@@ -35,6 +35,7 @@ async function prepare(archive = new MemoryArchive()) {
       putMeta: async (_name: string, value: Uint8Array) => (disk.meta = value)
     }
     const webhooks = await Webhooks.open({
+      dir: 'my node',
       ledgers,
       integrations,
       events: node.hub,
@@ -115,8 +116,9 @@ it.for([
   await first.webhooks.stop()
   const { webhooks, status, reaches } = await start()
   expect(status()).toMatchObject(stopped)
-  expect(adviseOnWebhook(status())).toContain(`resume erp --from ${from}`)
-  await expect(webhooks.skip('erp')).rejects.toThrow(`--from ${from}`)
+  const command = `hp-p2p integration resume 'my node' erp --from ${from}`
+  expect(adviseOnWebhook(status(), 'my node')).toContain(command)
+  await expect(webhooks.skip('erp')).rejects.toThrow(command)
   await expect(webhooks.resume('erp')).rejects.toThrow(`--from ${from}`)
   expect(receiver.got).toEqual([])
   await webhooks.resume('erp', from)
