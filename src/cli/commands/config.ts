@@ -94,8 +94,8 @@ function formatLocal(local: LocalSetting[], title: string): string {
     [
       { title, value: (row) => row.name },
       { title: 'value', value: (row) => (row.source === 'default' ? '-' : formatValue(row.value)), wraps: true },
-      { title: 'from', value: (row) => (row.source === 'default' ? '-' : row.source) },
-      { title: 'default', value: (row) => formatDefault(row.name), wraps: true }
+      { title: 'default', value: (row) => formatDefault(row.name), wraps: true },
+      { title: 'from', value: (row) => (row.source === 'default' ? '-' : row.source) }
     ]
   )
 }

@@ -15,7 +15,7 @@ const FILE_BYTES_MAX = 1024 * 1024
 const FORMS = 'the 128 hex digits of a `seckey`, or what `openssl genpkey -algorithm ed25519` writes'
 
 function parsePem(text: string): KeyPair {
-  if (text.includes('ENCRYPTED')) throw new WrongValue('has a passphrase: `openssl pkey` removes it')
+  if (/\bENCRYPTED\b/.test(text)) throw new WrongValue('has a passphrase: `openssl pkey` removes it')
   try {
     const { crv, d = '' } = createPrivateKey(text).export({ format: 'jwk' })
     if (crv === 'Ed25519') return createKeyPair(Buffer.from(d, 'base64url'))

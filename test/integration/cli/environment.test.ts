@@ -5,16 +5,17 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { createKeyPair, toHex } from '../../../src/base/crypto/index.js'
+import { useVariables } from '../../../src/engine/config/index.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { BIN } from '../../unit/cli/run-cli.js'
 
-/** The command removes the variables from the environment again. */
+/** The command takes the variables out of the environment, and keeps them for a process that other tests share. */
 function callWith<T>(variables: Record<string, string>, args: string[]): Promise<T> {
   Object.assign(process.env, variables)
-  return callJson<T>(args)
+  return callJson<T>(args).finally(() => useVariables({}))
 }
 
 it('runs, lists, backs up and restores a node whose settings and key come from the environment', async () => {
