@@ -51,7 +51,11 @@ export const AREAS: Area[] = [
   },
   {
     files: ['src/sdk/'],
-    tests: ['libraries/', 'sdk/', ...words('sdk templates resident files old-librar client-scenes histories adapters')]
+    tests: [
+      'libraries/',
+      'sdk/',
+      ...words('sdk sqlite- templates resident files old-librar client-scenes histories adapters')
+    ]
   },
   {
     files: ['src/adapters/', 'test/gallery/', 'test/differential/'],

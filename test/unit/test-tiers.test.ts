@@ -47,7 +47,7 @@ it('every entry of the table of areas matches a file', () => {
 })
 
 it('a change chooses the tests of its area, a test itself, and a file of no area all', () => {
-  const files = ['test/process/dry-run.test.ts', 'test/process/join.test.ts', 'test/sim/sim.test.ts']
+  const files = ['test/process/dry-run.test.ts', 'test/process/peers.test.ts', 'test/sim/sim.test.ts']
   expect(chooseTests([], files)).toEqual([])
   expect(chooseTests(['src/operator/query/main.ts', 'test/sim/sim.test.ts'], files)).toEqual([files[0], files[2]])
   expect(chooseTests(['protocols/ledger.md', 'src/base/util/json.ts'], files)).toEqual(files)

@@ -16,7 +16,7 @@ interface Dialer {
 /**
  * Fault: the transport opens its sockets itself, and knows no proxy.
  * Repair: its attempt becomes the direct one of `connectOrTunnel`.
- * Test: test/process/office-proxy.test.ts.
+ * Test: test/long/office-proxy.test.ts.
  */
 export function repairedTcp(
   mayUseProxy: (address: Multiaddr) => boolean,

@@ -1,6 +1,6 @@
 /**
  * The same ledgers run in a program that stays, with its open database, and in one that restarts before random ledgers.
- * Their answers and files must be equal after each ledger. HP_LONG=1 adds builds and cases, and HP_SQLITE_SEEDS=100 more ledgers.
+ * Their answers and files must be equal after each ledger. HP_SQLITE_SEEDS=100 adds ledgers.
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
