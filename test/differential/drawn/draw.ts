@@ -116,7 +116,7 @@ export const OLD_FAULTS = [
     what: 'a HEAD that uses up a link',
     shows: /"method":"HEAD".*\nroute: {"effect":"remove".*"head":"none"/
   },
-  { seed: 136, what: 'a GET that is still saving', shows: /"method":"GET".*\nroute: .*"timing":"slow"/ },
+  { seed: 1231, what: 'a GET that is still saving', shows: /"method":"GET".*\nroute: .*"timing":"slow"/ },
   { seed: 590, what: 'a deletion in a cache', shows: /"method":"GET".*"name":"cache\/.*\nroute: {"effect":"remove"/ }
 ]
 
