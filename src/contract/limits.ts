@@ -21,8 +21,10 @@ export interface ContractLimits {
   nplGraceMs: number
   /** CPU time of the contract with its children, seconds. */
   cpuSeconds: number
-  /** Resident bytes of the contract with its children; also the data segment of each process. */
+  /** Resident bytes of the contract with its children. */
   memoryBytes: number
+  /** The data segment of each process, which includes what a runtime only reserves. The default is `memoryBytes`. */
+  dataBytes?: number
   /** Files that a process may open besides those it is given. */
   openFiles: number
   /** Processes of the contract that may be alive at the same time. */
@@ -66,7 +68,9 @@ export const DEFAULT_LIMITS: ContractLimits = {
   logFiles: 3
 }
 
-export const LIMIT_RANGES: Record<keyof ContractLimits, [min: number, max: number]> = {
+type RequiredLimit = Exclude<keyof ContractLimits, 'dataBytes'>
+
+export const LIMIT_RANGES: Record<RequiredLimit, [min: number, max: number]> = {
   execTimeoutMs: [1, 3_600_000],
   userOutputBytes: [0, 1024 * MIB],
   ledgerOutputBytes: [0, 1024 * MIB],
@@ -88,7 +92,7 @@ export const LIMIT_RANGES: Record<keyof ContractLimits, [min: number, max: numbe
 /** Throws ContractError 'invalid-options' that names the limit and its range. */
 export function checkLimits(limits: ContractLimits): ContractLimits {
   for (const [name, [min, max]] of Object.entries(LIMIT_RANGES)) {
-    const value = limits[name as keyof ContractLimits]
+    const value = limits[name as RequiredLimit]
     if (!Number.isSafeInteger(value) || value < min || value > max) {
       throw new ContractError('invalid-options', `${name} is ${value}: set a whole number from ${min} to ${max}`)
     }

@@ -132,6 +132,7 @@ export function lowerLimits(limits: ContractLimits, agreed: ConsensusConfig): Co
     ...limits,
     cpuSeconds: lower(limits.cpuSeconds, proc_cpu_seconds),
     memoryBytes: lower(limits.memoryBytes, proc_mem_bytes),
+    ...(limits.dataBytes !== undefined && { dataBytes: lower(limits.dataBytes, proc_mem_bytes) }),
     openFiles: lower(limits.openFiles, proc_ofd_count)
   }
 }

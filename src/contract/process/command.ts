@@ -54,7 +54,7 @@ export function resourceLimits(
     // SIGXCPU identifies the time limit as the cause. A process that ignores it is killed a second later.
     { resource: 'cpuSeconds', soft: cpu, hard: clamp(cpu + 1, 'RLIMIT_CPU') },
     // Private writable memory: a limit of the address space would break V8 and Go, which reserve far more than they use.
-    both('dataBytes', clamp(limits.memoryBytes, 'RLIMIT_DATA')),
+    both('dataBytes', clamp(limits.dataBytes ?? limits.memoryBytes, 'RLIMIT_DATA')),
     both('fileBytes', clamp(limits.fileBytes, 'RLIMIT_FSIZE')),
     ...(tasks === undefined ? [] : [both('tasks', clamp(tasks, 'RLIMIT_NPROC'))]),
     ...(openFiles === undefined ? [] : [both('openFiles', openFiles)])

@@ -288,6 +288,8 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
   ]
   if (memory.warning !== null) warnings.push(memory.warning)
   const config = normalise({ ...raw, contractmemory: memory.memoryBytes }, paths.dir, warnings)
+  // A small machine lacks memory, and not address space. Node.js 24 would not even start within its share.
+  if (memory.memoryBytes < raw.contractmemory) config.contract.limits.dataBytes = raw.contractmemory
   if (keyFile !== undefined) config.keyFile = keyFile
   if (overridden.length > 0) config.overridden = overridden
   if (publicKeyAlone !== undefined) config.keys = { publicKey: publicKeyAlone, secretKey: new Uint8Array() }

@@ -2,6 +2,8 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { DEFAULT_LIMITS } from '../../../../src/contract/limits.js'
+import { resourceLimits } from '../../../../src/contract/process/command.js'
 import { shareMemory } from '../../../../src/engine/config/contract-memory.js'
 import { createContractDir, loadConfig } from '../../../../src/engine/config/index.js'
 import { readMemoryBytes } from '../../../../src/engine/config/machine-memory.js'
@@ -75,6 +77,18 @@ describe('the share of the contract', () => {
     const { contract, warnings } = await loadConfig(node, { checkFiles: false })
     expect(contract.limits.memoryBytes).toBe(128 * MIB)
     expect(warnings.join()).toContain('has 300 MiB of memory')
+  })
+
+  it('leaves Node.js 24 the data that it reserves, unless hp.cfg sets the limit', async () => {
+    const dataBytesWith = async (name: string, extra: Record<string, unknown>) => {
+      await createContractDir(join(dir, name), { extra })
+      vi.mocked(readMemoryBytes).mockReturnValueOnce(512e6)
+      const { contract } = await loadConfig(join(dir, name), { checkFiles: false })
+      const limits = resourceLimits({ ...DEFAULT_LIMITS, ...contract.limits }, { tasks: undefined })
+      return limits.find(({ resource }) => resource === 'dataBytes')?.hard
+    }
+    expect(await dataBytesWith('default', {})).toBe(1024 * MIB)
+    expect(await dataBytesWith('set', { contractmemory: 150 * MIB })).toBe(150 * MIB)
   })
 
   it('leaves enough for common runtimes, with a warning where the node then has too little', () => {
