@@ -14,18 +14,20 @@ import { type BenchNetwork, startNetwork } from './network.js'
 
 const USAGE = `usage: npm run bench memory -- [options]
   --project NAME  web, the template, or notes, the adapted Flask server (default: web)
+  --rate N        requests a second, each followed by a read (default: 20)
   --seconds N     of each load (default: 60)
   --limit MB      runs the node in a control group of this size, which needs root`
 const { values } = parseOptions(USAGE, {
   args: process.argv.slice(3),
   options: {
     project: { type: 'string', default: 'web' },
+    rate: { type: 'string', default: '20' },
     seconds: { type: 'string', default: '60' },
     limit: { type: 'string' }
   }
 })
 const loadMs = 1000 * readCount(values.seconds, 'seconds', 1)
-const PER_SECOND = 20
+const perSecond = readCount(values.rate, 'rate', 1)
 const READERS = 50
 const SETTLING_MS = 10_000
 /** Spare readers have ended by then. */
@@ -92,7 +94,7 @@ async function useSteadily({ write, read }: Visitor): Promise<string> {
   const startMs = performance.now()
   const tookMs: number[] = []
   const visits: Promise<unknown>[] = []
-  for (let dueMs = startMs; dueMs < startMs + loadMs; dueMs += 1000 / PER_SECOND) {
+  for (let dueMs = startMs; dueMs < startMs + loadMs; dueMs += 1000 / perSecond) {
     await delay(Math.max(0, dueMs - performance.now()))
     const visit = write().then(() => tookMs.push(performance.now() - dueMs) && read())
     visit.catch(() => {})
@@ -135,7 +137,7 @@ try {
   await visitor.read()
   await delay(SETTLING_MS)
   await report('idle, after one request and one read', pid, async () => undefined)
-  await report(`${PER_SECOND} requests and as many reads a second`, pid, () => useSteadily(visitor))
+  await report(`${perSecond} requests and as many reads a second`, pid, () => useSteadily(visitor))
   await report(`${READERS} reads at once`, pid, () => readWithoutPause(visitor))
   await delay(QUIET_MS)
   await report(`after ${QUIET_MS / 1000} quiet seconds`, pid, async () => undefined)
