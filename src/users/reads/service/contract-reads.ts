@@ -146,6 +146,7 @@ export class ContractReads implements Reads, OrderedReads {
       isWritable: !active,
       orphansEnded: active ? undefined : killOrphans(readLogs, create),
       beforeRemoval: (stateDir) => this.#runners.close(stateDir),
+      startMs: () => this.#runners.startMs,
       onSweep: () => this.#runners.closeSpare()
     })
   }

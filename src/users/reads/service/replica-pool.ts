@@ -20,6 +20,8 @@ import { SnapshotLender } from './snapshot-lender.js'
 
 /** A read waits at least this long for a replica in use before another is made. */
 const GROW_AFTER_MS = 25
+/** The wait for a replica in use must leave a slow program the time to start on a new one. */
+const START_MS_MAX = 1000
 /** An update that a commit has overtaken waits this long for the executor to name the new state. */
 const OVERTAKEN_PAUSE_MS = 10
 /** No replica is made for this long after a failure. */
@@ -41,6 +43,8 @@ export interface ReplicaPoolOptions {
   orphansEnded?: Promise<void> | undefined
   /** Stops the processes that still use a replica's directory. */
   beforeRemoval(stateDir: string): Promise<void>
+  /** How long a resident program takes to start, as it must on each new replica. It is 0 for other programs. */
+  startMs(): number
   /** Stops the processes that nobody needs. It is called now and then while there are replicas. */
   onSweep(): Promise<void>
   log: Logger
@@ -196,7 +200,7 @@ export class ReplicaPool {
     return { stateDir: entry.replica.stateDir, version: entry.version as StateVersion, release }
   }
 
-  /** Adds a replica once waiting has taken as long as making one would. */
+  /** Adds a replica once waiting has taken as long as making one would, with its program. */
   #grow({ sinceMs }: Waiter): void {
     const { state, replicasMax, isWritable, log } = this.#options
     const nowMs = performance.now()
@@ -206,7 +210,9 @@ export class ReplicaPool {
       return
     }
     if ([...this.#entries].filter(({ longLeases }) => longLeases === 0).length >= replicasMax) return
-    const restMs = sinceMs + Math.max(GROW_AFTER_MS, this.#buildMs) - nowMs
+    // A warm-up holds its replica for a whole start. Without a sandbox, only further replicas let reads run side by side.
+    const startMs = isWritable ? 0 : Math.min(2 * this.#options.startMs(), START_MS_MAX)
+    const restMs = sinceMs + Math.max(GROW_AFTER_MS, this.#buildMs + startMs) - nowMs
     if (!isFirst && restMs > 0) {
       clearTimeout(this.#growTimer)
       this.#growTimer = setTimeout(() => this.#serve(), restMs)

@@ -127,6 +127,10 @@ export class RunnerPool<R extends Runner> {
     await Promise.all(this.#idle.filter((slot) => slot !== kept && slot.usedMs < sinceMs).map(vacate))
   }
 
+  get startMs(): number {
+    return this.#startMs
+  }
+
   get #overdueMs(): number {
     return Math.max(RUNNER_LIMITS.overdueMsMin, RUNNER_LIMITS.overdueFactor * this.#startMs)
   }

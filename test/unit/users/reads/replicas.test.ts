@@ -92,13 +92,14 @@ describe('a replica', () => {
 })
 
 describe('the pool of replicas', () => {
-  async function openPool(isWritable = false) {
+  async function openPool(isWritable = false, startMs = 0) {
     const { state, commit } = await openState()
     const dir = join(state.metaDir, 'replicas')
     fs.mkdirSync(join(dir, '1/state/left-by-a-kill'), { recursive: true })
     const agreedState = { current: null as StateVersion | null, onChange: () => {} }
     const pool = new ReplicaPool({
       onSweep: async () => {},
+      startMs: () => startMs,
       state,
       agreedState,
       replicasMax: 2,
@@ -145,6 +146,19 @@ describe('the pool of replicas', () => {
     await first.release()
     expect(listTree((await third).stateDir)).toEqual(holding(3))
     expect(fs.readdirSync(dir)).toHaveLength(2)
+  })
+
+  it('lets a newer read wait for the replica of a warm program, for longer than a copy would take', async () => {
+    const { dir, agree, lease } = await openPool(false, 300)
+    const first = await lease(1)
+    await agree(2)
+    vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] })
+    const second = lease(2)
+    vi.advanceTimersByTime(500)
+    vi.useRealTimers()
+    await first.release()
+    expect((await second).stateDir).toBe(first.stateDir)
+    expect(fs.readdirSync(dir)).toHaveLength(1)
   })
 
   it.each([

@@ -19,6 +19,7 @@ async function openPool(isWritable = false) {
   const beforeRemoval = vi.fn(async (_: string) => {})
   const pool = new ReplicaPool({
     onSweep: async () => {},
+    startMs: () => 0,
     state,
     agreedState,
     replicasMax: 2,
