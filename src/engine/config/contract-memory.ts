@@ -4,6 +4,13 @@ const NODE_BYTES = 256 * MIB
 /** Node.js starts with 48 MiB and needs 96 for a little work; Python, Go and shells need less. */
 const LEAST_BYTES = 128 * MIB
 
+/** A node may keep two programs for each concurrent read, and eight on Node.js would fill a smaller machine. */
+const SMALL_MACHINE = { bytes: 900e6, reads: 2 }
+
+/** The default of `concurrentreads` on a machine with `totalBytes`. */
+export const fitReads = (usual: number, totalBytes: number): number =>
+  totalBytes < SMALL_MACHINE.bytes ? SMALL_MACHINE.reads : usual
+
 export interface MemoryShare {
   /** The value of `contractmemory`, or its default for this machine. */
   memoryBytes: number

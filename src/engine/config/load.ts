@@ -15,7 +15,7 @@ import { describeSpan, durationMs, spellOutAmbiguous } from '../../base/util/dur
 import { adviseOnNotExecutable, isExecutable } from '../../base/util/executable.js'
 import { isReachable, statOrNull } from '../../base/util/files.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { shareMemory } from './contract-memory.js'
+import { fitReads, shareMemory } from './contract-memory.js'
 import { crossCheck } from './cross-checks.js'
 import { isDeployed } from './deployed.js'
 import type { Report } from './errors.js'
@@ -276,7 +276,9 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
   const { file, variables, values: given, keyFile, publicKeyAlone } = await readSettings(dir, options)
   const overridden = keysOf(variables)
   const raw = checkConfigShape(given, overridden)
-  const memory = shareMemory(raw, 'contractmemory' in given, readMemoryBytes())
+  const totalBytes = readMemoryBytes()
+  const memory = shareMemory(raw, 'contractmemory' in given, totalBytes)
+  const concurrentreads = 'concurrentreads' in given ? raw.concurrentreads : fitReads(raw.concurrentreads, totalBytes)
   const paths = contractPaths(dir)
   const problems = new ConfigProblems(overridden)
   const { report } = problems
@@ -287,7 +289,7 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
     ...findUnknown(variables)
   ]
   if (memory.warning !== null) warnings.push(memory.warning)
-  const config = normalise({ ...raw, contractmemory: memory.memoryBytes }, paths.dir, warnings)
+  const config = normalise({ ...raw, contractmemory: memory.memoryBytes, concurrentreads }, paths.dir, warnings)
   // A small machine lacks memory, and not address space. Node.js 24 would not even start within its share.
   if (memory.memoryBytes < raw.contractmemory) config.contract.limits.dataBytes = raw.contractmemory
   if (keyFile !== undefined) config.keyFile = keyFile

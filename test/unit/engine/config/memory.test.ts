@@ -74,9 +74,11 @@ describe('the share of the contract', () => {
     const node = join(dir, 'node')
     await createContractDir(node, {})
     vi.mocked(readMemoryBytes).mockReturnValueOnce(300 * MIB)
-    const { contract, warnings } = await loadConfig(node, { checkFiles: false })
+    const { contract, reads, warnings } = await loadConfig(node, { checkFiles: false })
     expect(contract.limits.memoryBytes).toBe(128 * MIB)
     expect(warnings.join()).toContain('has 300 MiB of memory')
+    expect(reads?.concurrency).toBe(2)
+    expect((await loadConfig(node, { checkFiles: false })).reads?.concurrency).toBe(4)
   })
 
   it('leaves Node.js 24 the data that it reserves, unless hp.cfg sets the limit', async () => {
