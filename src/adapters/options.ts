@@ -90,8 +90,8 @@ export interface AdapterOptions {
   /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. */
   local?: string[]
   /**
-   * With `false`, the program has no home folder. Otherwise its home is the state. A deploy keeps a program of release
-   * 0.5 or earlier without one, unless this is `true`.
+   * With `false`, the program has no home folder. Otherwise its home is the state. A deploy keeps a program that has
+   * run without one as it is, unless this is `true`.
    */
   home?: boolean
   /** With `true`, installed packages find `data` and `local` from their own location too. Each node then copies them. */

@@ -31,7 +31,7 @@ export const CloseCode = {
   tooManyFromAddress: 4006,
   /** This user has too many connections. Close some. */
   tooManyOfUser: 4007,
-  /** The user sent too many messages in a minute. Only releases 0.1 and 0.2 close with this code. */
+  /** Reserved. A user who sends too many messages in a minute is slowed down instead. */
   rateExceeded: 4008,
   /** This connection reads too slowly, and has lost outputs. */
   slowReader: 4009,
