@@ -76,6 +76,8 @@ export interface Moment {
 export interface Conditions {
   /** The ledger did not need the program. */
   isSkipped?: boolean | undefined
+  /** The program has started its adapted server, which it does only for a request, and so after its own start. */
+  startsServer?: boolean
   /** The node was also fetching the outputs of ledgers that a copy has skipped. */
   isFetching?: boolean
 }
@@ -113,7 +115,7 @@ export function atBacklog(measured: Measured, { size, nowMs }: Moment): Measured
 
 export function afterExecution(measured: Measured, tookMs: number, conditions: Conditions, moment: Moment): Measured {
   const { executionMs, probes, isCold, copy, afterCopyMs } = measured
-  if (isCold && !conditions.isSkipped) return afterStart(measured, tookMs, moment)
+  if ((isCold && !conditions.isSkipped) || conditions.startsServer) return afterStart(measured, tookMs, moment)
   if (conditions.isFetching && copy !== null && afterCopyMs < AFTER_COPY_MAX_MS)
     return { ...measured, afterCopyMs: afterCopyMs + tookMs }
   const averaged = Math.min(measured.averaged + 1, copy === null ? AVERAGED : AVERAGED_AFTER_TRY)

@@ -723,6 +723,46 @@ describe('slow executions', () => {
       await rig.lifecycle.stop()
     }
   })
+
+  it('do not include the start of an adapted server, which each copy would make necessary again', async () => {
+    let nowMs = performance.now()
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+    onTestFinished(() => clock.mockRestore())
+    const rig = new Rig({ genesisConfig: { interface: 'hotpocket' } })
+    const { runner } = rig.options
+    const { execute } = runner
+    let runsServer = false
+    Object.assign(runner, {
+      needsCoordinatedRestart: true,
+      execute(execution: Parameters<typeof execute>[0]) {
+        runsServer &&= execution.continues === true
+        if (!runsServer && rig.ledgers.get(execution.seq)!.inputs.length > 0) {
+          runsServer = true
+          // The servers of the other nodes run already, so they close a ledger each second meanwhile.
+          nowMs += 20_000
+          rig.closeTo(rig.ledgers.size + 20)
+        }
+        return execute(execution)
+      }
+    })
+    const request = async () => {
+      rig.closeTo(rig.ledgers.size + 2)
+      await rig.waitUntilIdle()
+      rig.close(rig.ledgers.size + 1, { hasInput: true })
+      await rig.waitUntilIdle()
+    }
+    await request()
+    expect(rig.copied).toEqual([])
+
+    nowMs += 60_000
+    rig.closeTo(rig.ledgers.size + 2000)
+    await rig.waitUntilIdle()
+    expect(rig.copied).toHaveLength(1)
+    await request()
+    await request()
+    expect(rig.copied).toHaveLength(1)
+    await rig.lifecycle.stop()
+  })
 })
 
 it('needs nobody for an agreed state that is the one before the execution', async () => {
