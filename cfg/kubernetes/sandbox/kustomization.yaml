@@ -1,5 +1,5 @@
 # Lets the contract run in its sandbox, which needs user namespaces and a /proc of its own.
-# docs/containers.md says what the cluster must offer for that, and what is lost without it.
+# docs/reference/containers.md says what the cluster must offer for that, and what is lost without it.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
