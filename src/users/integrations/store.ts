@@ -14,17 +14,15 @@ import { NodeError } from '../../base/util/node-error.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import { checkName, type GivenWebhook, IntegrationError, parseHeaders, parseRecords, parseWebhook } from './records.js'
+import { createToken } from './token-form.js'
 import type { Integration, Webhook } from './types.js'
 
-export const TOKEN_PREFIX = 'hpt_'
 const INTEGRATIONS_MAX = 1000
 /** The progress of all webhooks must fit one value of the ledger store. */
 const WEBHOOKS_MAX = 200
 
-/** A token has 256 random bits, so a fast hash protects it, and the time of a lookup by hash reveals nothing. */
+/** A token has 224 random bits, so a fast hash protects it, and the time of a lookup by hash reveals nothing. */
 const hashOf = (token: string): string => hash('sha256', token)
-/** In hex, so that a double click selects all of it. */
-const createToken = (): string => `${TOKEN_PREFIX}${randomBytes(32).toString('hex')}`
 const createSecret = (): string => `whsec_${randomBytes(32).toString('base64')}`
 
 /** `before` is missing after `add`, and `after` after `remove`. */

@@ -9,10 +9,10 @@
 import { badRequest, HttpError } from '../http/errors.js'
 import type { Exchange } from '../http/exchange.js'
 import { API_PREFIX } from '../http/types.js'
-import { type IntegrationStore, TOKEN_PREFIX } from './store.js'
+import type { IntegrationStore } from './store.js'
+import { holdsWholeToken, TOKEN_PREFIX } from './token-form.js'
 import type { Integration } from './types.js'
 
-const WHOLE_TOKEN = new RegExp(`${TOKEN_PREFIX}[0-9a-f]{64}`, 'i')
 /** A damaged prefix may end with hex digits, as `hpt%5F` does, so the last 64 of a run count. */
 const HEX_RUN = /(?<![0-9a-f])[0-9a-f]{64,}/gi
 /** Also a token that is cut off, quoted, or sent with another scheme. */
@@ -55,13 +55,13 @@ export class Tokens {
   #authenticate(exchange: Exchange): Integration | undefined {
     const { rawHeaders, url = '' } = exchange.request
     const given = exchange.header('authorization')
-    const isMeant = given !== undefined && MEANS_TOKEN.test(given)
+    const isMeant = given !== undefined && this.#meansToken(given)
     // Of several Authorization lines, `header` gives only the first, while an adapted server would get all.
     const lines = exchange.request.headersDistinct.authorization ?? []
     const holders = rawHeaders.filter((value) => this.#holdsToken(decodeBasic(value))).length
     const isMisplaced = isMeant
       ? lines.length > 1 || holders > 1
-      : holders > 0 || lines.some((line) => MEANS_TOKEN.test(line))
+      : holders > 0 || lines.some((line) => this.#meansToken(line))
     if (isMisplaced || this.#holdsToken(url))
       throw badToken(
         `this request has an integration's token in a wrong place, or without its prefix ${TOKEN_PREFIX}: ${FORM}`
@@ -82,8 +82,13 @@ export class Tokens {
     return integration
   }
 
+  /** Only a node with integrations claims the prefix, which an adapted server may use too. */
+  #meansToken(authorization: string): boolean {
+    return MEANS_TOKEN.test(authorization) && (this.store.list().length > 0 || holdsWholeToken(authorization))
+  }
+
   #holdsToken(text: string): boolean {
-    if (WHOLE_TOKEN.test(text)) return true
+    if (holdsWholeToken(text)) return true
     if (this.store.list().length === 0) return false
     const isOwn = (run: string) => this.store.findByToken(TOKEN_PREFIX + run.slice(-64).toLowerCase()) !== undefined
     return text.match(HEX_RUN)?.some(isOwn) ?? false

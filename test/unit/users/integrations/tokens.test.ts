@@ -87,6 +87,22 @@ describe('a token', () => {
     expect((await ask('/v1/request', { body: 'b', headers: { Authorization: 'Bearer own' } })).status).toBe(200)
   })
 
+  it('leaves a server its own tokens with that prefix, at a node without integrations', async () => {
+    const { ask, reached, store, token } = await startAdapted()
+    await store.remove('erp')
+    const own = `hpt_${'ab'.repeat(32)}`
+    const send = async (path: string, headers: Record<string, string>) =>
+      (await ask(path, { body: 'b', headers })).status
+    // A token that is removed, or that another node has made, must still reach no ledger.
+    for (const value of [token, `${token}0`, token.toUpperCase()])
+      for (const name of ['Authorization', 'Cookie']) expect(await send('/a', { [name]: `Bearer ${value}` })).toBe(401)
+    expect([await send(`/a?own=${own}&key=${token}`, {}), reached()]).toEqual([401, []])
+    for (const word of ['hpt_Zm9v', own])
+      for (const path of ['/v1/request', `/a?key=${word}`])
+        expect(await send(path, { Authorization: `Bearer ${word}`, Cookie: `key=${word}` })).toBe(200)
+    expect(reached().at(-1)?.input).toContain(`Bearer ${own}`)
+  })
+
   it('that a script has lost does not run as a stranger, nor one beside a signature', async () => {
     const { ask, headers, user, node, store } = await startWithToken()
     const lost = (word: string) => ask('/v1/request', { body: 'a', headers: { Authorization: `Bearer ${word}` } })
