@@ -32,6 +32,7 @@ import { isServiceBackup, isServiceDir, serviceOf } from '../service/places.js'
 import { mayAccess } from '../sudo/become.js'
 import { isBeyondNode, requireNewFile } from '../sudo/operator-files.js'
 import {
+  type Field,
   formatRange,
   formatTime,
   printable,
@@ -126,7 +127,7 @@ async function runBackup(dir: string, file: string, flags: BackupFlags): Promise
   if (file !== STDIO)
     printFields([
       ['file', result.path],
-      ['copy', result.copy ?? []],
+      ...(result.copy === undefined ? [] : [['copy', result.copy] satisfies Field]),
       ['bytes', String(result.bytes)],
       ['ledger', String(result.seq)],
       ['state root', result.stateRoot]

@@ -88,14 +88,21 @@ function titleOf({ name }: LocalSetting): string {
   return COMPATIBILITY_KEYS.includes(name) ? 'for compatibility' : 'rarely changed'
 }
 
+/** The column `from` says nothing new without variables, and scripts may cut the table by position. */
 function formatLocal(local: LocalSetting[], title: string): string {
+  const hasVariables = local.some(({ name, source }) => source === variableOf(name))
+  const from = { title: 'from', value: (row: LocalSetting) => (row.source === 'default' ? '-' : row.source) }
   return formatTable(
     local.filter((row) => titleOf(row) === title),
     [
       { title, value: (row) => row.name },
-      { title: 'value', value: (row) => (row.source === 'default' ? '-' : formatValue(row.value)), wraps: true },
+      {
+        title: hasVariables ? 'value' : 'in hp.cfg',
+        value: (row) => (row.source === 'default' ? '-' : formatValue(row.value)),
+        wraps: true
+      },
       { title: 'default', value: (row) => formatDefault(row.name), wraps: true },
-      { title: 'from', value: (row) => (row.source === 'default' ? '-' : row.source) }
+      ...(hasVariables ? [from] : [])
     ]
   )
 }

@@ -6,7 +6,7 @@ import { printableJson } from '../../base/util/printable-json.js'
 import { toJsonLine } from '../../sdk/node/exact-json.js'
 import { terminalWidth, wrapText } from './terminal.js'
 
-type Field = [name: string, value: string | string[]]
+export type Field = [name: string, value: string | string[]]
 
 /** All JSON that a command prints is made here. Without `indent`, it is one line. */
 export function formatJson(value: unknown, indent?: number): string {

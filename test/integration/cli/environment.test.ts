@@ -54,6 +54,9 @@ it('runs, lists, backs up and restores a node whose settings and key come from t
       local: { restrict: true, pubport: null },
       sources: { restrict: 'HP_P2P_CFG_RESTRICT', seckey: 'HP_P2P_CFG_SECKEY', peers: 'hp.cfg', history: 'default' }
     })
+    expect((await callCli(['config', 'ls', at('node')])).stdout).toMatch(
+      /^restrict +true +false +HP_P2P_CFG_RESTRICT$/m
+    )
     expect((await callCli(['config', 'set', at('node'), 'restrict', 'false'])).stderr).toMatch('HP_P2P_CFG_RESTRICT')
     await callJson(['backup', at('node'), at('whole')])
     await callJson(['backup', at('node'), at('keyless'), '--no-keys'])

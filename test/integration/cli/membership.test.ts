@@ -192,7 +192,8 @@ describe('what is in force and pending', () => {
     expect(code).toBe(0)
     expect(out).toMatch(/^roundtime +1000 +500 \(1 of 3\)/m)
     expect(out).toMatch(/^threshold +67 +-/m)
-    expect(out).toMatch(/^pubport +\S+ +8080 +hp\.cfg$/m)
+    expect(out).toMatch(/^of this node +in hp\.cfg +default$/m)
+    expect(out).toMatch(/^pubport +\S+ +8080$/m)
     expect(out).toMatch(/^pubport .*^rarely changed .*^relaycount .*^for compatibility .*^tracewrites /ms)
     const json = await callCli(['config', 'ls', dir, '--json'])
     const shown = JSON.parse(json.out) as { agreed: Record<string, unknown>; local: Record<string, unknown> }
