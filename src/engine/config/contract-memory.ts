@@ -1,3 +1,5 @@
+import type { RawConfig } from './keys.js'
+
 const MIB = 1024 * 1024
 /** The memory that a node needs for a few hundred users. */
 const NODE_BYTES = 256 * MIB
@@ -7,9 +9,14 @@ const LEAST_BYTES = 128 * MIB
 /** A node may keep two programs for each concurrent read, and eight on Node.js would fill a smaller machine. */
 const SMALL_MACHINE = { bytes: 900e6, reads: 2 }
 
-/** The default of `concurrentreads` on a machine with `totalBytes`. */
-export const fitReads = (usual: number, totalBytes: number): number =>
-  totalBytes < SMALL_MACHINE.bytes ? SMALL_MACHINE.reads : usual
+/** The second form is a script with a shebang line. Adapters run on Node.js too. */
+const ON_NODE = /(^|\/)node$|\.[cm]?js$/
+
+/** The default of `concurrentreads` on a machine with `totalBytes`. Other programs are small, or end after each read. */
+export function fitReads({ concurrentreads, binary, binargs, binsettings }: RawConfig, totalBytes: number): number {
+  const isLarge = binsettings.includes('resident=true') && [binary, binargs[0]].some((word) => ON_NODE.test(word ?? ''))
+  return isLarge && totalBytes < SMALL_MACHINE.bytes ? SMALL_MACHINE.reads : concurrentreads
+}
 
 export interface MemoryShare {
   /** The value of `contractmemory`, or its default for this machine. */

@@ -13,7 +13,7 @@ export const readKeys = {
     max: 32,
     fallback: DEFAULT_READS.concurrency,
     unit: 'a number of reads',
-    doc: 'How many reads run at once. Each has the limits of an execution, and may need its own copy of the state. The default is 2 with less than 900 MB of memory.'
+    doc: 'How many reads run at once. Each has the limits of an execution, and may need its own copy of the state. With less than 900 MB of memory, the default is 2 if hp.cfg names a resident program on Node.js, or an adapter.'
   }),
   readtimeout: integerKey({
     min: 100,

@@ -74,12 +74,28 @@ describe('the share of the contract', () => {
     const node = join(dir, 'node')
     await createContractDir(node, {})
     vi.mocked(readMemoryBytes).mockReturnValueOnce(300 * MIB)
-    const { contract, reads, warnings } = await loadConfig(node, { checkFiles: false })
+    const { contract, warnings } = await loadConfig(node, { checkFiles: false })
     expect(contract.limits.memoryBytes).toBe(128 * MIB)
     expect(warnings.join()).toContain('has 300 MiB of memory')
-    expect(reads?.concurrency).toBe(2)
-    expect((await loadConfig(node, { checkFiles: false })).reads?.concurrency).toBe(4)
   })
+
+  it.each([
+    [2, 512, 'node', ['bin/contract.mjs'], true],
+    [2, 512, '/usr/bin/env', ['node', 'bin/contract.mjs'], true],
+    [2, 512, 'bin/contract.mjs', [], true],
+    [4, 1024, 'node', ['bin/contract.mjs'], true],
+    [4, 512, 'node', ['bin/contract.mjs'], false],
+    [4, 512, '/usr/bin/env', ['python3', 'bin/contract.py'], true],
+    [4, 512, 'bin/contract', [], true]
+  ])(
+    'allows %i reads at once with %i MiB, for %s %j, resident: %s',
+    async (reads, mib, binary, binargs, isResident) => {
+      const node = join(dir, 'node')
+      await createContractDir(node, { binary, binargs, extra: { binsettings: isResident ? ['resident=true'] : [] } })
+      vi.mocked(readMemoryBytes).mockReturnValueOnce(mib * MIB)
+      expect((await loadConfig(node, { checkFiles: false })).reads?.concurrency).toBe(reads)
+    }
+  )
 
   it('leaves Node.js 24 the data that it reserves, unless hp.cfg sets the limit', async () => {
     const dataBytesWith = async (name: string, extra: Record<string, unknown>) => {
