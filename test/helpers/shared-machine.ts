@@ -35,6 +35,8 @@ export interface How {
   cwd?: string
   /** The operator has called sudo. */
   isSudo?: boolean
+  /** The command gets a network namespace of its own, whose low ports need root. */
+  hasOwnNetwork?: boolean
   /** Node.js lies where only root may go, or root may not change its user. */
   limit?: 'closed Node.js' | 'no CAP_SETUID'
 }
@@ -77,7 +79,7 @@ export class SharedMachine {
     return [...new Set(lines.map(Number))]
   }
 
-  start(args: string[], { uid = 0, cwd = this.base, isSudo = false, limit }: How = {}): ChildProcess {
+  start(args: string[], { uid = 0, cwd = this.base, isSudo = false, hasOwnNetwork, limit }: How = {}): ChildProcess {
     let mounts = `mount --bind "$0/lib" /var/lib; mount -t tmpfs none /run; [ ! -d ${UNITS} ] || mount --bind "$0/units" ${UNITS}`
     const user = uid === 0 ? [] : ['setpriv', `--reuid=${uid}`, `--regid=${uid}`, '--clear-groups']
     if (limit === 'no CAP_SETUID') user.push('setpriv', '--bounding-set=-setuid')
@@ -92,7 +94,11 @@ export class SharedMachine {
       ...sudo
     }
     const words = ['--mount', 'sh', '-ec', `${mounts}; exec "$@"`, this.base, ...user, node, BIN, ...args]
-    const child = spawn('unshare', words, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn('unshare', hasOwnNetwork ? ['--net', ...words] : words, {
+      cwd,
+      env,
+      stdio: ['ignore', 'pipe', 'pipe']
+    })
     this.#children.add(child)
     return child.once('close', () => this.#children.delete(child))
   }
@@ -102,16 +108,17 @@ export class SharedMachine {
   }
 
   /** Resolves with a function that stops the node, once the node has executed its contract in several ledgers. */
-  async startNode(dir: string, how?: How): Promise<() => Promise<CliResult>> {
+  async startNode(dir: string, how?: How): Promise<(() => Promise<CliResult>) & { pid?: number }> {
     const count = () => fs.readFileSync(this.at('started'), 'utf8').split('\n').length
     const before = count()
     const child = this.start(['run', dir], how)
     const ended = finishCli(child)
     await waitUntil('the node to run or to fail', () => child.exitCode !== null || count() > before + 3)
-    return () => {
+    const stop = () => {
       child.kill()
       return ended
     }
+    return Object.assign(stop, { pid: child.pid })
   }
 
   /** Makes a node of root's in the vault, with a few ledgers and a backup. Its contract records its user. */

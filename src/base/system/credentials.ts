@@ -20,6 +20,11 @@ export interface User {
 
 export const ROOT: User = { uid: 0, gid: 0 }
 
+const PR_SET_KEEPCAPS = 8
+const CAP_NET_BIND_SERVICE = 10
+/** _LINUX_CAPABILITY_VERSION_3 */
+const CAPABILITY_VERSION = 0x2008_0522
+
 const IS_STARTED_BY_ROOT = process.getuid?.() === 0
 
 let current = ROOT
@@ -49,13 +54,28 @@ export function becomeUser({ uid, gid, groups = [gid] }: User): void {
   current = { uid, gid, groups }
 }
 
-/** Gives up the way back to root, as a process should that serves the network. Root itself stays root. */
-export function giveUpRoot(): void {
+/**
+ * Gives up the way back to root, as a process should that serves the network. Root itself stays root.
+ *
+ * @param keepsLowPorts on Linux, this thread may still open ports below 1024. No program that it starts inherits that.
+ */
+export function giveUpRoot({ keepsLowPorts = false } = {}): void {
   if (!hasLeftRoot()) return
   const { uid, gid } = current
+  const c = keepsLowPorts && process.platform === 'linux' ? openLibrary() : null
+  const prctl = c?.func('int prctl(int option, unsigned long value, unsigned long, unsigned long, unsigned long)')
+  prctl?.(PR_SET_KEEPCAPS, 1, 0, 0, 0)
   setIds('setresgid', gid, gid)
   setIds('setresuid', uid, uid)
   current = ROOT
+  if (c === null) return
+  prctl?.(PR_SET_KEEPCAPS, 0, 0, 0, 0)
+  const capset = c.func('int capset(uint32_t *header, uint32_t *sets)')
+  // The effective, the permitted and the inheritable set, and then their upper halves.
+  const keepOnly = (mask: number) =>
+    capset(Uint32Array.of(CAPABILITY_VERSION, 0), Uint32Array.of(mask, mask, 0, 0, 0, 0)) === 0
+  // Root in a container may lack that capability. The check of the ports then names the remedy.
+  if (!keepOnly(1 << CAP_NET_BIND_SERVICE) && !keepOnly(0)) throw systemError('capset', c.errno())
 }
 
 /** Runs `work` as `user`. Calls may be nested, but must not overlap otherwise. */

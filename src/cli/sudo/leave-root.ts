@@ -8,9 +8,10 @@
 import { constants, existsSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import type { Command } from 'commander'
-import { giveUpRoot } from '../../base/system/credentials.js'
+import { currentUser, giveUpRoot, hasLeftRoot } from '../../base/system/credentials.js'
 import { setOwners } from '../../base/system/directory-owner.js'
 import { PathWalk, withWalk } from '../../base/system/path-walk.js'
+import { listPorts, loadConfig, ownVariables } from '../../engine/config/index.js'
 import { dirsOf, replaceDir } from '../default-dir.js'
 import { CliError } from '../errors.js'
 import { explainNoNode, markAsNoNode } from '../options.js'
@@ -81,10 +82,20 @@ async function enterNodes(
   }
 }
 
+const isLow = (port: number): boolean => port > 0 && port < 1024
+
+/** `sudo hp-p2p new` gives a node to the caller of sudo, who may add a low port later. No other owner gets such a port. */
+async function getsLowPort(dir: string): Promise<boolean> {
+  if (!hasLeftRoot() || !isTrusted(currentUser().uid)) return false
+  // `run` itself reports the faults of hp.cfg.
+  const config = await loadConfig(dir, { checkFiles: false, variables: ownVariables() }).catch(() => null)
+  return config !== null && listPorts(config).some(({ port }) => isLow(port))
+}
+
 /** True if the command gives its new node a port that only root may open. */
 function hasLowPort(command: Command): boolean {
   const { peerport, tcpport, pubport, hpport } = command.opts()
-  return [peerport, tcpport, pubport, hpport].some((port) => port > 0 && port < 1024)
+  return [peerport, tcpport, pubport, hpport].some(isLow)
 }
 
 /**
@@ -143,7 +154,7 @@ const RULES: Record<string, Rule> = {
     refuseOutsideUnit(argumentOf(command))
     // A contract could not follow a path that leads through this process's descriptor.
     await enterNodes(command, { needsPath: true })
-    giveUpRoot()
+    giveUpRoot({ keepsLowPorts: await getsLowPort(argumentOf(command)) })
   },
   query: (command) => enterNodes(command, { takesFile: true }),
   'ledger verify': (command) => enterNodes(command, { takesFile: true }),

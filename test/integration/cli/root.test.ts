@@ -66,6 +66,32 @@ describe('root', NEEDS_USERS, () => {
     expect(folders.map((folder) => ownersOf(`${folder}/node`))).toEqual([[0], [STRANGER]])
   })
 
+  async function startOnLowPort(uid: number) {
+    const dir = await machine.copyNode('tmp/low', uid)
+    const config = `${dir}/cfg/hp.cfg`
+    const keys = { ip: '0.0.0.0', pubport: 443, mdns: false }
+    fs.writeFileSync(config, JSON.stringify({ ...JSON.parse(fs.readFileSync(config, 'utf8')), ...keys }))
+    fs.writeFileSync(
+      `${dir}/bin/contract.sh`,
+      `#!/bin/sh\ncat /proc/$$/status >> ${dir}/rights\n${machine.at('contract.sh')}\n`
+    )
+    machine.takeStarts()
+    return { dir, stop: await machine.startNode(dir, { isSudo: true, hasOwnNetwork: true }) }
+  }
+
+  it('lets the caller’s node open a low port, and gives its contract no such right', async () => {
+    const listRights = (path: string) => fs.readFileSync(path, 'utf8').match(/^Cap(Prm|Inh|Amb):\s0*[1-9a-f]\w*/gm)
+    const { dir, stop } = await startOnLowPort(OPERATOR)
+    expect(listRights(`/proc/${stop.pid}/status`)).toEqual(['CapPrm:\t0000000000000400'])
+    await stop()
+    expect([machine.takeStarts(), listRights(`${dir}/rights`)]).toEqual([[OPERATOR], null])
+  })
+
+  it('opens no low port for a stranger’s node', async () => {
+    const { stop } = await startOnLowPort(STRANGER)
+    expect((await stop()).err).toContain('port 443 on 0.0.0.0 may not be bound')
+  })
+
   it('restores into no place that a stranger has taken first', async () => {
     const taken = machine.folder('tmp/taken', STRANGER, 0o755)
     const { code } = await sudo(`restore ${machine.at('node.hpb')} ${taken}`)
