@@ -23,7 +23,6 @@ import { messageOf } from '../../base/util/thrown.js'
 import { isContractDir, parseConfigText, readConfigText, writeConfig } from '../../engine/config/index.js'
 import { CliError } from '../errors.js'
 import type { Records } from './records.js'
-import { clearSetgid } from './setgid.js'
 
 export interface NodeKey {
   pair: KeyPair
@@ -171,7 +170,6 @@ export async function prepareVolume(plan: Preparation): Promise<void> {
     if (await isContractDir(plan.dir)) await checkKey(plan)
     else if (plan.leavesEmpty) await fetchKey(plan)
     else await create(plan, join(work, 'node'))
-    await clearSetgid(plan.dir)
     await plan.records.unused(plan.name).remove()
   } finally {
     await lock.release()

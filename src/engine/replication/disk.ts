@@ -11,6 +11,7 @@ import type { Logger } from 'pino'
 import { networkIdOf } from '../../base/codec/index.js'
 import type { Genesis, Hash } from '../../base/model/index.js'
 import { acquireNodeLock, type NodeLock } from '../../base/system/directory-lock.js'
+import { clearSetgid } from '../../base/system/setgid.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { SetAside } from '../../base/util/set-aside.js'
 import type { AbstentionReason } from '../../consensus/abstention.js'
@@ -59,6 +60,8 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const paths = contractPaths(config.dir)
   const lock = await acquireNodeLock(config.dir)
   lifecycle.onStop('lock', () => lock.release())
+  // bin/ and hist/ may have come from elsewhere. A group may rely on the bit to read log/, which no contract sees.
+  await clearSetgid([paths.dir, paths.bin, paths.hist], paths.log)
   const ledgers = await LedgerStore.open(paths.ledgers, {
     log: log.child({ part: 'ledger' }),
     history: config.history,

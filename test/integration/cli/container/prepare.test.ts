@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
-import { chmod, mkdir, mkdtemp, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createKeyPair } from '../../../../src/base/crypto/index.js'
 import { secretRecords } from '../../../../src/cli/container/kubernetes.js'
@@ -161,25 +161,6 @@ describe('the volume of a container', () => {
     }
     await prepareVolume({ ...plan, found })
     expect(existsSync(plan.dir)).toBe(true)
-  })
-
-  it.each(['new', 'restored'])('passes the setgid bit of fsGroup on to no folder of a %s node', async (kind) => {
-    const containers = await Containers.make()
-    const plan = containers.planOf(FOUNDER)
-    const volume = dirname(plan.dir)
-    await mkdir(volume)
-    await chmod(volume, 0o2775)
-    const found = async (dir: string) => {
-      await plan.found(dir)
-      await mkdir(join(dir, 'bin/seed'), { recursive: true, mode: 0o700 })
-      await symlink(volume, join(dir, 'link'))
-    }
-    if (kind === 'restored') await found(plan.dir)
-    await prepareVolume({ ...plan, founders: [FOUNDER], found })
-    const modeOf = async (path: string) => (await stat(join(plan.dir, path))).mode & 0o7777
-    expect([await modeOf('bin/seed'), (await modeOf('.')) & 0o7000]).toEqual([0o700, 0])
-    // Without the bit on the volume itself, the kubelet would change the mode of every file.
-    expect(await modeOf('..')).toBe(0o2775)
   })
 
   it('is refused with no key, another key or half a node, and gives up the key of a restored one', async () => {
