@@ -147,6 +147,7 @@ export class ContractReads implements Reads, OrderedReads {
       orphansEnded: active ? undefined : killOrphans(readLogs, create),
       beforeRemoval: (stateDir) => this.#runners.close(stateDir),
       startMs: () => this.#runners.startMs,
+      isStarting: () => this.#runners.isStarting,
       onSweep: () => this.#runners.closeSpare()
     })
   }

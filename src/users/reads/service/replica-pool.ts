@@ -22,6 +22,8 @@ import { SnapshotLender } from './snapshot-lender.js'
 const GROW_AFTER_MS = 25
 /** The wait for a replica in use must leave a slow program the time to start on a new one. */
 const START_MS_MAX = 1000
+/** The same while no program starts. Slow reads would otherwise hold up all others after each write, again and again. */
+const SLOW_READ_MS = 250
 /** An update that a commit has overtaken waits this long for the executor to name the new state. */
 const OVERTAKEN_PAUSE_MS = 10
 /** No replica is made for this long after a failure. */
@@ -45,6 +47,7 @@ export interface ReplicaPoolOptions {
   beforeRemoval(stateDir: string): Promise<void>
   /** How long a resident program takes to start, as it must on each new replica. It is 0 for other programs. */
   startMs(): number
+  isStarting(): boolean
   /** Stops the processes that nobody needs. It is called now and then while there are replicas. */
   onSweep(): Promise<void>
   log: Logger
@@ -211,11 +214,12 @@ export class ReplicaPool {
     }
     if ([...this.#entries].filter(({ longLeases }) => longLeases === 0).length >= replicasMax) return
     // A warm-up holds its replica for a whole start. Without a sandbox, only further replicas let reads run side by side.
-    const startMs = isWritable ? 0 : Math.min(2 * this.#options.startMs(), START_MS_MAX)
+    const mostMs = this.#options.isStarting() ? START_MS_MAX : SLOW_READ_MS
+    const startMs = isWritable ? 0 : Math.min(2 * this.#options.startMs(), mostMs)
     const restMs = sinceMs + Math.max(GROW_AFTER_MS, this.#buildMs + startMs) - nowMs
     if (!isFirst && restMs > 0) {
       clearTimeout(this.#growTimer)
-      this.#growTimer = setTimeout(() => this.#serve(), restMs)
+      this.#growTimer = setTimeout(() => this.#serve(), Math.min(restMs, SLOW_READ_MS))
       return
     }
     const replica = new Replica(state, { name: String(++this.#made), isWritable, log })

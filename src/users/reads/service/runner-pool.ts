@@ -69,7 +69,8 @@ export class RunnerPool<R extends Runner> {
   readonly #busy = new Set<Slot<R>>()
   /** In the order of their arrival. */
   readonly #waiters = new Set<Waiter<R>>()
-  #isWarming = false
+  /** What the warm-up under way is for. */
+  #warming: Purpose | null = null
   /** How long the last start took, with its first read. */
   #startMs = 0
 
@@ -131,6 +132,11 @@ export class RunnerPool<R extends Runner> {
     return this.#startMs
   }
 
+  /** True while a call runs on a program that has not answered yet. */
+  get isStarting(): boolean {
+    return [...this.#busy].some(({ made }) => made?.isWarm !== true && made?.isApart !== true)
+  }
+
   get #overdueMs(): number {
     return Math.max(RUNNER_LIMITS.overdueMsMin, RUNNER_LIMITS.overdueFactor * this.#startMs)
   }
@@ -138,7 +144,8 @@ export class RunnerPool<R extends Runner> {
   /** True if no warm runner is free, but one is likely to be before a program could start. */
   #isWorthWaiting(purpose: Purpose): boolean {
     const isWarm = (slot: Slot<R>): boolean => isWarmFor(slot, purpose)
-    return !this.#idle.some(isWarm) && (this.#isWarming || [...this.#busy].some(isWarm))
+    const isWarming = this.#warming?.stateDir === purpose.stateDir
+    return !this.#idle.some(isWarm) && (isWarming || [...this.#busy].some(isWarm))
   }
 
   #wait(purpose: Purpose, { signal, isLate, warmAnother }: Waiting): Promise<Slot<R>> {
@@ -164,18 +171,18 @@ export class RunnerPool<R extends Runner> {
       const timer = setInterval(() => {
         // The read that warms another runner may hang, as the one on the busy runner does.
         if (performance.now() - sinceMs > this.#overdueMs) waiter.settle(this.#take(purpose))
-        else if (!this.#isWarming) void this.#warm(warmAnother)
+        else if (this.#warming === null) void this.#warm(purpose, warmAnother)
       }, RUNNER_LIMITS.patienceMs)
       signal.addEventListener('abort', onAbort)
       this.#waiters.add(waiter)
-      if (isLate && !this.#isWarming) void this.#warm(warmAnother)
+      if (isLate && this.#warming === null) void this.#warm(purpose, warmAnother)
     })
   }
 
-  async #warm(warmAnother: () => Promise<void>): Promise<void> {
-    this.#isWarming = true
+  async #warm(purpose: Purpose, warmAnother: () => Promise<void>): Promise<void> {
+    this.#warming = purpose
     await warmAnother()
-    this.#isWarming = false
+    this.#warming = null
     this.#serveWaiters()
   }
 

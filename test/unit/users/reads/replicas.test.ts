@@ -92,7 +92,7 @@ describe('a replica', () => {
 })
 
 describe('the pool of replicas', () => {
-  async function openPool(isWritable = false, startMs = 0) {
+  async function openPool(isWritable = false, startMs = 0, isStarting = false) {
     const { state, commit } = await openState()
     const dir = join(state.metaDir, 'replicas')
     fs.mkdirSync(join(dir, '1/state/left-by-a-kill'), { recursive: true })
@@ -100,6 +100,7 @@ describe('the pool of replicas', () => {
     const pool = new ReplicaPool({
       onSweep: async () => {},
       startMs: () => startMs,
+      isStarting: () => isStarting,
       state,
       agreedState,
       replicasMax: 2,
@@ -148,17 +149,21 @@ describe('the pool of replicas', () => {
     expect(fs.readdirSync(dir)).toHaveLength(2)
   })
 
-  it('lets a newer read wait for the replica of a warm program, for longer than a copy would take', async () => {
-    const { dir, agree, lease } = await openPool(false, 300)
+  it.each([
+    ['a quick read', 200, false, 1],
+    ['a start', 900, true, 1],
+    ['a slow read', 900, false, 2]
+  ])('weighs a wait for %s against a further replica with its program', async (_, heldMs, isStarting, replicas) => {
+    const { dir, agree, lease } = await openPool(false, 1000, isStarting)
     const first = await lease(1)
     await agree(2)
     vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] })
     const second = lease(2)
-    vi.advanceTimersByTime(500)
+    vi.advanceTimersByTime(heldMs)
     vi.useRealTimers()
     await first.release()
-    expect((await second).stateDir).toBe(first.stateDir)
-    expect(fs.readdirSync(dir)).toHaveLength(1)
+    await second
+    await vi.waitFor(() => expect(fs.readdirSync(dir)).toHaveLength(replicas))
   })
 
   it.each([

@@ -17,11 +17,14 @@ async function rig({ warmUpMs = 1, isResident = true } = {}) {
     start: async () => void living.add(slot),
     stop: async () => void living.delete(slot)
   }))
-  const read = async (ms: number, { isApart = false, mayWait = true, signal = new AbortController().signal } = {}) => {
+  const read = async (
+    ms: number,
+    { stateDir = 'replica', isApart = false, mayWait = true, signal = new AbortController().signal } = {}
+  ) => {
     const askedMs = performance.now()
-    const warmAnother = async (): Promise<void> => void (await read(warmUpMs, { mayWait: false }))
+    const warmAnother = async (): Promise<void> => void (await read(warmUpMs, { stateDir, mayWait: false }))
     const { slot, allowedMs } = await pool.use({
-      purpose: { stateDir: 'replica', isApart },
+      purpose: { stateDir, isApart },
       waiting: mayWait && !isApart ? { signal, warmAnother } : undefined,
       work: async (runner, allowedMs) => {
         await new Promise((resolve) => setTimeout(resolve, ms + (runner.hasRun ? 0 : START_MS)))
@@ -68,6 +71,27 @@ it('starts a program for the read itself if the warm-up hangs too, and allows fo
   await pass(2000)
   const overdueMs = overdueFactor * START_MS
   expect(await waiting).toEqual({ slot: 3, allowedMs: overdueMs, tookMs: overdueMs + patienceMs + START_MS + 1 })
+})
+
+it('tells a start from a slow read', async () => {
+  const { pool, read } = await rig()
+  void read(10_000)
+  expect(pool.isStarting).toBe(false)
+  void read(1)
+  await pass(2 * patienceMs)
+  expect(pool.isStarting).toBe(true)
+  await pass(START_MS)
+  expect(pool.isStarting).toBe(false)
+})
+
+it('lets no read wait for a warm-up on another replica', async () => {
+  const { read } = await rig()
+  void read(10_000)
+  void read(1)
+  await pass(patienceMs)
+  const elsewhere = read(1, { stateDir: 'newer' })
+  await pass(1000)
+  expect((await elsewhere).tookMs).toBe(START_MS + 1)
 })
 
 it('lets no read wait where every read starts its own program', async () => {

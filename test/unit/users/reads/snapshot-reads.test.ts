@@ -20,6 +20,7 @@ async function openPool(isWritable = false) {
   const pool = new ReplicaPool({
     onSweep: async () => {},
     startMs: () => 0,
+    isStarting: () => false,
     state,
     agreedState,
     replicasMax: 2,
