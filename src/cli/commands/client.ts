@@ -143,6 +143,8 @@ async function runScripted(urls: string[], options: ClientOptions): Promise<void
   } catch (error) {
     // The close is not awaited, because the node may be unresponsive.
     void client.close()
+    if (session.failure !== null && urls.length > 1 && options.network === undefined)
+      printNote('hp-p2p: with --network, the lines would be signed, and could move on to the next node')
     throw error
   } finally {
     const refusals = options.send === undefined ? session.describeRefusals() : null
