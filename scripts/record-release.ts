@@ -3,84 +3,43 @@
  * `npm run record:release`. test/fixtures/releases/README.md describes the files.
  */
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
-import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { dirname, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { brotliCompressSync, constants } from 'node:zlib'
+import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { VERSION } from '../src/base/util/package.js'
 import { type ContractEvent, fromRecoveryPhrase, HotPocketClient } from '../src/client/node.js'
 import { seal } from '../src/client/seal.js'
 import type { LedgerSummary, NodeStatus, VerifyResult } from '../src/operator/admin-api/index.js'
-import { fillIn, QUESTIONS, readPlace, sendRequest, USER } from '../test/helpers/admin-questions.js'
+import type { IssuedIntegration } from '../src/operator/admin-api/integrations.js'
+import { fillIn, OFFICE_QUESTIONS, QUESTIONS, readPlace, sendRequest, USER } from '../test/helpers/admin-questions.js'
 import { runCli, runJson } from '../test/helpers/cli.js'
-import { askOverHttp, type Sample, startDevnet, tellOutcome, USER_QUESTIONS } from '../test/helpers/release.js'
-import { readSurface, type Surface, shapeOf } from '../test/helpers/surface.js'
+import { MAIN } from '../test/helpers/node-process.js'
+import {
+  askOverHttp,
+  askWithToken,
+  awaitWebhook,
+  type Office,
+  offsiteAt,
+  type Sample,
+  startDevnet,
+  tellOutcome,
+  USER_QUESTIONS
+} from '../test/helpers/release.js'
+import { BAD_JOBS, COUNTER, DICE, LATE_SERVER, NOTES, OFFICE } from '../test/helpers/release-programs.js'
+import { type RecordedAnswer, readSurface, type Surface, shapeOf } from '../test/helpers/surface.js'
 import { waitUntil } from '../test/helpers/wait.js'
 
-const COUNTER = `import { Refusal, serve } from './hp-contract.mjs'
-
-function handle({ text, file, user }, ledger) {
-  if (file) return void ledger.state.set('note', { id: file.id, large: 2n ** 64n })
-  if (text === 'note') return ledger.files.get(ledger.state.get('note').id).read().toString()
-  if (text === 'large') return String(ledger.state.get('note').large + 1n)
-  if (text.startsWith('whisper ')) return ledger.emitTo(user, 'whispered', text.slice(8))
-  if (text === 'rang') return ledger.state.get('rang', 0)
-  if (text === 'crash') process.exit(1)
-  const total = ledger.state.get('total', 0)
-  if (text === 'get') return total
-  if (text === 'log') return ledger.state.range({ prefix: 'log/' }).entries.map(([, amount]) => amount).join()
-  const amount = Number(/^add (\\d)$/.exec(text)?.[1])
-  if (!amount) throw new Refusal('send "add <1 to 9>", "get" or "log"')
-  ledger.state.set('total', total + amount)
-  ledger.state.set('log/' + String(total).padStart(4, '0'), amount)
-  ledger.emit('counter/added', { total: total + amount })
-  return total + amount
-}
-
-// Requests wait for all missed runs, so a short "every" would make the stored network slower to open with each day.
-function ring(job, ledger) {
-  ledger.state.set('rang', ledger.time)
-  ledger.schedule('ring', { at: ledger.time + 60 })
-}
-
-function plan(ledger) {
-  ledger.schedule('ring', { at: ledger.time + 60 })
-  ledger.schedule('monthly', { every: 30 * 86400 })
-}
-
-serve(handle, { mayUpload: () => true, migrations: [plan], jobs: { ring, monthly: () => {} } })
-`
-
-const NOTES = `from hp_contract import serve
-
-
-def handle(request, ledger):
-    ledger.db.execute("insert into note(text) values (?)", (request.text,))
-    return [text for (text,) in ledger.db.execute("select text from note order by rowid")]
-
-
-# Above 1 MiB, the node itself writes the database's pages.
-PADDING = "create table padding as select zeroblob(1200000)"
-
-serve(handle, migrations=["create table note(text)", PADDING])
-`
-
-const DICE = `[ "$(cat)" = throw ] && od -An -N8 -tx8 /dev/urandom >> "$HP_BIN/throws"
-cat "$HP_BIN/throws"
-`
-
-const BAD_JOBS = `import { serve } from './hp-contract.mjs'
-
-function handle({ text }, ledger) {
-  if (text === 'plan') for (const name of ['throws', 'crashes/1', 'crashes/2']) ledger.schedule(name, { at: ledger.time })
-  return text
-}
-
-serve(handle, { jobs: { throws: () => JSON.parse('{'), crashes: () => process.exit(1) } })
-`
-
-const NETWORKS = ['network', 'sqlite-network', 'adapted-network']
-const PACKED = [...NETWORKS, 'project', 'node2.hpb', 'ledgers.hpl', 'absent/node4', 'absent/node4.hpb']
+const NETWORKS = ['network', 'sqlite-network', 'adapted-network', 'server-network', 'office-network']
+const PROJECTS = ['project', 'notes', 'office']
+const BACKUPS = ['node2.hpb', 'absent/node4.hpb', 'office.hpb']
+const PACKED = [...NETWORKS, ...PROJECTS, ...BACKUPS, 'ledgers.hpl', 'absent/node4', 'vault']
 /** Well above the 192 ledgers that every node keeps for peers that return. */
 const MISSED = 300
 /** The public key of the first test vector of RFC 8032. */
@@ -100,6 +59,15 @@ async function awaitNextLedger(node: string): Promise<void> {
 
 async function setInFile(path: string, settings: object): Promise<void> {
   await writeFile(path, JSON.stringify({ ...JSON.parse(await readFile(path, 'utf8')), ...settings }))
+}
+
+/** Takes the secret key out of hp.cfg, and puts it into cfg/node.key. */
+async function moveKeyOut(node: string, settings: object = {}): Promise<void> {
+  const path = join(node, 'cfg', 'hp.cfg')
+  await writeFile(join(node, 'cfg', 'node.key'), `${JSON.parse(await readFile(path, 'utf8')).seckey}\n`, {
+    mode: 0o600
+  })
+  await setInFile(path, { ...settings, seckey: undefined })
 }
 
 /** Makes a project as `init` does, and gives it another contract. */
@@ -154,10 +122,10 @@ async function troubleCounter(url: string): Promise<Record<string, string>> {
 }
 
 /** A copy of the stored network is asked, because the tests ask again, and a revoked invitation stays revoked. */
-async function recordSurface(): Promise<void> {
+async function recordSurface(officeAnswers: RecordedAnswer[]): Promise<void> {
   await cp('network', 'asked', { recursive: true })
   const { userUrls, stop } = await start('--dir', 'asked')
-  const surface: Surface = { ...readSurface(), answers: [], userAnswers: [] }
+  const surface: Surface = { ...readSurface(), answers: [], officeAnswers, userAnswers: [] }
   for (const question of USER_QUESTIONS) {
     const { status, value } = await askOverHttp(userUrls[0] as string, question)
     surface.userAnswers?.push({ ...question, status, shape: shapeOf(value) })
@@ -171,7 +139,9 @@ async function recordSurface(): Promise<void> {
   await save('surface.json', surface)
 }
 
-async function recordCounter(others: Pick<Sample, 'throws' | 'absent'>): Promise<void> {
+async function recordCounter(
+  others: Pick<Sample, 'throws' | 'absent' | 'office' | 'vault' | 'lateNotes'>
+): Promise<void> {
   await makeProject('counter', 'node', 'contract.mjs', COUNTER)
   await (await start('--dir', 'network', '--contract', './counter')).stop()
   for (const number of [1, 2, 3, 4]) await setInFile(`network/node${number}/cfg/hp.cfg`, { restrict: true })
@@ -260,10 +230,119 @@ async function recordAbsent(): Promise<NonNullable<Sample['absent']>> {
   return { earlier, jobs: await listJobs() }
 }
 
+/** Leaves a web server whose adapter has learnt to wait for its late saves. Returns what it has saved. */
+async function recordLateServer(): Promise<string> {
+  await mkdir('server/bin', { recursive: true })
+  await writeFile('server/bin/app.cjs', LATE_SERVER)
+  const manifest = { adapter: 'http', binary: 'node', binargs: ['bin/app.cjs'], adapteroptions: { keepreader: true } }
+  await writeFile('server/contract.json', JSON.stringify(manifest))
+  const { userUrls, stop } = await start('--dir', 'server-network', '--contract', './server', '--nodes', '1')
+  const post = async () => (await fetch(`${userUrls[0]?.replace(/^ws/, 'http')}/a`, { method: 'POST' })).text()
+  const hasLearnt = async () => (await post()) !== '' && existsSync('server-network/node1/state/.hp-late-save')
+  await waitUntil('the adapter has learnt to wait', hasLearnt, { everyMs: 1000 })
+  const notes = await post()
+  await awaitNextLedger('server-network/node1')
+  await stop()
+  return notes
+}
+
+/** Answers each path with its status in `statuses`, and returns the origin. */
+async function startReceiver(statuses: Record<string, number>): Promise<string> {
+  const server = createServer(({ url = '' }, response) => response.writeHead(statuses[url] ?? 404).end('1.08'))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  stops.push(async () => server.close().closeAllConnections())
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+/** Leaves a node with integrations whose webhooks are in different states, and its backup. Its key is in a file. */
+async function recordOffice(): Promise<Office> {
+  const node = 'office-network/node1'
+  await makeProject('office', 'node', 'contract.mjs', OFFICE)
+  await (await start('--dir', 'office-network', '--contract', './office', '--nodes', '1')).stop()
+  await moveKeyOut(node, { seckeyfile: 'cfg/node.key' })
+  const { userUrls, stop } = await start('--dir', 'office-network')
+  const statuses = { '/books': 200, '/rates': 200, '/closed': 410 }
+  const origin = await startReceiver(statuses)
+  const add = (name: string, ...flags: string[]) =>
+    runJson<IssuedIntegration>(['integration', 'add', node, name, ...flags])
+  const hook = (name: string, topic: string, ...flags: string[]) =>
+    add(name, '--webhook', `${origin}/${name}`, '--topic', topic, ...flags)
+  const integrations = {
+    erp: await add('erp'),
+    books: await hook('books', 'invoices/*', '--method', 'PUT', '--header', 'X-Api-Key: of the books'),
+    rates: await hook('rates', 'rate', '--reply'),
+    closed: await hook('closed', 'invoices/*')
+  }
+  const send = (text: string) => askWithToken(userUrls[0] as string, integrations.erp.token, '/v1/request', text)
+  await send('invoices/filed March')
+  await send('rate EURUSD')
+  for (const name of ['books', 'rates']) await awaitWebhook(node, name, { delivered: 1 })
+  await awaitWebhook(node, 'closed', { state: 'stopped' })
+  statuses['/books'] = 500
+  await send('invoices/filed April')
+  const { event } = await awaitWebhook(node, 'books', { state: 'failing' })
+  await awaitNextLedger(node)
+  await runJson(['backup', node, 'office.hpb'])
+  await stop()
+  return { integrations, origin, waitingEvent: event as string, stopped: Math.ceil(Date.now() / 1000) }
+}
+
+/** Asks a copy, as `recordSurface` does. The receiver of `recordOffice` still runs. */
+async function askOffice({ origin }: Office): Promise<RecordedAnswer[]> {
+  await cp('office-network', 'asked-office', { recursive: true })
+  const { stop } = await start('--dir', 'asked-office')
+  await awaitWebhook('asked-office/node1', 'books', { state: 'failing' })
+  const place = { receiver: origin, out: resolve('asked-office') }
+  const answers: RecordedAnswer[] = []
+  for (const question of OFFICE_QUESTIONS) {
+    const answer = await sendRequest('asked-office/node1', fillIn(question, place))
+    // The counter has the other fields of the status.
+    const own = question.path === '/v1/status' ? { webhooks: (answer as NodeStatus).webhooks } : answer
+    answers.push({ ...question, shape: shapeOf(own) })
+  }
+  await stop()
+  return answers
+}
+
+/**
+ * Leaves a node with private files, whose key a variable names, and an encrypted backup with its copy. Encrypted files
+ * cannot be compressed, so the contract is empty.
+ */
+async function recordVault(): Promise<NonNullable<Sample['vault']>> {
+  const node = 'vault/node1'
+  await writeFile('idle.sh', '#!/bin/sh\n', { mode: 0o755 })
+  await (await start('--dir', 'vault', '--contract', './idle.sh', '--nodes', '1')).stop()
+  await moveKeyOut(node)
+  await mkdir(join(node, 'private'))
+  await writeFile(join(node, 'private', 'pepper'), SECRET)
+  await symlink('private/pepper', join(node, 'pepper'))
+  const identity = await generateIdentity()
+  await writeFile('vault/identity.txt', `${identity}\n`)
+  const env = { ...process.env, HP_P2P_CFG_SECKEYFILE: 'cfg/node.key' }
+  const child = spawn(process.execPath, [MAIN, 'run', node], { env, stdio: 'ignore' })
+  const ended = once(child, 'exit')
+  const stop = async (): Promise<void> => {
+    child.kill('SIGTERM')
+    await ended
+  }
+  stops.push(stop)
+  await waitUntil('the node runs', async () => (await readStatus(node).catch(() => null))?.sync === 'synced')
+  await awaitNextLedger(node)
+  Object.assign(process.env, offsiteAt(resolve('vault/offsite')))
+  const flags = ['--keep', '2', '--recipient', await identityToRecipient(identity), '--copy-to', 'offsite:']
+  await runJson(['backup', node, 'vault/backups', ...flags])
+  const { publicKey, backup } = await readStatus(node)
+  await stop()
+  assert.ok(backup?.copy?.last)
+  return { publicKey, privateFiles: { 'private/pepper': SECRET, pepper: SECRET }, backup }
+}
+
 /** Logs and the files' owners would name the recording machine. */
 async function pack(): Promise<void> {
   const options = ['--exclude=*/node?/log/*', '--exclude=*.sock', '--owner=0', '--group=0', '--numeric-owner']
   const tar = execFileSync('tar', ['-c', ...options, ...PACKED], { maxBuffer: 256 * 1024 * 1024 })
+  const repository = dirname(fileURLToPath(new URL('.', import.meta.url)))
+  assert.ok(!tar.includes(`${repository}/`), `the sample names ${repository}`)
   const params = { [constants.BROTLI_PARAM_LGWIN]: 24 }
   await writeFile(new URL('files.tar.br', folder), brotliCompressSync(tar, { params }))
 }
@@ -274,8 +353,11 @@ try {
   process.chdir(work)
   await mkdir(folder, { recursive: true })
   await runJson(['init', 'project'])
-  await recordCounter({ throws: await recordAdapted(), absent: await recordAbsent() })
-  await recordSurface()
+  const [vault, office] = [await recordVault(), await recordOffice()]
+  const officeAnswers = await askOffice(office)
+  const [lateNotes, throws, absent] = [await recordLateServer(), await recordAdapted(), await recordAbsent()]
+  await recordCounter({ throws, absent, office, vault, lateNotes })
+  await recordSurface(officeAnswers)
   await recordDatabase()
   await pack()
   console.log(`recorded release ${VERSION} in ${folder.pathname}`)

@@ -11,7 +11,7 @@ const STRANGER = '3d4017c3e843895a92b70aa74d1b7ebc9c982ccf2ec4968cc0cd55f12af466
 /** A user whose private key is all zeros. */
 export const USER = { phrase: `${'abandon '.repeat(23)}art`, keyPrefix: '3b6a27bc' }
 
-/** One request for each route of the admin socket, in an order that leaves a network of four as it was. */
+/** One request for each route of the admin socket but those below, in an order that leaves a network of four as it was. */
 export const QUESTIONS: Question[] = [
   { method: 'GET', path: '/v1/id' },
   { method: 'GET', path: '/v1/status' },
@@ -52,8 +52,30 @@ export const QUESTIONS: Question[] = [
   { method: 'POST', path: '/v1/console', body: {} }
 ]
 
+/** A public key of age, for a backup that nobody opens. */
+const RECIPIENT = 'age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p'
+
+/** Requests to the node of office-network/, while the webhook of `books` fails. */
+export const OFFICE_QUESTIONS: Question[] = [
+  { method: 'GET', path: '/v1/status' },
+  { method: 'GET', path: '/v1/integrations' },
+  { method: 'POST', path: '/v1/webhooks/skip', body: { name: 'books' } },
+  { method: 'POST', path: '/v1/webhooks/resume', body: { name: 'books', from: 1 } },
+  {
+    method: 'POST',
+    path: '/v1/integrations/add',
+    body: {
+      name: 'shop',
+      webhook: { url: '{receiver}', topics: ['a'], method: 'GET', headers: { b: 'c' }, reply: true }
+    }
+  },
+  { method: 'POST', path: '/v1/integrations/renew', body: { name: 'shop', webhook: { dropHeaders: true } } },
+  { method: 'POST', path: '/v1/integrations/remove', body: { name: 'shop' } },
+  { method: 'POST', path: '/v1/backup', body: { path: '{out}/kept', recipients: [RECIPIENT], keep: 1, prune: false } }
+]
+
 /** The values of the placeholders in braces. */
-export type Place = Record<'peer' | 'address' | 'root' | 'out', string>
+export type Place = Partial<Record<'peer' | 'address' | 'root' | 'out' | 'receiver', string>>
 
 /** Reads the placeholders' values from a running network of `devnet --dir`. */
 export async function readPlace(dir: string, out: string): Promise<Place> {
@@ -67,7 +89,7 @@ export async function readPlace(dir: string, out: string): Promise<Place> {
 
 export function fillIn({ method, path, body }: Question, place: Place): Question {
   const text = JSON.stringify({ method, path, body })
-  return JSON.parse(text.replace(/\{(peer|address|root|out)\}/g, (_, name: keyof Place) => place[name])) as Question
+  return JSON.parse(text.replace(/\{(\w+)\}/g, (whole, name: keyof Place) => place[name] ?? whole)) as Question
 }
 
 /** Queries a node as a third party's program would, without the library. Of JSON lines, it returns the first. */

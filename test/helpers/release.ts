@@ -3,10 +3,14 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { brotliDecompressSync } from 'node:zlib'
+import type { WebhookStatus } from '../../src/base/model/webhook.js'
 import type { ContractEvent, HotPocketClientError } from '../../src/client/node.js'
+import { adminRequest, type BackupStatus } from '../../src/operator/admin-api/index.js'
+import type { IssuedIntegration } from '../../src/operator/admin-api/integrations.js'
 import { MAIN } from './node-process.js'
 import { findFreeRow } from './ports.js'
 import type { Surface, UserQuestion } from './surface.js'
+import { waitUntil } from './wait.js'
 
 const RELEASES = new URL('../fixtures/releases/', import.meta.url)
 
@@ -29,8 +33,25 @@ export interface Sample {
   secret?: string
   /** The ledgers before the gap of absent/node4, and its jobs as `query` lists them. */
   absent?: { earlier: { first: number; last: number }[]; jobs: Record<string, unknown>[] }
+  office?: Office
+  /** The key of vault/node1, its private files by their paths, and what its status said of backups. */
+  vault?: { publicKey: string; privateFiles: Record<string, string>; backup: BackupStatus }
+  /** What the web server of server-network/ has saved. */
+  lateNotes?: string
   /** What receipt.json proves. */
   receipt?: { network: string; request: string; answer: string }
+}
+
+/** What the node of office-network/ holds. */
+export interface Office {
+  /** `erp` only calls. The webhook of `books` fails, that of `rates` replies, and that of `closed` has got a 410. */
+  integrations: Record<'erp' | 'books' | 'rates' | 'closed', IssuedIntegration>
+  /** The origin of the webhooks' URLs. Nothing listens there any more, so a test puts its own in. */
+  origin: string
+  /** The id of the event at which `books` fails. It has got the one before. */
+  waitingEvent: string
+  /** The time in seconds from which the job has missed its runs. */
+  stopped: number
 }
 
 export interface RunningNetwork {
@@ -99,6 +120,32 @@ export async function askOverHttp(userUrl: string, { method, path, body }: UserQ
   const response = await fetch(new URL(path, userUrl.replace(/^ws/, 'http')), { method, body })
   return { status: response.status, value: (await response.json()) as unknown }
 }
+
+/** Calls as an integration, and returns the answer. */
+export async function askWithToken(userUrl: string, token: string, path: string, body: string, method = 'POST') {
+  const headers = { authorization: `Bearer ${token}` }
+  const response = await fetch(new URL(path, userUrl.replace(/^ws/, 'http')), { method, body, headers })
+  if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${await response.text()}`)
+  return await response.text()
+}
+
+export function awaitWebhook(node: string, name: string, wanted: Partial<WebhookStatus>): Promise<WebhookStatus> {
+  let found: WebhookStatus | undefined
+  const find = async () => {
+    found = (await adminRequest(node, '/v1/status')).webhooks?.find((each) => each.name === name)
+    return Object.entries(wanted).every(([key, value]) => found?.[key as keyof WebhookStatus] === value) ? found : null
+  }
+  return waitUntil(`the webhook of ${name} has ${JSON.stringify(wanted)}`, find, {
+    describe: () => JSON.stringify(found)
+  })
+}
+
+/** Returns the variables with which rclone takes `offsite:` for this folder, and reads no configuration. */
+export const offsiteAt = (folder: string) => ({
+  RCLONE_CONFIG: '/dev/null',
+  RCLONE_CONFIG_OFFSITE_TYPE: 'alias',
+  RCLONE_CONFIG_OFFSITE_REMOTE: folder
+})
 
 export const tellOutcome = (call: Promise<unknown>): Promise<string> =>
   call.then(String, (error: HotPocketClientError) => error.code)

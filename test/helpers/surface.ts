@@ -18,6 +18,8 @@ export interface Surface {
   /** The JSON schema of hp.cfg. */
   config: ConfigSchema
   answers: RecordedAnswer[]
+  /** The answers of a node that has integrations. */
+  officeAnswers?: RecordedAnswer[]
   /** The HTTP routes of the users' port, such as 'GET /v1/info', with their parameters and headers. */
   routes?: Record<string, string[]>
   userAnswers?: (UserQuestion & { status: number; shape: Shape })[]
@@ -96,7 +98,7 @@ function listRoutes(): Record<string, string[]> {
 }
 
 /** All but the answers, of this version. */
-export function readSurface(): Omit<Surface, 'answers' | 'userAnswers'> {
+export function readSurface(): Omit<Surface, 'answers' | 'officeAnswers' | 'userAnswers'> {
   return {
     commands: Object.fromEntries(listCommands(createProgram())),
     exports: {

@@ -1,7 +1,9 @@
-import { execFile } from 'node:child_process'
-import { cp, readFile, rm } from 'node:fs/promises'
+import { execFile, spawnSync } from 'node:child_process'
+import { createHmac } from 'node:crypto'
+import { cp, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { identityToRecipient } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
 import { WIRE, wireOf } from '../../src/base/model/wire.js'
 import { STORAGE_FORMAT } from '../../src/base/util/storage-format.js'
@@ -14,19 +16,24 @@ import {
 } from '../../src/client/node.js'
 import { unseal } from '../../src/client/seal.js'
 import { adminRequest, type LedgerSummary, type NodeStatus } from '../../src/operator/admin-api/index.js'
+import { readBackupStatus } from '../../src/operator/backup/index.js'
 import { fillIn, readPlace, sendRequest, USER } from '../helpers/admin-questions.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { runCli, runJson } from '../helpers/cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
 import { IS_LONG } from '../helpers/long.js'
+import { needs, skipFor } from '../helpers/needs.js'
 import { MAIN } from '../helpers/node-process.js'
 import { PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { findFreeRow } from '../helpers/ports.js'
 import { needsLanguage } from '../helpers/projects.js'
 import {
   askOverHttp,
+  askWithToken,
+  awaitWebhook,
   listReleases,
+  offsiteAt,
   type RunningNetwork,
   readReleaseSample,
   readReleaseSurface,
@@ -36,13 +43,18 @@ import {
 } from '../helpers/release.js'
 import { listSetAside } from '../helpers/set-aside.js'
 import { findMissing } from '../helpers/surface.js'
+import { findTracingLack } from '../helpers/tracing-lack.js'
 import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
+import { type Delivery, startReceiver } from '../helpers/webhook-receiver.js'
 
 /** CI repeats the dearer tests for the previous release alone, so that it does not grow with each one. */
 const isInDepth = (name: string): boolean => IS_LONG || PREVIOUS_RELEASE.name === `release 0.${name}`
 /** Its data goes through every migration. */
 const OLDEST = '1'
+
+/** The releases from this one on. */
+const since = (first: number): string[] => listReleases().filter((name) => Number(name) >= first)
 
 const startNetwork = (dir: string) => startDevnet(['--dir', dir], onCleanup)
 
@@ -96,6 +108,29 @@ async function expectSound(dir: string, nodes: number): Promise<void> {
     expect(listSetAside(join(node, 'hist'))).toEqual([])
     expect(await readFile(join(node, 'hist', 'format'), 'utf8')).toBe(`${STORAGE_FORMAT}\n`)
   }
+}
+
+async function replaceInFile(path: string, ...pairs: [old: string, text: string][]): Promise<void> {
+  let content = await readFile(path, 'utf8')
+  for (const [old, text] of pairs) {
+    expect(content).toContain(old)
+    content = content.replaceAll(old, text)
+  }
+  await writeFile(path, content)
+}
+
+/** Today's library must recognise the stored fingerprint of a step, and so refuse a project in which it has moved. */
+async function expectMovedMigration(node: string, project: string, place: number): Promise<void> {
+  const { code, stdout, stderr } = await callCli(['deploy', node, project, '--dry-run'])
+  expect(stdout + stderr).toContain(`migration ${place + 1} has already run as migration ${place}`)
+  expect(code).toBe(1)
+}
+
+/** Checks the signature as Standard Webhooks specifies it. */
+function expectSigned({ id, headers, body }: Delivery, secret = ''): void {
+  const mac = createHmac('sha256', Buffer.from(secret.replace('whsec_', ''), 'base64'))
+  mac.update(`${id}.${headers['webhook-timestamp']}.${body}`)
+  expect(headers['webhook-signature']).toBe(`v1,${mac.digest('base64')}`)
 }
 
 describe.each(listReleases())('what release 0.%s has stored', (name) => {
@@ -193,7 +228,7 @@ describe.each(['2'].filter(isInDepth))('what else release 0.%s has stored', (nam
   })
 })
 
-describe.each(['3', '4', '5', '6', '7'].filter(isInDepth))('what else release 0.%s has stored', (name) => {
+describe.each(since(3).filter(isInDepth))('what else release 0.%s has stored', (name) => {
   it('is a network with a database, which goes on', needsLanguage('python'), async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -202,12 +237,21 @@ describe.each(['3', '4', '5', '6', '7'].filter(isInDepth))('what else release 0.
     const client = await HotPocketClient.connect(network.userUrls)
     onCleanup(() => client.close())
     expect(await client.request('three')).toEqual(['one', 'two', 'three'])
+    if (since(8).includes(name)) {
+      const project = join(base, 'notes')
+      await callJson(['init', project, '--libraries'])
+      await replaceInFile(join(project, 'bin/contract.py'), [
+        'add_table("tag")',
+        'add_table("label"), add_table("tag")'
+      ])
+      await expectMovedMigration(join(dir, 'node1'), project, 3)
+    }
     await network.stop()
     await expectSound(dir, 1)
   })
 })
 
-describe.each(['5', '6', '7'].filter(isInDepth))('the counter that release 0.%s has stored', (name) => {
+describe.each(since(5).filter(isInDepth))('the counter that release 0.%s has stored', (name) => {
   it('still runs its job, and has its private event for its user', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -223,7 +267,7 @@ describe.each(['5', '6', '7'].filter(isInDepth))('the counter that release 0.%s 
   })
 })
 
-describe.each(['4', '5', '6', '7'].filter(isInDepth))('the adapted program that release 0.%s has stored', (name) => {
+describe.each(since(4).filter(isInDepth))('the adapted program that release 0.%s has stored', (name) => {
   it('keeps its random bytes', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -237,7 +281,7 @@ describe.each(['4', '5', '6', '7'].filter(isInDepth))('the adapted program that 
   })
 })
 
-describe.each(['6', '7'].filter(isInDepth))('the node that release 0.%s has stored after a long absence', (name) => {
+describe.each(since(6).filter(isInDepth))('the node that release 0.%s has stored after a long absence', (name) => {
   it('has its ledgers from before the gap and its failed jobs, and so has its backup', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -248,6 +292,144 @@ describe.each(['6', '7'].filter(isInDepth))('the node that release 0.%s has stor
       expect(await callJson(['ledger', 'verify', node])).toMatchObject({ ok: true, earlier })
       expect(await runJson(['query', node, '--jobs'])).toMatchObject(jobs)
     }
+  })
+})
+
+describe.each(since(8).filter(isInDepth))('the integrations that release 0.%s has stored', (name) => {
+  /** @param isRestored whether the node is replaced by its backup */
+  async function expectToGoOn(isRestored: boolean): Promise<void> {
+    const { integrations, origin, waitingEvent, stopped } = readReleaseSample(name).office ?? expect.unreachable()
+    const { erp, books } = integrations
+    const base = await makeTempDir()
+    await unpackRelease(name, base)
+    const [dir, project] = [join(base, 'office-network'), join(base, 'office')]
+    const node = join(dir, 'node1')
+    if (isRestored) {
+      await rm(node, { recursive: true })
+      await callJson(['restore', join(base, 'office.hpb'), node])
+      await callJson(['forget-votes', node])
+    }
+    const receiver = await startReceiver()
+    receiver.respond = (response) => response.end('1.09')
+    const gotAt = (path: string) => receiver.got.filter(({ url }) => url === path)
+    await replaceInFile(join(node, 'cfg/integrations.json'), [origin, new URL(receiver.url).origin])
+    // A deploy would renew the library only after the job's missed runs.
+    await callJson(['init', project, '--libraries'])
+    await cp(join(project, 'bin/hp-contract.mjs'), join(node, 'bin/hp-contract.mjs'))
+    const start = Math.floor(Date.now() / 1000)
+    const network = await startNetwork(dir)
+    const url = network.userUrls[0] as string
+    const send = (text: string) => askWithToken(url, erp.token, '/v1/request', text)
+    const list = async (key: string): Promise<unknown[]> => JSON.parse(await send(`list ${key}`))
+
+    expect(await send('invoices/filed May')).toBe(erp.publicKey)
+    expect(await askWithToken(url, erp.token, '/v1/upload/may.txt', 'Pay', 'PUT')).toBe(`${erp.publicKey},may.txt,3`)
+    await awaitWebhook(node, 'books', { delivered: 2 })
+    expect(gotAt('/books')).toMatchObject([{ id: waitingEvent, data: 'April' }, { data: 'May' }])
+    for (const delivery of gotAt('/books')) {
+      expect(delivery).toMatchObject({ method: 'PUT', headers: { 'x-api-key': 'of the books' } })
+      expectSigned(delivery, books.secret)
+    }
+    await awaitWebhook(node, 'closed', { state: 'stopped' })
+    expect([gotAt('/closed'), gotAt('/rates')]).toEqual([[], []])
+
+    // The stored reply keeps a second one to its event from taking effect.
+    await callJson(['integration', 'resume', node, 'rates', '--from', '1'])
+    await send('rate EURCHF')
+    await awaitWebhook(node, 'rates', { delivered: 2 })
+    expect(gotAt('/rates')).toMatchObject([{ data: 'EURUSD' }, { data: 'EURCHF' }])
+    expect(await list('rates')).toEqual(['1.08', '1.09'])
+
+    const ticks = (await list('ticks')) as number[]
+    expect(ticks.filter((time) => time > stopped && time < start - 60)).toEqual([])
+    if (start > stopped + 60) expect(ticks.at(-1)).toBeGreaterThanOrEqual(start - 60)
+    await replaceInFile(join(project, 'bin/contract.mjs'), ['[plan2]', '[() => {}, plan2]'], ['plan2', 'plan'])
+    await expectMovedMigration(node, project, 1)
+
+    receiver.respond = (response) => response.writeHead(500).end()
+    await send('invoices/filed June')
+    await awaitWebhook(node, 'books', { state: 'failing' })
+    for (const { shape, ...question } of readReleaseSurface(name).officeAnswers ?? expect.unreachable()) {
+      const answer = await sendRequest(node, fillIn(question, { receiver: receiver.url, out: base }))
+      expect(findMissing(shape, answer, `${question.method} ${question.path}`)).toEqual([])
+    }
+    await network.stop()
+    await expectSound(dir, 1)
+  }
+
+  it('keep their tokens, and their webhooks go on where they were', () => expectToGoOn(false))
+  it('do so after a restore too', () => expectToGoOn(true))
+})
+
+describe.each(since(8))('the node with an encrypted backup that release 0.%s has stored', (name) => {
+  const { publicKey, privateFiles, backup } = readReleaseSample(name).vault ?? expect.unreachable()
+
+  async function unpack() {
+    const base = await makeTempDir()
+    await unpackRelease(name, base)
+    const at = (...parts: string[]) => join(base, 'vault', ...parts)
+    const [copy = ''] = await readdir(at('offsite'))
+    return { at, copy }
+  }
+
+  it('knows of its copy, which restores its key and its private files', async () => {
+    const { at, copy } = await unpack()
+    expect(readBackupStatus(at('node1'))).toMatchObject(backup)
+    // This finds the key only by the variable that the node has noted.
+    await callJson(['backup', at('node1'), at('new.hpb')])
+    for (const file of [at('offsite', copy), at('new.hpb')]) {
+      const dir = at('restored')
+      const report = await callJson(['restore', file, dir, '--identity', at('identity.txt')])
+      expect(report).toMatchObject({ publicKey, isNewKey: false })
+      for (const [path, text] of Object.entries(privateFiles))
+        expect(await readFile(join(dir, path), 'utf8')).toBe(text)
+      expect(await readlink(join(dir, 'pepper'))).toBe('private/pepper')
+      await rm(dir, { recursive: true })
+    }
+  })
+
+  if (isInDepth(name))
+    it(
+      'replaces that backup with the next, here and there',
+      needs('rclone', !spawnSync('rclone', ['version']).error),
+      async () => {
+        const { at, copy } = await unpack()
+        const recipient = await identityToRecipient((await readFile(at('identity.txt'), 'utf8')).trim())
+        const args = [
+          MAIN,
+          'backup',
+          at('node1'),
+          at('backups'),
+          '--keep',
+          '1',
+          '--recipient',
+          recipient,
+          '--copy-to',
+          'offsite:'
+        ]
+        await promisify(execFile)(process.execPath, args, { env: { ...process.env, ...offsiteAt(at('offsite')) } })
+        const kept = await readdir(at('backups'))
+        expect(kept).toEqual([expect.not.stringContaining(copy)])
+        expect(await readdir(at('offsite'))).toEqual(kept)
+      }
+    )
+})
+
+describe.each(since(8).filter(isInDepth))('the web server that release 0.%s has stored', (name) => {
+  it('is still waited for as long as its adapter has learnt', skipFor(findTracingLack()), async () => {
+    const base = await makeTempDir()
+    await unpackRelease(name, base)
+    const dir = join(base, 'server-network')
+    const network = await startNetwork(dir)
+    const ask = async (method: string) =>
+      (await fetch(`${network.userUrls[0]?.replace(/^ws/, 'http')}/b`, { method })).text()
+    const { lateNotes } = readReleaseSample(name)
+    expect(await ask('GET')).toBe(lateNotes)
+    expect(await ask('POST')).toBe(`${lateNotes}/b`)
+    expect(await readFile(join(dir, 'node1/state/notes'), 'utf8')).toBe(`${lateNotes}/b`)
+    await expect.poll(() => ask('GET'), { timeout: 60_000 }).toBe(`${lateNotes}/b`)
+    await network.stop()
+    await expectSound(dir, 1)
   })
 })
 
@@ -307,11 +489,7 @@ describe('a project as init made it', () => {
   for (const [release, project, language] of [
     ['2', 'project', 'node'],
     ['2', 'pyproject', 'python'],
-    ['3', 'project', 'node'],
-    ['4', 'project', 'node'],
-    ['5', 'project', 'node'],
-    ['6', 'project', 'node'],
-    ['7', 'project', 'node']
+    ...since(3).map((name) => [name, 'project', 'node'] as const)
   ] as const) {
     if (!isInDepth(release)) continue
     it(`runs with the ${language} library of release 0.${release}`, needsLanguage(language), async () => {
