@@ -76,8 +76,8 @@ export interface Moment {
 export interface Conditions {
   /** The ledger did not need the program. */
   isSkipped?: boolean | undefined
-  /** The program has started its adapted server, which it does only for a request, and so after its own start. */
-  startsServer?: boolean
+  /** An adapter starts its server only for a request, and so later than the program. */
+  startsServer?: boolean | undefined
   /** The node was also fetching the outputs of ledgers that a copy has skipped. */
   isFetching?: boolean
 }
@@ -115,7 +115,9 @@ export function atBacklog(measured: Measured, { size, nowMs }: Moment): Measured
 
 export function afterExecution(measured: Measured, tookMs: number, conditions: Conditions, moment: Moment): Measured {
   const { executionMs, probes, isCold, copy, afterCopyMs } = measured
-  if ((isCold && !conditions.isSkipped) || conditions.startsServer) return afterStart(measured, tookMs, moment)
+  if (isCold && !conditions.isSkipped) return afterStart(measured, tookMs, moment)
+  // This postpones no copy, because common starts may fill a whole backlog.
+  if (conditions.startsServer) return { ...measured, afterCopyMs: afterCopyMs + tookMs }
   if (conditions.isFetching && copy !== null && afterCopyMs < AFTER_COPY_MAX_MS)
     return { ...measured, afterCopyMs: afterCopyMs + tookMs }
   const averaged = Math.min(measured.averaged + 1, copy === null ? AVERAGED : AVERAGED_AFTER_TRY)

@@ -56,8 +56,6 @@ export class Executor implements LedgerListener {
   /** The work from `betweenLedgers` that runs when the current step has finished. */
   #pendingWork: (() => Promise<void>) | null = null
   #nextFastForwardMs = 0
-  /** False until a ledger with requests has run, and again after each try of a copy. */
-  #hasServed = false
   #diverged: string | null = null
 
   constructor(options: ExecutorOptions) {
@@ -210,15 +208,14 @@ export class Executor implements LedgerListener {
 
   /** Hands a result to consensus, for the next proposal. */
   #report(run: Run): void {
-    const { ledgers, backlog, answers, pending, driver, fastForward, runner } = this.#options
+    const { ledgers, backlog, answers, pending, driver, fastForward } = this.#options
     const { seq } = run.ledger.header
     this.#signal.throwIfAborted()
     this.#unsettled = run
     // Another node may answer well before this one. A user who moves here in between must not be answered again.
     this.#audience = driver.isDeferring ? answers.connectedUsers() : null
-    const startsServer = !this.#hasServed && runner.needsCoordinatedRestart && workOf(run.ledger).length > 0
-    this.#hasServed ||= startsServer
-    backlog.executed(seq, { isSkipped: run.isSkipped, startsServer, isFetching: fastForward.isFetching })
+    const { isSkipped, startsServer } = run
+    backlog.executed(seq, { isSkipped, startsServer, isFetching: fastForward.isFetching })
     ledgers.holdFrom(seq)
     if (seq === ledgers.tip().seq) pending.ledgerExecuted()
     pending.time.executed(spentIn(run))
@@ -346,7 +343,7 @@ export class Executor implements LedgerListener {
     const { backlog, stateRepair, fastForward, log } = this.#options
     // A copy replaces files that a resident program may hold open, even if it comes to the same root.
     this.#runs.agreedRun = null
-    this.#hasServed = false
+    this.#runs.runsServer = false
     const ledger = await stateRepair.copyNewest(backlog, signal)
     if (ledger === null) return false
     const { seq } = ledger.header

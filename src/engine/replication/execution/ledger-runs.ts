@@ -8,6 +8,7 @@
  * trusts the record.
  */
 
+import { hasWork } from '../../../base/codec/index.js'
 import type { ConsensusConfig, Hash, Ledger, LedgerHeader } from '../../../base/model/index.js'
 import { ContractError, type ExecutionOutcome } from '../../../contract/index.js'
 import { ATTEMPTS_MAX } from '../../ledger/index.js'
@@ -36,6 +37,8 @@ export class LedgerRuns {
    * only if the next ledger builds on this root. Null forces a new process.
    */
   agreedRun: Hash | null = null
+  /** False at first, and after a try of a copy or a common start, until a request has started the adapted server. */
+  runsServer = false
   readonly #options: ExecutorOptions
   readonly #signal: AbortSignal
   readonly #coordinatedRestart: CoordinatedRestart
@@ -129,7 +132,11 @@ export class LedgerRuns {
       log.error(`the contract could not be run for ledger ${seq}: ${outcome.message}`)
       return await this.#undo(ledger, 'the contract could not be started', performance.now() - startMs, outcome.message)
     }
-    return withReport(await this.#conclude(ledger, agreed, outcome, isAgreed), outcome)
+    const run = withReport(await this.#conclude(ledger, agreed, outcome, isAgreed), outcome)
+    if (!runner.needsCoordinatedRestart || !hasWork(ledger.header) || (this.runsServer && !renewal)) return run
+    // The batch that asks for a common start may be its ledger's only input, and it starts no server.
+    this.runsServer = !renewal
+    return { ...run, startsServer: true }
   }
 
   async #conclude(ledger: Ledger, agreed: ConsensusConfig, outcome: ExecutionOutcome, isAgreed: boolean): Promise<Run> {

@@ -29,6 +29,8 @@ export interface Run {
   reason: string | null
   /** True for a ledger that does not start the contract. */
   isSkipped: boolean
+  /** Its time may include the start of an adapted server. */
+  startsServer?: true
   /** The run was read back after a restart, when the next ledger had discarded its outputs. */
   lacksOutputs?: true
   sqliteVersion?: string | undefined

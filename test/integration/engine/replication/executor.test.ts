@@ -11,6 +11,7 @@ import { LedgerStoreError } from '../../../../src/engine/ledger/index.js'
 import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
 import type { Settlement } from '../../../../src/engine/replication/execution/answers.js'
 import { Backlog } from '../../../../src/engine/replication/execution/backlog.js'
+import { CoordinatedRestart } from '../../../../src/engine/replication/execution/coordinated-restart.js'
 import { Executor, type ExecutorOptions } from '../../../../src/engine/replication/execution/executor.js'
 import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.js'
 import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.js'
@@ -727,7 +728,13 @@ describe('slow executions', () => {
   it('do not include the start of an adapted server, which each copy would make necessary again', async () => {
     let nowMs = performance.now()
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
-    onTestFinished(() => clock.mockRestore())
+    const commonStarts = new Set<number>()
+    const isDue = vi.spyOn(CoordinatedRestart.prototype, 'isDue')
+    isDue.mockImplementation(async ({ header }) => commonStarts.has(header.seq))
+    onTestFinished(() => {
+      clock.mockRestore()
+      isDue.mockRestore()
+    })
     const rig = new Rig({ genesisConfig: { interface: 'hotpocket' } })
     const { runner } = rig.options
     const { execute } = runner
@@ -735,8 +742,9 @@ describe('slow executions', () => {
     Object.assign(runner, {
       needsCoordinatedRestart: true,
       execute(execution: Parameters<typeof execute>[0]) {
-        runsServer &&= execution.continues === true
-        if (!runsServer && rig.ledgers.get(execution.seq)!.inputs.length > 0) {
+        nowMs += 10
+        runsServer &&= execution.continues === true && !execution.renews
+        if (!runsServer && !execution.renews && rig.ledgers.get(execution.seq)!.inputs.length > 0) {
           runsServer = true
           // The servers of the other nodes run already, so they close a ledger each second meanwhile.
           nowMs += 20_000
@@ -751,16 +759,25 @@ describe('slow executions', () => {
       rig.close(rig.ledgers.size + 1, { hasInput: true })
       await rig.waitUntilIdle()
     }
+    const startCommonly = async () => {
+      commonStarts.add(rig.ledgers.size + 1)
+      rig.close(rig.ledgers.size + 1, { hasInput: true })
+      await rig.waitUntilIdle()
+    }
+    await request()
+    await startCommonly()
     await request()
     expect(rig.copied).toEqual([])
 
-    nowMs += 60_000
-    rig.closeTo(rig.ledgers.size + 2000)
-    await rig.waitUntilIdle()
-    expect(rig.copied).toHaveLength(1)
-    await request()
-    await request()
-    expect(rig.copied).toHaveLength(1)
+    for (const [index, follow] of [request, startCommonly].entries()) {
+      nowMs += 60_000
+      rig.closeTo(rig.ledgers.size + 500)
+      await rig.waitUntilIdle()
+      expect(rig.copied).toHaveLength(index + 1)
+      await follow()
+      await request()
+      expect(rig.copied).toHaveLength(index + 1)
+    }
     await rig.lifecycle.stop()
   })
 })
