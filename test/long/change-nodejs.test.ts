@@ -103,9 +103,13 @@ class Operators {
 
   async restart(index: number, nodejs: string): Promise<void> {
     const node = this.network.nodes[index] as NodeProcess
+    const countStarts = () => node.log().filter(({ msg }) => msg.startsWith('all nodes start the server anew')).length
     await node.stop()
+    const starts = countStarts()
     node.nodejs = nodejs
     await this.network.startNode(index)
+    // A write before the common start would differ on this node under any Node.js.
+    if (this.path === '/') await node.waitFor('the common start', () => countStarts() > starts)
     await this.network.settle()
   }
 
