@@ -2,9 +2,10 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { VERSION } from '../../../src/base/util/package.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { type Machine, NEEDS_MACHINES } from '../../helpers/machines.js'
-import { buildRelease, OLD_RELEASES } from '../../helpers/old-release.js'
+import { buildRelease, OLD_RELEASES, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
 import { run } from '../../helpers/pack.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { restoreLastNight } from './restore.js'
@@ -297,6 +298,32 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await expectNextCount()
     await north.halt('shutdown')
     await north.boot()
+    await expectNextCount()
+  })
+
+  it('updates a service that the previous release has installed, and goes back to that release', async () => {
+    const dir = '/var/lib/hp-p2p/shop'
+    const { commit } = PREVIOUS_RELEASE
+    const previous = join(await makeTempDir(), 'previous')
+    buildRelease(commit, previous)
+    await run('.', 'sh', '-c', `git archive ${commit} cfg | tar -xC ${previous}`)
+    await north.receive(previous)
+    const installPrevious = 'sudo cp -r previous/{dist,cfg,package.json} /usr/local/lib/node_modules/hp-p2p'
+    await north.attempt('sudo hp-p2p service remove mynode')
+    await north.run(`${installPrevious}; hp-p2p new shop --binary app --closed; ${INSTALL.replace('node', 'shop')}`)
+    const { publicKey, version } = await waitForSync(north, dir)
+    count = 0
+    await expectNextCount()
+
+    const backUp = 'sudo systemctl start hp-p2p-backup@shop'
+    // The night may come before the operator has restarted the service.
+    await north.run(`${backUp}; ${INSTALL_PACKAGE}; ${backUp}; sudo hp-p2p status ${dir}`)
+    expect(await north.run('sudo hp-p2p service install shop')).toMatch(/^ok +domain /m)
+    expect(await waitForSync(north, dir)).toMatchObject({ publicKey, version: VERSION })
+    await expectNextCount()
+
+    await north.run(`${backUp}; ${installPrevious}; sudo hp-p2p service install ${dir}; ${backUp}`)
+    expect(await waitForSync(north, dir)).toMatchObject({ publicKey, version })
     await expectNextCount()
   })
 })
