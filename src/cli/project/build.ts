@@ -1,15 +1,17 @@
 /**
  * Runs the `build` command of a project's contract.json. It runs in the project, where it finds its caches and the
- * folders beside it. Only a shipped example or a read-only project is built in a copy.
+ * folders beside it. Only a shipped example or a read-only project is built in a copy, and under root one whose owner
+ * cannot replace what root has built there.
  */
 import { spawn } from 'node:child_process'
-import { constants } from 'node:fs'
+import { constants, existsSync } from 'node:fs'
 import { access, cp, lstat, readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { wasRoot } from '../../base/system/credentials.js'
 import { exists, makeDirs, removeAll } from '../../base/util/files.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
+import { contractPaths } from '../../engine/config/index.js'
 import { CliError } from '../errors.js'
 import { printableLines } from '../terminal/output.js'
 import { updateLibraries } from './libraries.js'
@@ -31,6 +33,8 @@ export interface BuildOptions {
   signal?: AbortSignal | undefined
   /** Further variables for the build. */
   env?: Record<string, string> | undefined
+  /** Removes what a failed attempt has written outside the project. */
+  beforeRetry?: (() => Promise<void>) | undefined
 }
 
 /** Lists the examples in a folder below `EXAMPLES`. The gallery is a folder of further ones. */
@@ -111,14 +115,29 @@ async function reasonToCopy(folder: string): Promise<string | null> {
   return isWritable ? null : `this user cannot write to ${folder}`
 }
 
+const isNode = (path: string): boolean => basename(path) === DEV_NETWORK || existsSync(contractPaths(path).config)
+
+/** Finds a file or folder of root's in a project, outside the nodes that lie there. */
+async function findRootsFile(folder: string): Promise<string | undefined> {
+  for (const name of await readdir(folder).catch(() => [])) {
+    const path = join(folder, name)
+    const entry = await lstat(path).catch(() => null)
+    if (entry === null || (entry.isDirectory() && isNode(path))) continue
+    const found = entry.uid === 0 ? path : entry.isDirectory() ? await findRootsFile(path) : undefined
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
 async function copyProject(folder: string, workDir: string): Promise<string> {
   const filter = async (path: string) => {
     const found = await lstat(path)
-    return path !== join(folder, DEV_NETWORK) && (found.isFile() || found.isDirectory() || found.isSymbolicLink())
+    return found.isDirectory() ? path === folder || !isNode(path) : found.isFile() || found.isSymbolicLink()
   }
   const copy = join(workDir, basename(folder))
   await removeAll(copy)
-  await cp(folder, copy, { recursive: true, verbatimSymlinks: true, filter })
+  // Tools such as make go by the times of files.
+  await cp(folder, copy, { recursive: true, verbatimSymlinks: true, preserveTimestamps: true, filter })
   // An example comes without copies of the libraries.
   if (await isExample(folder)) await updateLibraries(copy)
   return await realpath(copy)
@@ -135,12 +154,26 @@ export async function buildProject(
   options: BuildOptions
 ): Promise<string> {
   const { workDir, show, signal } = options
-  const whyCopied = await reasonToCopy(folder)
-  const root = whyCopied === null ? folder : await copyProject(folder, workDir)
-  await makeDirs(join(root, 'bin'))
-  signal?.throwIfAborted()
-  const failure = await run(build, root, options)
-  signal?.throwIfAborted()
+  const buildIn = async (place: string) => {
+    await makeDirs(join(place, 'bin'))
+    signal?.throwIfAborted()
+    const outcome = await run(build, place, options)
+    signal?.throwIfAborted()
+    return outcome
+  }
+  let whyCopied = await reasonToCopy(folder)
+  let root = whyCopied === null ? folder : await copyProject(folder, workDir)
+  let failure = await buildIn(root)
+  const hasFailedInPlace = root === folder && failure !== null && failure !== 'missing'
+  const ofRoot = hasFailedInPlace && wasRoot() ? await findRootsFile(folder) : undefined
+  // If this user cannot read root's files either, the first failure stands.
+  const copy = ofRoot === undefined ? null : await copyProject(folder, workDir).catch(() => null)
+  if (copy !== null) {
+    await options.beforeRetry?.()
+    whyCopied = `${ofRoot} belongs to root, and \`chown -R\` would give the whole project to one user`
+    root = copy
+    failure = await buildIn(root)
+  }
   if (failure === null) return root
   const [tool = ''] = build
   if (failure === 'missing' && tool.includes('/') && (await exists(join(root, tool))))

@@ -6,7 +6,7 @@
  */
 import { mkdtemp, realpath } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { exists, ifThere, makeDirs } from '../../base/util/files.js'
+import { exists, ifThere, makeDirs, removeAll } from '../../base/util/files.js'
 import { CliError } from '../errors.js'
 import { type BuildOptions, buildProject } from './build.js'
 import { CONTRACT_JSON, readContractJson } from './contract-json.js'
@@ -29,7 +29,8 @@ export async function buildForNetwork(
   const output = await realpath(await mkdtemp(join(options.workDir, 'out-')))
   // Operators may have accepted the recoveries in any order, and must still build the same program.
   const env = { HP_OUT: output, HP_NETWORK: network ?? '', HP_RECOVERIES: recoveries.toSorted().join(',') }
-  const root = await buildProject(folder, command, { ...options, env })
+  const beforeRetry = () => removeAll(output).then(() => makeDirs(output, 0o700))
+  const root = await buildProject(folder, command, { ...options, env, beforeRetry })
   if (await exists(join(output, 'bin'))) return { root, output }
   throw new CliError('deploybuild in contract.json has made no program: let it write into $HP_OUT/bin')
 }

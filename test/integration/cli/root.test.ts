@@ -138,6 +138,25 @@ describe('root', NEEDS_USERS, () => {
     expect([machine.takeStarts(), session]).toEqual([[STRANGER], pid])
   })
 
+  it.each([
+    ['build', 'echo "# new" >> bin/contract.sh'],
+    [
+      'deploybuild',
+      'mkdir $HP_OUT/bin; date > cache/used; echo "# new" | cat bin/contract.sh - > $HP_OUT/bin/contract.sh; chmod +x $HP_OUT/bin/*'
+    ]
+  ])('runs a %s as the owner although root has left files in the project', async (key, script) => {
+    const project = machine.makeProject('operator/app', OPERATOR)
+    const settings = { binary: 'bin/contract.sh', [key]: ['sh', '-ec', `sh bin/contract.sh; ${script}`] }
+    fs.writeFileSync(`${project}/contract.json`, JSON.stringify(settings))
+    machine.folder('operator/app/cache', 0, 0o755)
+    giveTo(0, `${project}/bin`)
+    await machine.copyNode('operator/app/node', 0)
+    machine.takeStarts()
+    const { code, err } = await sudo(`new ${key} --binary app`)
+    expect([code, machine.takeStarts()], err).toEqual([0, [OPERATOR]])
+    expect(fs.readFileSync(machine.at('operator', key, 'bin/contract.sh'), 'utf8')).toMatch(/app\n# new\n$/)
+  })
+
   it('says as whom a failed build has run', async () => {
     const project = machine.makeProject('stranger/app', STRANGER)
     fs.appendFileSync(`${project}/bin/contract.sh`, `ls ${machine.at('vault')}\n`)
