@@ -84,9 +84,14 @@ async function enterNodes(
 
 const isLow = (port: number): boolean => port > 0 && port < 1024
 
-/** `sudo hp-p2p new` gives a node to the caller of sudo, who may add a low port later. No other owner gets such a port. */
-async function getsLowPort(dir: string): Promise<boolean> {
-  if (!hasLeftRoot() || !isTrusted(currentUser().uid)) return false
+/**
+ * `sudo hp-p2p new` gives a node to the caller of sudo, who may add a low port later. Under sudo, no other owner gets
+ * such a port. A unit of root's has no caller, and root has chosen the node that it names.
+ */
+async function getsLowPort(command: Command): Promise<boolean> {
+  if (!hasLeftRoot() || (isSudo() && !isTrusted(currentUser().uid))) return false
+  if (isLow(command.opts().adminport?.port ?? 0)) return true
+  const dir = argumentOf(command)
   // `run` itself reports the faults of hp.cfg.
   const config = await loadConfig(dir, { checkFiles: false, variables: ownVariables() }).catch(() => null)
   return config !== null && listPorts(config).some(({ port }) => isLow(port))
@@ -154,7 +159,7 @@ const RULES: Record<string, Rule> = {
     refuseOutsideUnit(argumentOf(command))
     // A contract could not follow a path that leads through this process's descriptor.
     await enterNodes(command, { needsPath: true })
-    giveUpRoot({ keepsLowPorts: await getsLowPort(argumentOf(command)) })
+    giveUpRoot({ keepsLowPorts: await getsLowPort(command) })
   },
   query: (command) => enterNodes(command, { takesFile: true }),
   'ledger verify': (command) => enterNodes(command, { takesFile: true }),

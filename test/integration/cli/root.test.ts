@@ -66,7 +66,7 @@ describe('root', NEEDS_USERS, () => {
     expect(folders.map((folder) => ownersOf(`${folder}/node`))).toEqual([[0], [STRANGER]])
   })
 
-  async function startOnLowPort(uid: number) {
+  async function startOnLowPort(uid: number, isSudo = true) {
     const dir = await machine.copyNode('tmp/low', uid)
     const config = `${dir}/cfg/hp.cfg`
     const keys = { ip: '0.0.0.0', pubport: 443, mdns: false }
@@ -76,18 +76,21 @@ describe('root', NEEDS_USERS, () => {
       `#!/bin/sh\ncat /proc/$$/status >> ${dir}/rights\n${machine.at('contract.sh')}\n`
     )
     machine.takeStarts()
-    return { dir, stop: await machine.startNode(dir, { isSudo: true, hasOwnNetwork: true }) }
+    return { dir, stop: await machine.startNode(dir, { isSudo, hasOwnNetwork: true }) }
   }
 
-  it('lets the caller’s node open a low port, and gives its contract no such right', async () => {
+  it.each([
+    ['under sudo', true],
+    ['in a unit of root’s', false]
+  ])('lets a user’s node open a low port %s, and gives its contract no such right', async (_, isSudo) => {
     const listRights = (path: string) => fs.readFileSync(path, 'utf8').match(/^Cap(Prm|Inh|Amb):\s0*[1-9a-f]\w*/gm)
-    const { dir, stop } = await startOnLowPort(OPERATOR)
+    const { dir, stop } = await startOnLowPort(OPERATOR, isSudo)
     expect(listRights(`/proc/${stop.pid}/status`)).toEqual(['CapPrm:\t0000000000000400'])
     await stop()
     expect([machine.takeStarts(), listRights(`${dir}/rights`)]).toEqual([[OPERATOR], null])
   })
 
-  it('opens no low port for a stranger’s node', async () => {
+  it('opens no low port for a stranger’s node under sudo', async () => {
     const { stop } = await startOnLowPort(STRANGER)
     expect((await stop()).err).toContain('port 443 on 0.0.0.0 may not be bound')
   })
