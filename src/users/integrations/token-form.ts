@@ -15,6 +15,9 @@ export function createToken(): string {
   return start + checksumOf(start)
 }
 
+/** True even if the checksum is wrong. */
+export const holdsTokenForm = (text: string): boolean => text.search(TOKEN_FORM) >= 0
+
 /** True if the text holds a whole token of any node. */
 export function holdsWholeToken(text: string): boolean {
   for (const [, start = '', sum = ''] of text.matchAll(TOKEN_FORM))

@@ -10,7 +10,7 @@ import { badRequest, HttpError } from '../http/errors.js'
 import type { Exchange } from '../http/exchange.js'
 import { API_PREFIX } from '../http/types.js'
 import type { IntegrationStore } from './store.js'
-import { holdsWholeToken, TOKEN_PREFIX } from './token-form.js'
+import { holdsTokenForm, holdsWholeToken, TOKEN_PREFIX } from './token-form.js'
 import type { Integration } from './types.js'
 
 /** A damaged prefix may end with hex digits, as `hpt%5F` does, so the last 64 of a run count. */
@@ -88,8 +88,9 @@ export class Tokens {
   }
 
   #holdsToken(text: string): boolean {
-    if (holdsWholeToken(text)) return true
-    if (this.store.list().length === 0) return false
+    if (this.store.list().length === 0) return holdsWholeToken(text)
+    // With the checksum, any reader of a ledger could correct a mistyped token.
+    if (holdsTokenForm(text)) return true
     const isOwn = (run: string) => this.store.findByToken(TOKEN_PREFIX + run.slice(-64).toLowerCase()) !== undefined
     return text.match(HEX_RUN)?.some(isOwn) ?? false
   }
