@@ -1,6 +1,7 @@
 /** A machine whose HTTPS_PROXY is of no use must connect as well as one without the variable. */
-import { Socket } from 'node:net'
-import { afterEach, expect, it, vi } from 'vitest'
+import { once } from 'node:events'
+import { type AddressInfo, createServer, Socket } from 'node:net'
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
 import { connectOrTunnel } from '../../src/base/util/proxy-tunnel.js'
 import { connectUser } from '../../src/cli/user/connect.js'
 import { wsOpener } from '../../src/client/node.js'
@@ -30,6 +31,31 @@ it('waits for a slow direct connection after the proxy has failed', async () => 
   vi.advanceTimersByTime(1500)
   expect(await connecting).toBe(socket)
   expect(onProxyFailure).toHaveBeenCalledWith(expect.objectContaining({ message: expect.stringMatching(/REFUSED/) }))
+})
+
+it('returns to the direct way, although the proxy accepts tunnels that lead nowhere', async () => {
+  const proxy = createServer((socket) =>
+    socket.on('error', () => {}).once('data', () => socket.end('HTTP/1.1 200 OK\r\n\r\n'))
+  )
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void proxy.close())
+  setProxy(`127.0.0.1:${(proxy.address() as AddressInfo).port}`)
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+  /** Resolves with the time until the proxy is asked. */
+  const tunnel = async (directly: () => Promise<Socket>) => {
+    const startMs = performance.now()
+    const connecting = connectOrTunnel({ host: 'far.invalid', port: 443 }, directly, new AbortController().signal)
+    if (directly === silently) vi.advanceTimersToNextTimer()
+    ;(await connecting).destroy()
+    return performance.now() - startMs
+  }
+  const silently = () => new Promise<Socket>(() => {})
+  await tunnel(() => Promise.reject(new Error('ECONNREFUSED')))
+  expect(await tunnel(silently)).toBe(1500)
+  vi.advanceTimersByTime(200_000)
+  expect(await tunnel(silently)).toBe(0)
+  vi.advanceTimersByTime(200_000)
+  expect(await tunnel(silently)).toBe(1500)
 })
 
 it("a command's timeout names the proxy's failure", async () => {

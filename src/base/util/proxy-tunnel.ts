@@ -14,7 +14,7 @@ import { errorCodeOf, messageOf } from './thrown.js'
 const HEAD_START_MS = 1500
 /** After the direct attempt has failed, the proxy's ends at this age, before a caller's timeout would hide the cause. */
 const SILENCE_MS = 9500
-/** A host that has needed the proxy gives the direct attempt no head start for this long. */
+/** After a tunnel has overtaken a direct attempt, that host's next ones get no head start for this long. */
 const REMEMBERED_MS = 300_000
 
 const tunnels = new WeakSet<Socket>()
@@ -107,7 +107,8 @@ export function connectOrTunnel(
       if (attempt === direct) tunnelledMs.delete(name)
       else {
         tunnels.add(socket)
-        tunnelledMs.set(name, performance.now())
+        // Some proxies accept a tunnel before they try it, and would then win against a working direct way for ever.
+        if (!isRemembered && failures.direct === undefined) tunnelledMs.set(name, performance.now())
       }
       resolve(socket)
     }

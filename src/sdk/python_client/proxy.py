@@ -85,7 +85,8 @@ def _connect_or_tunnel(place: tuple[str, int], wait: float, _source: object = No
     if not proxy:
         return socket.create_connection(place, wait)
     direct: OSError | None = None
-    if started - _tunnelled_at.pop(place, -_TUNNEL_REMEMBERED) >= _TUNNEL_REMEMBERED:
+    since = _tunnelled_at.pop(place, -_TUNNEL_REMEMBERED)
+    if started - since >= _TUNNEL_REMEMBERED:
         try:
             connected = socket.create_connection(place, min(_HEAD_START, wait / 3))
             connected.settimeout(wait)
@@ -94,7 +95,9 @@ def _connect_or_tunnel(place: tuple[str, int], wait: float, _source: object = No
             direct = error
     try:
         connected = _open_tunnel(proxy, *place, wait / 2)
-        _tunnelled_at[place] = time.monotonic()
+        # Some proxies accept a tunnel before they try it, and must not replace a working direct way for ever.
+        if not isinstance(direct, ConnectionRefusedError):
+            _tunnelled_at[place] = since if direct is None else time.monotonic()
     except OSError as by_proxy:
         if direct is not None and not isinstance(direct, socket.timeout):
             raise ConnectionError(f"{direct}, and {by_proxy}") from None
