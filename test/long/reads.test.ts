@@ -153,11 +153,14 @@ it('a group of reads gets no more than one budget, even if that is less than the
   const pause = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 160)'
   // A node that is held up may see a group's answers before its timer.
   let isEnded = false
-  for (let attempt = 1; attempt <= 10 && !isEnded; attempt++) {
+  for (let attempt = 1; attempt <= 10 && !isEnded; ) {
     await waitForGroups(user)
     const pid = (await read(user, 'return process.pid'))?.split(' ')[1]
-    const once = `if (!("marks" in ledger)) globalThis.paused${attempt} ??= ${pause}; return process.pid`
-    isEnded = (await burst(user, once)).some((answer) => answer?.split(' ')[1] !== pid)
+    const once = `if (!("marks" in ledger)) globalThis.paused${attempt} ??= ${pause}`
+    const answers = await burst(user, `${once}; return process.pid + " " + globalThis.paused${attempt}`)
+    isEnded = answers.some((answer) => answer?.split(' ')[1] !== pid)
+    // On a busy machine, the size of groups may have fallen to one again.
+    if (answers.some((answer) => answer?.endsWith('timed-out'))) attempt++
   }
   expect(isEnded).toBe(true)
 })
