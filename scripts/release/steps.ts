@@ -26,6 +26,14 @@ const MICROMAMBA = program('micromamba')
 
 const TESTS = ['test', 'vitest.config.ts']
 
+/** These draw scenes, and compare what happens with what was predicted. CI gives them only a few seeds. */
+const VERDICTS = [
+  'test/integration/operator/admin-api/dry-run-oracle.test.ts',
+  'test/libraries/migration-order.test.ts',
+  'test/unit/governance/deploy/history.test.ts',
+  'test/unit/users/webhooks/replies.test.ts'
+]
+
 /** The prefix is below /tmp, because the user nobody must be able to read it. */
 const onNode = (version: string, command: string): string =>
   `micromamba create --yes --quiet --no-rc --prefix "$SCRATCH/node" --override-channels --channel conda-forge nodejs=${version}
@@ -71,7 +79,7 @@ export const STEPS: Step[] = [
       HISTORY,
       PYTHON,
       MICROMAMBA,
-      ...['nft', 'miniupnpd', 'jq', 'javac', 'debootstrap', 'systemd-nspawn'].map(program)
+      ...['nft', 'miniupnpd', 'jq', 'javac', 'debootstrap', 'systemd-nspawn', 'buildah', 'podman'].map(program)
     ]
   },
   ...['node-state', 'python-db', 'web-server', 'web-site'].map(histories),
@@ -109,12 +117,36 @@ export const STEPS: Step[] = [
     mustPrint: /^seed 3: /m
   },
   {
+    name: 'topologies',
+    minutes: 4,
+    isOneCore: true,
+    command: 'tsx scripts/nat-lab/main.ts --seed 2 --seeds 2',
+    uses: ['scripts/nat-lab'],
+    needs: [ROOT, ...['ip', 'nft', 'curl'].map(program)]
+  },
+  {
     name: 'oldest-node',
     minutes: 4,
     isOneCore: true,
     command: onNode('20.19', 'tsx scripts/check-install.ts'),
     uses: ['scripts/check-install.ts'],
     needs: [MICROMAMBA, COMMITTED]
+  },
+  {
+    name: 'drawn-servers',
+    minutes: 3,
+    isOneCore: true,
+    command: 'tsx scripts/oracle.ts --seed "$RANDOM" --seeds 60',
+    uses: ['scripts/oracle.ts', 'test/differential'],
+    needs: [SANDBOX, PYTHON]
+  },
+  {
+    name: 'verdicts',
+    minutes: 3,
+    isOneCore: true,
+    command: `HP_BUILT=1 HP_LONG=1 HP_SEEDS=200 vitest run --maxWorkers=1 ${VERDICTS.join(' ')}`,
+    uses: TESTS,
+    needs: [PYTHON]
   },
   simulator('core', 3, 'tsx scripts/sim/seeds.ts --seed 10001 --count 1400'),
   simulator('search', 2, 'tsx scripts/sim/search.ts --games 1000'),
