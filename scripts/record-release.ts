@@ -328,7 +328,7 @@ async function recordVault(): Promise<NonNullable<Sample['vault']>> {
   stops.push(stop)
   await waitUntil('the node runs', async () => (await readStatus(node).catch(() => null))?.sync === 'synced')
   await awaitNextLedger(node)
-  Object.assign(process.env, offsiteAt(resolve('vault/offsite')))
+  Object.assign(process.env, await offsiteAt(resolve('vault/offsite')))
   const flags = ['--keep', '2', '--recipient', await identityToRecipient(identity), '--copy-to', 'offsite:']
   await runJson(['backup', node, 'vault/backups', ...flags])
   const { publicKey, backup } = await readStatus(node)

@@ -9,6 +9,7 @@ import { adminRequest, type BackupStatus } from '../../src/operator/admin-api/in
 import type { IssuedIntegration } from '../../src/operator/admin-api/integrations.js'
 import { MAIN } from './node-process.js'
 import { findFreeRow } from './ports.js'
+import { installFromCondaForge } from './sqlite-builds.js'
 import type { Surface, UserQuestion } from './surface.js'
 import { waitUntil } from './wait.js'
 
@@ -140,8 +141,9 @@ export function awaitWebhook(node: string, name: string, wanted: Partial<Webhook
   })
 }
 
-/** Returns the variables with which rclone takes `offsite:` for this folder, and reads no configuration. */
-export const offsiteAt = (folder: string) => ({
+/** Returns the variables with which rclone is found, takes `offsite:` for this folder, and reads no configuration. */
+export const offsiteAt = async (folder: string) => ({
+  PATH: `${await installFromCondaForge('rclone')}/bin:${process.env.PATH}`,
   RCLONE_CONFIG: '/dev/null',
   RCLONE_CONFIG_OFFSITE_TYPE: 'alias',
   RCLONE_CONFIG_OFFSITE_REMOTE: folder

@@ -1,4 +1,4 @@
-import { execFile, spawnSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { createHmac } from 'node:crypto'
 import { cp, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -23,7 +23,7 @@ import { runCli, runJson } from '../helpers/cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
 import { IS_LONG } from '../helpers/long.js'
-import { needs, skipFor } from '../helpers/needs.js'
+import { skipFor } from '../helpers/needs.js'
 import { MAIN } from '../helpers/node-process.js'
 import { PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { findFreeRow } from '../helpers/ports.js'
@@ -42,6 +42,7 @@ import {
   unpackRelease
 } from '../helpers/release.js'
 import { listSetAside } from '../helpers/set-aside.js'
+import { NEEDS_CONDA } from '../helpers/sqlite-builds.js'
 import { findMissing } from '../helpers/surface.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
 import { User } from '../helpers/user.js'
@@ -389,30 +390,28 @@ describe.each(since(8))('the node with an encrypted backup that release 0.%s has
   })
 
   if (isInDepth(name))
-    it(
-      'replaces that backup with the next, here and there',
-      needs('rclone', !spawnSync('rclone', ['version']).error),
-      async () => {
-        const { at, copy } = await unpack()
-        const recipient = await identityToRecipient((await readFile(at('identity.txt'), 'utf8')).trim())
-        const args = [
-          MAIN,
-          'backup',
-          at('node1'),
-          at('backups'),
-          '--keep',
-          '1',
-          '--recipient',
-          recipient,
-          '--copy-to',
-          'offsite:'
-        ]
-        await promisify(execFile)(process.execPath, args, { env: { ...process.env, ...offsiteAt(at('offsite')) } })
-        const kept = await readdir(at('backups'))
-        expect(kept).toEqual([expect.not.stringContaining(copy)])
-        expect(await readdir(at('offsite'))).toEqual(kept)
-      }
-    )
+    it('replaces that backup with the next, here and there', NEEDS_CONDA, async () => {
+      const { at, copy } = await unpack()
+      const recipient = await identityToRecipient((await readFile(at('identity.txt'), 'utf8')).trim())
+      const args = [
+        MAIN,
+        'backup',
+        at('node1'),
+        at('backups'),
+        '--keep',
+        '1',
+        '--recipient',
+        recipient,
+        '--copy-to',
+        'offsite:'
+      ]
+      await promisify(execFile)(process.execPath, args, {
+        env: { ...process.env, ...(await offsiteAt(at('offsite'))) }
+      })
+      const kept = await readdir(at('backups'))
+      expect(kept).toEqual([expect.not.stringContaining(copy)])
+      expect(await readdir(at('offsite'))).toEqual(kept)
+    })
 })
 
 describe.each(since(8).filter(isInDepth))('the web server that release 0.%s has stored', (name) => {
