@@ -8,7 +8,7 @@ micromamba create --yes --quiet --no-rc --no-deps --prefix "$PWD/conda" --overri
 cp conda/bin/gitea bin/
 rm -r conda
 
-# In the state, Gitea would add its absolute path to this file. The servers for reads work at another path.
+# In the state, Gitea would add its absolute path to this file. Without a sandbox, that differs between nodes.
 cat >bin/app.ini <<END
 I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true
 [server]
@@ -21,6 +21,8 @@ DB_TYPE = sqlite3
 INSTALL_LOCK = true
 [oauth2]
 ENABLED = false
+# The first start would add three applications in the order of a Go map, which can differ between nodes.
+DEFAULT_APPLICATIONS =
 JWT_SECRET = $(bin/gitea generate secret JWT_SECRET)
 [session]
 PROVIDER = db
