@@ -3,7 +3,7 @@
  * The chain follows the rule of protocols/requests.md. It holds batches back, lets time jump, and voids ledgers.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { openBatch } from '../../../../src/base/codec/index.js'
 import { decodeRequestBatch, encodeRequestBatch } from '../../../../src/base/codec/request-batch.js'
 import { loggedIdOf } from '../../../../src/consensus/dedup-log.js'
@@ -118,6 +118,9 @@ class Chain {
 }
 
 it('lets one reply to each event take effect, whatever is forgotten, held back or answered differently', async () => {
+  // A search that was held up pauses in real time. This chain would then close ledgers faster than any node reads them.
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
+  onTestFinished(() => clock.mockRestore())
   const { signal } = new AbortController()
   for (let seed = 1; seed <= SEEDS; seed++) {
     const random = randomOf(seed)
