@@ -116,17 +116,19 @@ export function atBacklog(measured: Measured, { size, nowMs }: Moment): Measured
 export function afterExecution(measured: Measured, tookMs: number, conditions: Conditions, moment: Moment): Measured {
   const { executionMs, probes, isCold, copy, afterCopyMs } = measured
   if (isCold && !conditions.isSkipped) return afterStart(measured, tookMs, moment)
-  // This postpones no copy, because common starts may fill a whole backlog.
-  if (conditions.startsServer) return { ...measured, afterCopyMs: afterCopyMs + tookMs }
+  const leftMs = probes === null ? 0 : probes.leftMs - tookMs
+  // Common starts may fill a whole backlog. A copy costs only one start, and they must not postpone it for ever.
+  if (conditions.startsServer)
+    return { ...measured, afterCopyMs: Math.max(afterCopyMs, tookMs), probes: leftMs > 0 ? { leftMs } : null }
   if (conditions.isFetching && copy !== null && afterCopyMs < AFTER_COPY_MAX_MS)
     return { ...measured, afterCopyMs: afterCopyMs + tookMs }
   const averaged = Math.min(measured.averaged + 1, copy === null ? AVERAGED : AVERAGED_AFTER_TRY)
-  const isProbing = probes !== null && averaged < PROBES && probes.leftMs > tookMs
+  const isProbing = averaged < PROBES && leftMs > 0
   return {
     ...measured,
     averaged,
     executionMs: executionMs + (tookMs - executionMs) / averaged,
-    probes: isProbing ? { leftMs: probes.leftMs - tookMs } : null
+    probes: isProbing ? { leftMs } : null
   }
 }
 

@@ -2,6 +2,12 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { Ledger } from '../../../../src/base/model/index.js'
 import { pause } from '../../../../src/base/util/pause.js'
 import { Backlog } from '../../../../src/engine/replication/execution/backlog.js'
+import {
+  afterCopy,
+  afterExecution,
+  copyLimitOf,
+  UNMEASURED
+} from '../../../../src/engine/replication/execution/copy-or-replay.js'
 
 const PERIOD_MS = 400
 
@@ -187,4 +193,14 @@ describe('a node whose missed ledgers arrive slowly', () => {
     for (const { missed, perSecond } of scenes)
       expect(await join(missed, perSecond, 3_600_000)).toBeLessThan(3 * missed * EXECUTION_MS)
   })
+})
+
+it.for([0, 10])('a node that falls behind by common starts copies again, with %i ledgers between them', (between) => {
+  const moment = { size: 3000, nowMs: 0 }
+  let measured = afterCopy(UNMEASURED, 1000, 500)
+  for (let start = 0; start < 100; start++) {
+    measured = afterExecution(measured, 20_000, { startsServer: true }, moment)
+    for (let count = 0; count < between; count++) measured = afterExecution(measured, 20, {}, moment)
+  }
+  expect(copyLimitOf(measured, { ...moment, nowMs: 2_000_000 })).not.toBeNull()
 })
