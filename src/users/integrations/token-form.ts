@@ -5,7 +5,8 @@
 import { hash, randomBytes } from 'node:crypto'
 
 export const TOKEN_PREFIX = 'hpt_'
-const TOKEN_FORM = new RegExp(`(${TOKEN_PREFIX}[0-9a-f]{56})([0-9a-f]{8})`, 'gi')
+const TOKEN_START = new RegExp(`${TOKEN_PREFIX}[0-9a-f]{56}`, 'i')
+const TOKEN_FORM = new RegExp(`(${TOKEN_START.source})([0-9a-f]{8})`, 'gi')
 
 const checksumOf = (start: string): string => hash('sha256', start).slice(0, 8)
 
@@ -15,8 +16,8 @@ export function createToken(): string {
   return start + checksumOf(start)
 }
 
-/** True even if the checksum is wrong. */
-export const holdsTokenForm = (text: string): boolean => text.search(TOKEN_FORM) >= 0
+/** True even if the checksum is wrong, or a few digits are lost. */
+export const holdsTokenForm = (text: string): boolean => TOKEN_START.test(text)
 
 /** True if the text holds a whole token of any node. */
 export function holdsWholeToken(text: string): boolean {

@@ -64,6 +64,7 @@ describe('a token', () => {
     ['in a second line', (token) => ['Authorization: Bearer own', `Authorization: Bearer ${token}`]],
     ['in another header', (token) => [`X-Api-Key: ${token}`]],
     ['mistyped in another header', (token) => [`X-Api-Key: ${token.slice(0, -1)}${token.endsWith('0') ? 1 : 0}`]],
+    ['one digit short in another header', (token) => [`X-Api-Key: ${token.slice(0, 9)}${token.slice(10)}`]],
     ['in a cookie too', (token) => [`Authorization: Bearer ${token}`, `Cookie: token=${token}`]],
     ['in the query', () => []]
   ])('is refused on every path if it is %s', async (_, linesOf) => {
