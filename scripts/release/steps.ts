@@ -142,7 +142,7 @@ export const STEPS: Step[] = [
   },
   {
     name: 'verdicts',
-    minutes: 3,
+    minutes: 4,
     isOneCore: true,
     command: `HP_BUILT=1 HP_LONG=1 HP_SEEDS=200 vitest run --maxWorkers=1 ${VERDICTS.join(' ')}`,
     uses: TESTS,
