@@ -42,6 +42,8 @@ export class SimNetwork {
   readonly peerId: string
   isOpen = true
   #isJoined = false
+  #startedMs = 0
+  readonly #lostMs = new Map<PublicKey, number>()
   readonly #hub: Hub
   readonly #options: NetworkOptions
   readonly #makeError: (code: RequestError['code'], message: string) => Error
@@ -79,6 +81,7 @@ export class SimNetwork {
 
   /** From now on it meets the others. */
   async start(): Promise<void> {
+    this.#startedMs = this.#hub.clock.nowMs
     if (!this.process.isAlive) return
     if (!this.isOpen) return
     this.#isJoined = true
@@ -259,6 +262,15 @@ export class SimNetwork {
     return { state: 'public', relays: [] }
   }
 
+  relayUses(): never[] {
+    return []
+  }
+
+  sinceLossMs(validator?: PublicKey): number {
+    const losses = validator === undefined ? this.#lostMs.values() : [this.#lostMs.get(validator) ?? this.#startedMs]
+    return this.#hub.clock.nowMs - Math.max(this.#startedMs, ...losses)
+  }
+
   addresses(): string[] {
     return []
   }
@@ -325,6 +337,7 @@ export class SimNetwork {
   lose(other: SimNetwork): void {
     if (!this.isConnected(other)) return
     this.#peers.delete(other.publicKey)
+    this.#lostMs.set(other.publicKey, this.#hub.clock.nowMs)
     for (const exchange of this.#exchanges.get(other) ?? []) exchange.cut()
     this.#exchanges.delete(other)
     this.#emit('peer:disconnect', { publicKey: other.publicKey, reason: 'gone' })
