@@ -1,5 +1,6 @@
 import { PREVIOUS_RELEASE } from '../../test/helpers/old-release.js'
 import type { Need, Step } from './runner.js'
+import { dealOtherFiles, SERIAL_PARTS, sourcesOfTests, TEST_FILES } from './test-files.js'
 
 /** What is built and shipped. A change here voids every result. */
 export const PRODUCT = [
@@ -24,8 +25,6 @@ const COMMITTED: Need = { what: 'all changes committed', probe: 'git diff --quie
 const PYTHON = program('python3')
 const MICROMAMBA = program('micromamba')
 
-const TESTS = ['test', 'vitest.config.ts']
-
 /** These draw scenes, and compare what happens with what was predicted. CI gives them only a few seeds. */
 const VERDICTS = [
   'test/integration/operator/admin-api/dry-run-oracle.test.ts',
@@ -33,6 +32,8 @@ const VERDICTS = [
   'test/unit/governance/deploy/history.test.ts',
   'test/unit/users/webhooks/replies.test.ts'
 ]
+
+const SQLITE_TESTS = TEST_FILES.filter((file) => /^test\/libraries\/(sqlite-|editions)/.test(file))
 
 /** The prefix is below /tmp, because the user nobody must be able to read it. */
 const onNode = (version: string, command: string): string =>
@@ -58,30 +59,55 @@ const simulator = (name: string, minutes: number, command: string): Step => ({
   uses: ['test/sim', 'scripts/sim']
 })
 
+const LONG_NEEDS = [
+  ROOT,
+  SANDBOX,
+  HISTORY,
+  PYTHON,
+  MICROMAMBA,
+  ...['nft', 'miniupnpd', 'jq', 'javac', 'debootstrap', 'systemd-nspawn', 'buildah', 'podman'].map(program)
+]
+
+interface Workers {
+  /** Vitest's flag for this does not reach its projects. */
+  count: number
+  /** Steps beside each other must not share ports. The tests of release 0.6 always take those after share 0. */
+  firstPortShare: number
+}
+
+function longTests(name: string, minutes: number, files: string[], { count, firstPortShare }: Workers): Step {
+  const workers = `VITEST_MAX_WORKERS=${count} HP_FIRST_PORT_SHARE=${firstPortShare}`
+  const settings = `HP_BUILT=1 HP_TIER=long HP_FAIL_ON_SKIP=1 HP_TIMES="$RESULTS/long-${name}.times"`
+  return {
+    name: `long-${name}`,
+    minutes,
+    isOneCore: files !== SERIAL_PARTS.alone,
+    command: `${settings} ${workers} vitest run ${files.join(' ')}`,
+    uses: [...sourcesOfTests(files), 'scripts', ':!scripts/release', 'examples/gallery'],
+    needs: LONG_NEEDS,
+    // Vitest says nothing of a named file that it does not find.
+    mustPrint: new RegExp(`Test Files .*\\(${files.length}\\)`)
+  }
+}
+
 /** In the order of the run. Those of one core stand together, the longest first, so that no core waits at their end. */
 export const STEPS: Step[] = [
   {
     name: 'ci',
     minutes: 20,
     command: '.ci/run',
-    uses: [...TESTS, 'scripts', '.ci', 'examples/gallery'],
+    uses: ['test', 'vitest.config.ts', 'scripts', '.ci', 'examples/gallery'],
     needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA],
     mustNotPrint: /^.*: NOT checked.*|^Missing: .*/m
   },
-  {
-    name: 'long-tests',
-    minutes: 60,
-    command: 'npm run test:long',
-    uses: [...TESTS, 'scripts', 'examples/gallery'],
-    needs: [
-      ROOT,
-      SANDBOX,
-      HISTORY,
-      PYTHON,
-      MICROMAMBA,
-      ...['nft', 'miniupnpd', 'jq', 'javac', 'debootstrap', 'systemd-nspawn', 'buildah', 'podman'].map(program)
-    ]
-  },
+  longTests('alone', 6, SERIAL_PARTS.alone, { count: 1, firstPortShare: 0 }),
+  longTests('load', 20, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
+  longTests('libraries', 18, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
+  longTests('releases', 15, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
+  longTests('containers', 15, SERIAL_PARTS.containers, { count: 1, firstPortShare: 3 }),
+  ...dealOtherFiles(4).map((files, part) =>
+    longTests(`${part + 1}`, 14, files, { count: 3, firstPortShare: 4 + 3 * part })
+  ),
   ...['node-state', 'python-db', 'web-server', 'web-site'].map(histories),
   simulator('whole-nodes', 6, 'tsx scripts/sim/seeds.ts --whole --seed 10001 --count 500'),
   {
@@ -144,8 +170,8 @@ export const STEPS: Step[] = [
     name: 'verdicts',
     minutes: 4,
     isOneCore: true,
-    command: `HP_BUILT=1 HP_LONG=1 HP_SEEDS=200 vitest run --maxWorkers=1 ${VERDICTS.join(' ')}`,
-    uses: TESTS,
+    command: `HP_BUILT=1 HP_LONG=1 HP_SEEDS=200 vitest run ${VERDICTS.join(' ')}`,
+    uses: sourcesOfTests(VERDICTS),
     needs: [PYTHON]
   },
   simulator('core', 3, 'tsx scripts/sim/seeds.ts --seed 10001 --count 1400'),
@@ -153,8 +179,8 @@ export const STEPS: Step[] = [
   {
     name: 'newest-node',
     minutes: 6,
-    command: onNode('24', 'tsx scripts/check-install.ts\n  HP_BUILT=1 vitest run test/libraries/{sqlite-,editions}'),
-    uses: ['scripts/check-install.ts', ...TESTS],
+    command: onNode('24', `tsx scripts/check-install.ts\n  HP_BUILT=1 vitest run ${SQLITE_TESTS.join(' ')}`),
+    uses: ['scripts/check-install.ts', ...sourcesOfTests(SQLITE_TESTS)],
     needs: [MICROMAMBA, COMMITTED]
   }
 ]

@@ -5,7 +5,9 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { Runner, type Step } from '../../scripts/release/runner.js'
 import { STEPS } from '../../scripts/release/steps.js'
+import { TEST_FILES } from '../../scripts/release/test-files.js'
 import { needs } from '../helpers/needs.js'
+import { PORT_SHARES } from '../helpers/port-shares.js'
 import { writeTree } from '../helpers/trees.js'
 import { waitUntil } from '../helpers/wait.js'
 
@@ -116,6 +118,31 @@ describe('the list', () => {
           expect(source, `${script} --${flag}`).toMatch(new RegExp(`\\b${flag}'?: \\{ type:`))
       }
     }
+  })
+
+  it('runs each file of the long tier once', () => {
+    const run = STEPS.flatMap(({ command }) => command.match(/\btest\/long\/\S+/g) ?? [])
+    expect(run.sort()).toEqual(TEST_FILES.filter((file) => file.startsWith('test/long/')))
+    expect(run.length).toBeGreaterThan(100)
+  })
+
+  it('repeats, after the change of a test file, the steps that run it', () => {
+    const usersOf = (file: string) =>
+      STEPS.filter(({ uses = [] }) => uses.includes('test') && !uses.includes(`:!${file}`)).map(({ name }) => name)
+    expect(usersOf('test/long/absence.test.ts')).toEqual(['ci', 'long-load'])
+    expect(usersOf('test/process/rolling-update.test.ts')).toEqual(['ci', 'long-releases'])
+    expect(usersOf('test/unit/links.test.ts')).toEqual(['ci'])
+    expect(usersOf('test/helpers/cluster.ts')).toEqual(expect.arrayContaining(['long-1', 'long-alone', 'verdicts']))
+  })
+
+  it('gives each worker of the long tier its own ports', () => {
+    const shares = STEPS.filter(({ name, isOneCore }) => isOneCore && name.startsWith('long-')).flatMap(
+      ({ command }) => {
+        const [, count, first] = /WORKERS=(\d+) HP_FIRST_PORT_SHARE=(\d+)/.exec(command) ?? []
+        return Array.from({ length: Number(count) }, (_, worker) => (Number(first) + worker + 1) % PORT_SHARES)
+      }
+    )
+    expect(shares).toEqual([...new Set(shares)])
   })
 
   it('is the one of docs/development/releasing.md', () => {

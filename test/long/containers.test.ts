@@ -1,9 +1,9 @@
 /** Runs the files of cfg/container and cfg/kubernetes, with the image that buildah builds from this checkout. */
 import { beforeAll, describe } from 'vitest'
-import { testCompose } from '../containers/compose.js'
-import { NEEDS_ENGINE } from '../containers/engine.js'
-import { buildImage } from '../containers/image.js'
-import { testKubernetes } from '../containers/kubernetes.js'
+import { testCompose } from './containers/compose.js'
+import { NEEDS_ENGINE } from './containers/engine.js'
+import { buildImage } from './containers/image.js'
+import { testKubernetes } from './containers/kubernetes.js'
 
 describe('containers', { ...NEEDS_ENGINE, timeout: 1_200_000 }, () => {
   beforeAll(buildImage, 1_200_000)
