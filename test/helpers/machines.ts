@@ -34,7 +34,10 @@ export async function bootstrap(): Promise<string> {
   const partial = `${tree}.${process.pid}`
   await mkdir(partial, { recursive: true })
   await run('/', 'debootstrap', '--variant=minbase', `--include=${PACKAGES}`, SUITE, partial)
-  await rename(partial, tree)
+  // Another test may have made the tree meanwhile.
+  await rename(partial, tree).catch((error) =>
+    existsSync(tree) ? rm(partial, { recursive: true }) : Promise.reject(error)
+  )
   return tree
 }
 
