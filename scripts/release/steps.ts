@@ -41,6 +41,11 @@ const onNode = (version: string, command: string): string =>
   export PATH="$SCRATCH/node/bin:$PATH"
   ${command}`
 
+/** Packing builds anew, which would take the program away from the step beside this one. */
+const CHECK_INSTALL = `git clone --quiet . "$SCRATCH/checkout"
+  cp -a node_modules "$SCRATCH/checkout"
+  tsx "$SCRATCH/checkout/scripts/check-install.ts"`
+
 /** One seed takes minutes, most of which wait for a node's absence. */
 const histories = (variant: string): Step => ({
   name: `histories-${variant}`,
@@ -83,7 +88,7 @@ function longTests(name: string, minutes: number, files: string[], { count, firs
     minutes,
     isOneCore: files !== SERIAL_PARTS.alone,
     command: `${settings} ${workers} vitest run ${files.join(' ')}`,
-    uses: [...sourcesOfTests(files), 'scripts', ':!scripts/release', 'examples/gallery'],
+    uses: [...sourcesOfTests(files), 'scripts', ':!scripts/release', 'examples/gallery', '.dockerignore', '.npmrc'],
     needs: LONG_NEEDS,
     // Vitest says nothing of a named file that it does not find.
     mustPrint: new RegExp(`Test Files .*\\(${files.length}\\)`)
@@ -109,6 +114,14 @@ export const STEPS: Step[] = [
     longTests(`${part + 1}`, 14, files, { count: 3, firstPortShare: 4 + 3 * part })
   ),
   ...['node-state', 'python-db', 'web-server', 'web-site'].map(histories),
+  {
+    name: 'newest-node',
+    minutes: 6,
+    isOneCore: true,
+    command: onNode('24', `${CHECK_INSTALL}\n  HP_BUILT=1 vitest run ${SQLITE_TESTS.join(' ')}`),
+    uses: ['scripts/check-install.ts', ...sourcesOfTests(SQLITE_TESTS)],
+    needs: [MICROMAMBA, COMMITTED]
+  },
   simulator('whole-nodes', 6, 'tsx scripts/sim/seeds.ts --whole --seed 10001 --count 500'),
   {
     name: 'differential',
@@ -154,7 +167,7 @@ export const STEPS: Step[] = [
     name: 'oldest-node',
     minutes: 4,
     isOneCore: true,
-    command: onNode('20.19', 'tsx scripts/check-install.ts'),
+    command: onNode('20.19', CHECK_INSTALL),
     uses: ['scripts/check-install.ts'],
     needs: [MICROMAMBA, COMMITTED]
   },
@@ -170,17 +183,10 @@ export const STEPS: Step[] = [
     name: 'verdicts',
     minutes: 4,
     isOneCore: true,
-    command: `HP_BUILT=1 HP_LONG=1 HP_SEEDS=200 vitest run ${VERDICTS.join(' ')}`,
+    command: `HP_BUILT=1 HP_TIER=quick,ci HP_FAIL_ON_SKIP=1 HP_LONG=1 HP_SEEDS=200 vitest run ${VERDICTS.join(' ')}`,
     uses: sourcesOfTests(VERDICTS),
     needs: [PYTHON]
   },
   simulator('core', 3, 'tsx scripts/sim/seeds.ts --seed 10001 --count 1400'),
-  simulator('search', 2, 'tsx scripts/sim/search.ts --games 1000'),
-  {
-    name: 'newest-node',
-    minutes: 6,
-    command: onNode('24', `tsx scripts/check-install.ts\n  HP_BUILT=1 vitest run ${SQLITE_TESTS.join(' ')}`),
-    uses: ['scripts/check-install.ts', ...sourcesOfTests(SQLITE_TESTS)],
-    needs: [MICROMAMBA, COMMITTED]
-  }
+  simulator('search', 2, 'tsx scripts/sim/search.ts --games 1000')
 ]

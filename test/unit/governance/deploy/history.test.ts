@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { traceRollbacks } from '../../../../src/governance/deploy/history.js'
 import type { Deployment } from '../../../../src/operator/admin-api/index.js'
+import { IS_LONG } from '../../../helpers/long.js'
 
 const historyOf = (hashes: string[]): Deployment[] =>
   hashes.filter((hash, index) => hash !== hashes[index - 1]).map((hash, seq) => ({ hash, seq }))
@@ -30,6 +31,7 @@ it('going back as advised never returns to a program that was left, and ends at 
         before = next.before
       }
       expect(hashes.at(-1)).toBe('o')
-    })
+    }),
+    { numRuns: IS_LONG ? 20_000 : 100 }
   )
 })
