@@ -44,7 +44,7 @@ const onNode = (version: string, command: string): string =>
 /** Packing builds anew, which would take the program away from the step beside this one. */
 const CHECK_INSTALL = `git clone --quiet . "$SCRATCH/checkout"
   cp -a node_modules "$SCRATCH/checkout"
-  tsx "$SCRATCH/checkout/scripts/check-install.ts"`
+  (cd "$SCRATCH/checkout" && tsx scripts/check-install.ts)`
 
 /** One seed takes minutes, most of which wait for a node's absence. */
 const histories = (variant: string): Step => ({

@@ -111,7 +111,7 @@ describe('the list', () => {
   it('names files that exist, and flags that their scripts take', () => {
     for (const { command } of STEPS) {
       for (const path of command.match(/\b(?:test|scripts)\/\S+\.ts\b/g) ?? []) read(path)
-      for (const [, script = '', words = ''] of command.matchAll(/tsx (\S+)(.*)/g)) {
+      for (const [, script = '', words = ''] of command.matchAll(/tsx (\S+\.ts)(.*)/g)) {
         const source = read(script)
         const flags = source.includes('allowNegative: true') ? words.replaceAll('--no-', '--') : words
         for (const flag of flags.match(/(?<=--)[\w-]+/g) ?? [])
