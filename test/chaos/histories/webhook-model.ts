@@ -22,6 +22,8 @@ export interface Delivery {
 /** The webhook has stopped for this reason, and its operator has let it begin again with a ledger. */
 export interface Resumption {
   stop: string
+  /** The last ledger that it had finished, by its own word. */
+  after: number
   from: number
 }
 
@@ -116,7 +118,8 @@ function checkSteps(history: WebhookHistory, hook: HookHistory, seqs: Map<number
   return accepted
 }
 
-function checkReplies({ replies, due }: WebhookHistory, hook: HookHistory, accepted: Delivery[], find: Find): void {
+function checkReplies(history: WebhookHistory, hook: HookHistory, accepted: Delivery[], find: Find): void {
+  const { replies, due } = history
   const replied = new Set<number>()
   for (const { id, topic, value, body } of replies.filter(({ key }) => key === hook.key)) {
     if (replied.has(value)) find('replied twice', `has a second reply to ${id}, of position ${value}`)
@@ -125,8 +128,13 @@ function checkReplies({ replies, due }: WebhookHistory, hook: HookHistory, accep
     if (source?.id !== id || source.topic !== topic || source.position !== value)
       find('wrong reply', `has replied "${body}" to ${id}, which the receiver has not`)
   }
-  for (const position of new Set(accepted.map((delivery) => delivery.position))) {
-    if (position < due && !replied.has(position)) find('lost reply', `has no reply for the position ${position}`)
+  // A webhook may stop between a response and its reply. That event is then a part of the gap that `status` reports.
+  const steps = [...keptSteps(history, hook.name), ...hook.steps]
+  const isGivenUp = (seq: number) =>
+    steps.some((step) => !isDelivery(step) && step.stop !== 'forked' && step.after < seq && seq < step.from)
+  for (const [position, seq] of new Map(accepted.map(({ position, seq }) => [position, seq]))) {
+    if (position < due && !replied.has(position) && !isGivenUp(seq))
+      find('lost reply', `has no reply for the position ${position}`)
   }
 }
 

@@ -110,7 +110,7 @@ export class Webhooks {
       const { lastError, resumeFrom: from } = status
       if (from === null) throw new Error(`the webhook ${name} has stopped, and names no ledger: ${lastError?.reason}`)
       this.timeline.tell(`webhook ${name}: stopped after ledger ${status.seq} (${lastError?.code}), resumes at ${from}`)
-      steps.push({ stop: lastError?.code ?? '', from })
+      steps.push({ stop: lastError?.code ?? '', after: status.seq, from })
       await this.operators.command('integration', 'resume', node.dir, name, '--from', String(from))
     }
     return least

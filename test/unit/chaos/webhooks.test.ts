@@ -4,6 +4,7 @@ import {
   checkWebhooks,
   type Delivery,
   type HookHistory,
+  type Resumption,
   type WebhookHistory
 } from '../../chaos/histories/webhook-model.js'
 
@@ -32,8 +33,8 @@ function historyOf(...lists: HookHistory['steps'][]): WebhookHistory {
 
 it.each<[string, HookHistory['steps'], Rule[]]>([
   ['repeats what has failed, and a part after a restart', [a, failed(1), b, b, c, again(1), again(2)], []],
-  ['goes on after a gap that it has told of', [a, { stop: 'pruned', from: 12 }, c], []],
-  ['leaves out more than that gap', [{ stop: 'pruned', from: 11 }, c], ['lost event']],
+  ['goes on after a gap that it has told of', [a, { stop: 'pruned', after: 10, from: 12 }, c], []],
+  ['leaves out more than that gap', [{ stop: 'pruned', after: 9, from: 11 }, c], ['lost event']],
   ['skips an event', [a, c], ['lost event']],
   ['goes on after a failure', [a, failed(1), c], ['lost event']],
   ['lacks the last event', [a, b, failed(2)], ['lost event']],
@@ -41,7 +42,7 @@ it.each<[string, HookHistory['steps'], Rule[]]>([
   ['sends the event of a refused write', [a, sent(1, { topic: 'write/x', id: 'evt_x' }), b, c], ['wrong event']],
   ['signs wrongly', [a, b, sent(2, { isSigned: false })], ['wrong event']],
   ['has an id of its own', [a, b, sent(2, { id: 'evt_other' })], ['event id']],
-  ['sees a fork without a restore', [a, b, { stop: 'forked', from: 12 }, c], ['stuck webhook']]
+  ['sees a fork without a restore', [a, b, { stop: 'forked', after: 11, from: 12 }, c], ['stuck webhook']]
 ])('a webhook that %s breaks the expected rules', (_, steps, rules) => {
   expect(rulesOf(historyOf(steps, [a, b, c]))).toEqual(rules)
 })
@@ -55,6 +56,15 @@ it.each<[string, Delivery[], Rule[]]>([
   const steps = [failed(0), a, sent(0, { body: 'again' }), sent(8)]
   const hooks = [{ name: 'hook', key: 'key0', replies: true, steps }]
   expect(rulesOf({ hooks, replies: replied.map(replyTo), order: ORDER, due: 9 })).toEqual(rules)
+})
+
+it.each<[string, Resumption, Rule[]]>([
+  ['within a reported gap', { stop: 'pruned', after: 9, from: 11 }, []],
+  ['that it has called finished', { stop: 'pruned', after: 10, from: 12 }, ['lost reply']],
+  ['after that gap', { stop: 'pruned', after: 8, from: 10 }, ['lost reply']]
+])('a webhook that has not replied to an event %s breaks the expected rules', (_, resumption, rules) => {
+  const hooks = [{ name: 'hook', key: 'key0', replies: true, steps: [a, resumption, sent(8)] }]
+  expect(rulesOf({ hooks, replies: [replyTo(sent(8))], order: ORDER, due: 9 })).toEqual(rules)
 })
 
 it.each<[string, Delivery[], Rule[]]>([
