@@ -95,24 +95,8 @@ function longTests(name: string, minutes: number, files: string[], { count, firs
   }
 }
 
-/** In the order of the run. Those of one core stand together, the longest first, so that no core waits at their end. */
+/** In the order of the run. The later a step stands, the more changes void it. Those of one core stand together. */
 export const STEPS: Step[] = [
-  {
-    name: 'ci',
-    minutes: 20,
-    command: '.ci/run',
-    uses: ['test', 'vitest.config.ts', 'scripts', '.ci', 'examples/gallery'],
-    needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA],
-    mustNotPrint: /^.*: NOT checked.*|^Missing: .*/m
-  },
-  longTests('alone', 6, SERIAL_PARTS.alone, { count: 1, firstPortShare: 0 }),
-  longTests('load', 20, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
-  longTests('libraries', 18, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
-  longTests('releases', 15, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
-  longTests('containers', 15, SERIAL_PARTS.containers, { count: 1, firstPortShare: 3 }),
-  ...dealOtherFiles(4).map((files, part) =>
-    longTests(`${part + 1}`, 14, files, { count: 3, firstPortShare: 4 + 3 * part })
-  ),
   ...['node-state', 'python-db', 'web-server', 'web-site'].map(histories),
   {
     name: 'newest-node',
@@ -188,5 +172,21 @@ export const STEPS: Step[] = [
     needs: [PYTHON]
   },
   simulator('core', 3, 'tsx scripts/sim/seeds.ts --seed 10001 --count 1400'),
-  simulator('search', 2, 'tsx scripts/sim/search.ts --games 1000')
+  simulator('search', 2, 'tsx scripts/sim/search.ts --games 1000'),
+  longTests('load', 20, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
+  longTests('libraries', 18, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
+  longTests('releases', 15, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
+  longTests('containers', 15, SERIAL_PARTS.containers, { count: 1, firstPortShare: 3 }),
+  ...dealOtherFiles(4).map((files, part) =>
+    longTests(`${part + 1}`, 14, files, { count: 3, firstPortShare: 4 + 3 * part })
+  ),
+  longTests('alone', 6, SERIAL_PARTS.alone, { count: 1, firstPortShare: 0 }),
+  {
+    name: 'ci',
+    minutes: 20,
+    command: '.ci/run',
+    uses: ['test', 'vitest.config.ts', 'scripts', '.ci', 'examples/gallery'],
+    needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA],
+    mustNotPrint: /^.*: NOT checked.*|^Missing: .*/m
+  }
 ]
