@@ -18,6 +18,7 @@ export const PRODUCT = [
 ]
 
 const program = (name: string): Need => ({ what: name, probe: `command -v ${name}` })
+const file = (what: string, path: string): Need => ({ what, probe: `[ -e ${path} ]` })
 const ROOT: Need = { what: 'root', probe: '[ "$(id -u)" = 0 ]' }
 const SANDBOX: Need = { what: 'a working bubblewrap', probe: 'bwrap --unshare-all --ro-bind / / true' }
 const HISTORY: Need = { what: 'the git history', probe: `git cat-file -e ${PREVIOUS_RELEASE.commit}` }
@@ -33,7 +34,7 @@ const VERDICTS = [
   'test/unit/users/webhooks/replies.test.ts'
 ]
 
-const SQLITE_TESTS = TEST_FILES.filter((file) => /^test\/libraries\/(sqlite-|editions)/.test(file))
+const SQLITE_TESTS = TEST_FILES.filter((path) => /^test\/libraries\/(sqlite-|editions)/.test(path))
 
 /** The prefix is below /tmp, because the user nobody must be able to read it. */
 const onNode = (version: string, command: string): string =>
@@ -70,7 +71,10 @@ const LONG_NEEDS = [
   HISTORY,
   PYTHON,
   MICROMAMBA,
-  ...['nft', 'miniupnpd', 'jq', 'javac', 'debootstrap', 'systemd-nspawn', 'buildah', 'podman'].map(program)
+  ...['nft', 'miniupnpd', 'jq', 'javac', 'g++', 'qemu-aarch64', 'debootstrap', 'systemd-nspawn'].map(program),
+  ...['buildah', 'podman', 'runc', 'iptables'].map(program),
+  file('aardvark-dns', '/usr/lib/podman/aardvark-dns'),
+  file('libstdc++6-arm64-cross', '/usr/aarch64-linux-gnu/lib/libstdc++.so.6')
 ]
 
 interface Workers {
