@@ -48,7 +48,7 @@ const runner = new Runner({ root, product: PRODUCT, cache: resolve(values.cache)
 const hasPassed = (step: Step) => runner.resultOf(step)?.status === 'passed'
 
 const due = chosen.filter((step) => values.again || !hasPassed(step))
-// Said first, so that nobody learns of a missing program after two hours.
+// Said first, so that nobody learns of a missing program hours later.
 for (const step of due) {
   const lacks = runner.lacksOf(step)
   if (lacks.length > 0) say(`${step.name} cannot run here: it needs ${lacks.join(', ')}`)

@@ -50,7 +50,7 @@ const CHECK_INSTALL = `git clone --quiet . "$SCRATCH/checkout"
 /** One seed takes minutes, most of which wait for a node's absence. */
 const histories = (variant: string): Step => ({
   name: `histories-${variant}`,
-  minutes: 8,
+  minutes: 12,
   isOneCore: true,
   command: `tsx scripts/histories.ts --minutes 0 --variants ${variant}`,
   uses: ['scripts/histories.ts', 'test/chaos'],
@@ -104,13 +104,13 @@ export const STEPS: Step[] = [
   ...['node-state', 'python-db', 'web-server', 'web-site'].map(histories),
   {
     name: 'newest-node',
-    minutes: 6,
+    minutes: 4,
     isOneCore: true,
     command: onNode('24', `${CHECK_INSTALL}\n  HP_BUILT=1 vitest run ${SQLITE_TESTS.join(' ')}`),
     uses: ['scripts/check-install.ts', ...sourcesOfTests(SQLITE_TESTS)],
     needs: [MICROMAMBA, COMMITTED]
   },
-  simulator('whole-nodes', 6, 'tsx scripts/sim/seeds.ts --whole --seed 10001 --count 500'),
+  simulator('whole-nodes', 7, 'tsx scripts/sim/seeds.ts --whole --seed 10001 --count 500'),
   {
     name: 'differential',
     minutes: 5,
@@ -121,7 +121,7 @@ export const STEPS: Step[] = [
   },
   {
     name: 'fuzz',
-    minutes: 5,
+    minutes: 11,
     isOneCore: true,
     // In so short a time, looking at coverage would leave a target only a few hundred inputs.
     command: 'tsx scripts/fuzz.ts --seed "$RANDOM" --no-coverage --seconds 1',
@@ -129,7 +129,7 @@ export const STEPS: Step[] = [
   },
   {
     name: 'fuzz-ports',
-    minutes: 4,
+    minutes: 5,
     isOneCore: true,
     command: 'tsx scripts/fuzz-ports.ts --seed "$RANDOM" --minutes 3',
     uses: ['scripts/fuzz-ports.ts', 'test/fuzz/ports']
@@ -145,7 +145,7 @@ export const STEPS: Step[] = [
   },
   {
     name: 'topologies',
-    minutes: 4,
+    minutes: 6,
     isOneCore: true,
     command: 'tsx scripts/nat-lab/main.ts --seed 2 --seeds 2',
     uses: ['scripts/nat-lab'],
@@ -153,7 +153,7 @@ export const STEPS: Step[] = [
   },
   {
     name: 'oldest-node',
-    minutes: 4,
+    minutes: 3,
     isOneCore: true,
     command: onNode('20.19', CHECK_INSTALL),
     uses: ['scripts/check-install.ts'],
@@ -161,7 +161,7 @@ export const STEPS: Step[] = [
   },
   {
     name: 'drawn-servers',
-    minutes: 3,
+    minutes: 5,
     isOneCore: true,
     command: 'tsx scripts/oracle.ts --seed "$RANDOM" --seeds 60',
     uses: ['scripts/oracle.ts', 'test/differential'],
@@ -169,20 +169,20 @@ export const STEPS: Step[] = [
   },
   {
     name: 'verdicts',
-    minutes: 4,
+    minutes: 5,
     isOneCore: true,
     command: `HP_BUILT=1 HP_TIER=quick,ci HP_FAIL_ON_SKIP=1 HP_LONG=1 HP_SEEDS=200 vitest run ${VERDICTS.join(' ')}`,
     uses: sourcesOfTests(VERDICTS),
     needs: [PYTHON]
   },
-  simulator('core', 3, 'tsx scripts/sim/seeds.ts --seed 10001 --count 1400'),
-  simulator('search', 2, 'tsx scripts/sim/search.ts --games 1000'),
-  longTests('load', 20, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
-  longTests('libraries', 18, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
-  longTests('releases', 15, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
-  longTests('containers', 15, SERIAL_PARTS.containers, { count: 1, firstPortShare: 3 }),
+  simulator('core', 2, 'tsx scripts/sim/seeds.ts --seed 10001 --count 1400'),
+  simulator('search', 1, 'tsx scripts/sim/search.ts --games 1000'),
+  longTests('load', 16, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
+  longTests('libraries', 26, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
+  longTests('releases', 19, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
+  longTests('containers', 14, SERIAL_PARTS.containers, { count: 1, firstPortShare: 3 }),
   ...dealOtherFiles(4).map((files, part) =>
-    longTests(`${part + 1}`, 14, files, { count: 3, firstPortShare: 4 + 3 * part })
+    longTests(`${part + 1}`, 18, files, { count: 3, firstPortShare: 4 + 3 * part })
   ),
   longTests('alone', 6, SERIAL_PARTS.alone, { count: 1, firstPortShare: 0 }),
   {
