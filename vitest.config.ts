@@ -3,6 +3,7 @@ import { availableParallelism, tmpdir } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { builtSources } from './test/helpers/built-sources.js'
 import { CpuReporter } from './test/helpers/cpu-report.js'
+import { PassReporter } from './test/helpers/pass-report.js'
 import { PORT_SHARES } from './test/helpers/port-shares.js'
 import { patternOf, readSkipped, SkipReporter } from './test/helpers/skip-report.js'
 import { SlowestFirst } from './test/helpers/slowest-first.js'
@@ -83,7 +84,7 @@ const units = {
 const realNodes = { ...units, testTimeout: 240_000, hookTimeout: 90_000 }
 const long = { ...realNodes, env: { HP_LONG: '1' } }
 
-const { HP_FAIL_ON_SKIP, HP_TIMES } = process.env
+const { HP_FAIL_ON_SKIP, HP_PASSED, HP_TIMES } = process.env
 const skips = { filesLeftOut: allFiles.length - files.length, failsOnSkip: HP_FAIL_ON_SKIP !== undefined, chosen }
 
 export default defineConfig({
@@ -92,7 +93,8 @@ export default defineConfig({
     reporters: [
       'default',
       ...(tiers === undefined ? [] : [new SkipReporter(skips)]),
-      ...(HP_TIMES === undefined ? [] : [new CpuReporter(HP_TIMES)])
+      ...(HP_TIMES === undefined ? [] : [new CpuReporter(HP_TIMES)]),
+      ...(HP_PASSED === undefined ? [] : [new PassReporter(HP_PASSED)])
     ],
     ...(chosen === undefined ? {} : { testNamePattern: chosen, passWithNoTests: true }),
     projects: [

@@ -36,7 +36,11 @@ function findSteps(word: string): Step[] {
 const named = positionals.flatMap(findSteps)
 const chosen = STEPS.filter((step) => named.length === 0 || named.includes(step))
 if (values.commands) {
-  for (const { name, command } of chosen) console.log(`${name}\n  ${command}`)
+  for (const { name, command, files = {} } of chosen) {
+    console.log(
+      `${name}\n  ${command.replace('HP_PASSED="$PASSED" ', '').replace('$FILES', Object.keys(files).join(' '))}`
+    )
+  }
   process.exit(0)
 }
 

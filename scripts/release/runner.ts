@@ -6,6 +6,7 @@
  * - A result counts only for the product, the step's own files and the command that it ran with. These are hashed before
  *   the build and after the step, so an edit meanwhile voids it too.
  * - A step keeps its seed until it passes, also across edits. Otherwise a rerun could hide the bug that the seed has found.
+ * - A step of many test files repeats only those that have not passed on these sources. Its result says so.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
@@ -40,6 +41,11 @@ export interface Step {
   command: string
   /** Pathspecs of the files that make the check. A change there voids this step's result. */
   uses?: string[]
+  /**
+   * Test files that pass or fail on their own, each with the pathspecs that only it uses. `$FILES` names those that are
+   * due, and the command writes those that have passed to the file `$PASSED`, one on each line.
+   */
+  files?: Record<string, string[]>
   /** It needs no build, and `uses` names all of its sources. Other changes of the product leave its result valid. */
   isSelfContained?: boolean
   /** It may run beside another such step. All others run alone. */
@@ -58,6 +64,8 @@ const Result = v.object({
   seed: v.optional(v.number())
 })
 export type Result = v.InferOutput<typeof Result>
+/** For each test file, the key of the sources on which it has passed. */
+const PassedFiles = v.record(v.string(), v.string())
 type StepOutcome = Pick<Result, 'status' | 'why'>
 
 export interface RunnerOptions {
@@ -132,8 +140,53 @@ export class Runner {
     return Number(readFileSync(path, 'utf8'))
   }
 
-  #keyOf({ command, uses = [], isSelfContained }: Step, productHash = this.#hashProduct()): string {
-    return [isSelfContained || productHash, uses.length > 0 && hashSources(this.#options.root, uses), command].join()
+  #keyOf({ command, uses = [], files = {}, isSelfContained }: Step, productHash = this.#hashProduct()): string {
+    const hash = (paths: string[]) => paths.length > 0 && hashSources(this.#options.root, paths)
+    return [isSelfContained || productHash, hash(uses), hash(Object.values(files).flat()), command].join()
+  }
+
+  #keysOfFiles(step: Step): Map<string, string> {
+    const shared = this.#keyOf({ ...step, files: {} }, this.#productHash)
+    const files = Object.entries(step.files ?? {})
+    return new Map(files.map(([file, own]) => [file, `${shared},${hashSources(this.#options.root, own)}`]))
+  }
+
+  /** Leaves only the files that have passed with today's keys. */
+  #readPassedFiles(step: Step, keys: Map<string, string>): Map<string, string> {
+    try {
+      const stored = v.parse(PassedFiles, JSON.parse(readFileSync(this.#pathOf(step, 'files'), 'utf8')))
+      return new Map([...keys].filter(([file, key]) => stored[file] === key))
+    } catch {
+      return new Map()
+    }
+  }
+
+  /** Runs the files that are due, or all if none is. Only the command's report counts as a file's pass. */
+  async #judgeFiles(step: Step, stepKey: string): Promise<StepOutcome> {
+    const keys = this.#keysOfFiles(step)
+    const passed = this.#readPassedFiles(step, keys)
+    if (passed.size === keys.size) passed.clear()
+    const store = () => writeFileSync(this.#pathOf(step, 'files'), JSON.stringify(Object.fromEntries(passed)))
+    store()
+
+    const due = [...keys].filter(([file]) => !passed.has(file))
+    const report = this.#pathOf(step, 'report')
+    writeFileSync(report, '')
+    const outcome = await this.#judge(step, { FILES: due.map(([file]) => file).join(' '), PASSED: report })
+    if (outcome.status === 'interrupted' || stepKey !== this.#keyOf(step)) return outcome
+    const reported = readFileSync(report, 'utf8').split('\n')
+    const left = due.filter(([file]) => !reported.includes(file))
+    // A failure that no file accounts for could belong to any of them.
+    if (outcome.status !== 'passed' && left.length === 0) return outcome
+    for (const [file, key] of due) if (reported.includes(file)) passed.set(file, key)
+    store()
+
+    if (outcome.status === 'cannot run') return outcome
+    if (left.length > 0) return { status: 'failed', why: `${left.length} of ${keys.size} files have not passed` }
+    return {
+      status: 'passed',
+      why: due.length < keys.size ? `after a repeat of ${due.length} of ${keys.size} files` : ''
+    }
   }
 
   #hashProduct(): string {
@@ -146,7 +199,7 @@ export class Runner {
     const [key, startMs] = [this.#keyOf(step, this.#productHash), performance.now()]
     const seed = this.#seedOf(step)
     say(`${step.name}: begins, for about ${step.minutes} min${seed === undefined ? '' : `, with SEED=${seed}`}`)
-    let verdict = await this.#judge(step, seed)
+    let verdict = await (step.files ? this.#judgeFiles(step, key) : this.#judge(step, { SEED: seed?.toString() }))
     if (key !== this.#keyOf(step)) verdict = { status: 'interrupted', why: 'the sources have changed' }
     const result: Result = { key, seed, ...verdict, seconds: Math.round((performance.now() - startMs) / 1000) }
     writeFileSync(this.#pathOf(step, 'json'), JSON.stringify(result))
@@ -154,13 +207,13 @@ export class Runner {
     say(`${step.name}: ${result.status}${result.why && ` (${result.why})`}`)
   }
 
-  async #judge(step: Step, seed?: number): Promise<StepOutcome> {
+  async #judge(step: Step, variables: NodeJS.ProcessEnv): Promise<StepOutcome> {
     const lacks = this.lacksOf(step)
     if (lacks.length > 0) return { status: 'cannot run', why: `needs ${lacks.join(', ')}` }
     if (this.#hashProduct() !== this.#productHash) return { status: 'interrupted', why: 'the sources have changed' }
 
     const hang = AbortSignal.timeout(Math.round(HANG_FACTOR * step.minutes * 60_000))
-    const end = await this.#execute(step, [this.#options.signal, hang], seed)
+    const end = await this.#execute(step, [this.#options.signal, hang], variables)
     // Some commands exit with 0 after a signal.
     if (this.#options.signal.aborted) return { status: 'interrupted', why: '' }
     if (hang.aborted) return { status: 'failed', why: `stopped after ${HANG_FACTOR} times its planned time` }
@@ -174,7 +227,7 @@ export class Runner {
   }
 
   /** Returns the command's exit code, or the signal that has ended it. */
-  async #execute(step: Step, stops: AbortSignal[], seed?: number): Promise<number | string> {
+  async #execute(step: Step, stops: AbortSignal[], variables: NodeJS.ProcessEnv): Promise<number | string> {
     if (stops.some(({ aborted }) => aborted)) return 'not started'
     const { root } = this.#options
     // Root's own TMPDIR may be closed to other users.
@@ -182,7 +235,7 @@ export class Runner {
     chmodSync(scratch, 0o755)
     const log = openSync(this.#pathOf(step, 'log'), 'w')
     const PATH = [join(root, 'node_modules/.bin'), process.env.PATH].join(delimiter)
-    const env = { ...process.env, PATH, SCRATCH: scratch, RESULTS: this.dir, SEED: seed?.toString() }
+    const env = { ...process.env, PATH, SCRATCH: scratch, RESULTS: this.dir, ...variables }
     // The trap makes bash wait for its command after a signal. The process group lets that signal reach all nodes.
     const script = `trap 'exit 143' TERM\n${step.command}`
     const child = spawn('bash', ['-eo', 'pipefail', '-c', script], {

@@ -4,7 +4,7 @@ import { OLD_RELEASES, PREVIOUS_RELEASE } from '../../test/helpers/old-release.j
 import { tierOf } from '../../test/helpers/tiers.js'
 import type { Need, Step } from './runner.js'
 import { withImports } from './sources.js'
-import { dealOtherFiles, SERIAL_PARTS, sourcesOfTests, TEST_FILES } from './test-files.js'
+import { dealOtherFiles, SERIAL_PARTS, sourcesOfTests, TEST_FILES, withImported } from './test-files.js'
 
 /** What is built and shipped. A change here voids every result. */
 export const PRODUCT = [
@@ -121,11 +121,10 @@ function longTests(name: string, minutes: number, files: string[], { count, firs
     name: `long-${name}`,
     minutes,
     isOneCore: files !== SERIAL_PARTS.alone,
-    command: `${settings} ${workers} vitest run ${files.join(' ')}`,
-    uses: [...sourcesOfTests(files), 'scripts', ':!scripts/release', 'examples/gallery', '.dockerignore', '.npmrc'],
-    needs: LONG_NEEDS,
-    // Vitest says nothing of a named file that it does not find.
-    mustPrint: new RegExp(`Test Files .*\\(${files.length}\\)`)
+    command: `${settings} ${workers} HP_PASSED="$PASSED" vitest run $FILES`,
+    uses: [...sourcesOfTests([]), 'scripts', ':!scripts/release', 'examples/gallery', '.dockerignore', '.npmrc'],
+    files: Object.fromEntries(files.map((file) => [file, withImported(file)])),
+    needs: LONG_NEEDS
   }
 }
 

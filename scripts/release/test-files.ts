@@ -30,7 +30,7 @@ export function dealOtherFiles(parts: number): string[][] {
 }
 
 /** A long test may import files of CI, to run them with more seeds. */
-function withImported(file: string): string[] {
+export function withImported(file: string): string[] {
   const imports = readFileSync(new URL(file, ROOT), 'utf8').matchAll(/'(\.[^']*\.test)\.js'/g)
   return [file, ...[...imports].flatMap(([, path]) => withImported(posix.join(file, '..', `${path}.ts`)))]
 }

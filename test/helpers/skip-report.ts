@@ -41,6 +41,9 @@ function describeSkip(test: TestCase): SkippedTest {
   }
 }
 
+export const listSkipped = ({ children }: TestModule): SkippedTest[] =>
+  [...children.allTests('skipped')].map(describeSkip)
+
 /** What a kernel or a file system may lack, and no installation can add. */
 const EXPECTED_REASONS = [
   'a file system without holes',
@@ -71,10 +74,7 @@ export class SkipReporter implements Reporter {
 
   onTestRunEnd(modules: readonly TestModule[]): void {
     const { filesLeftOut, failsOnSkip, chosen } = this.options
-    const tests = modules
-      .flatMap(({ children }) => [...children.allTests('skipped')])
-      .map(describeSkip)
-      .filter(({ name }) => chosen?.test(name) ?? true)
+    const tests = modules.flatMap(listSkipped).filter(({ name }) => chosen?.test(name) ?? true)
     mkdirSync(dirname(PATH), { recursive: true })
     writeFileSync(PATH, JSON.stringify({ summary: summarise(tests, filesLeftOut), tests }))
     const unexpected = failsOnSkip ? findUnexpected(tests) : []

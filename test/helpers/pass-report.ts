@@ -1,0 +1,19 @@
+import { writeFileSync } from 'node:fs'
+import type { Reporter, SerializedError, TestModule } from 'vitest/node'
+import { findUnexpected, listSkipped } from './skip-report.js'
+
+/** Writes the names of the files that have passed whole to `path`, so that the release list repeats only the others. */
+export class PassReporter implements Reporter {
+  constructor(private readonly path: string) {}
+
+  /** A stray error is known only at the end of the run, so no file counts before then. */
+  onTestRunEnd(modules: readonly TestModule[], strayErrors: readonly SerializedError[]): void {
+    const blamed = strayErrors.map((error) => error.VITEST_TEST_PATH)
+    if (!blamed.every((path) => modules.some(({ moduleId }) => moduleId === path))) return
+    const passed = modules.filter(
+      (file) =>
+        file.state() === 'passed' && !blamed.includes(file.moduleId) && findUnexpected(listSkipped(file)).length === 0
+    )
+    writeFileSync(this.path, passed.map(({ relativeModuleId }) => `${relativeModuleId}\n`).join(''))
+  }
+}
