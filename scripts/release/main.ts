@@ -60,6 +60,7 @@ for (const step of due) {
 if (!values.status && due.length > 0) {
   say(`building; the logs go to ${runner.dir}`)
   if (spawnSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'inherit' }).status !== 0) process.exit(1)
+  if (values.again) for (const step of due) runner.forgetFiles(step)
   await runner.run(due)
 }
 

@@ -114,6 +114,11 @@ export class Runner {
     return needs.filter((need) => !isMet(need)).map(({ what }) => what)
   }
 
+  /** Makes the step's next run repeat the files that have passed, too. */
+  forgetFiles(step: Step): void {
+    rmSync(this.#pathOf(step, 'files'), { force: true })
+  }
+
   /** Starts the steps in their order. A failure does not stop the others. */
   async run(steps: readonly Step[]): Promise<void> {
     mkdirSync(this.dir, { recursive: true })

@@ -1,7 +1,8 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { Runner, type Step } from '../../scripts/release/runner.js'
 import { STEPS } from '../../scripts/release/steps.js'
@@ -85,6 +86,39 @@ describe('the runner', needs('git', hasGit()), () => {
     expect(open().resultOf(seeded)?.seed).toBe(later[1])
   })
 
+  it('repeats only the files that have not passed on these sources, and says so', async () => {
+    const { root, open } = makeCheckout()
+    const files = { one: ['test/one'], two: ['test/two'] }
+    const command = `echo $FILES >> runs
+      for file in $FILES; do if grep -q good "test/$file"; then echo "$file" >> "$PASSED"; fi; done`
+    const tests = step('tests', command, { files, uses: ['test/a.ts'] })
+    const runAfter = async (edits: Record<string, string>) => {
+      writeTree(root, edits)
+      await open().run([tests])
+      const { status, why } = open().resultOf(tests) ?? {}
+      return [readFileSync(join(root, 'runs'), 'utf8').trim().split('\n').at(-1), status, why]
+    }
+    const failed = ['failed', '1 of 2 files have not passed']
+    expect(await runAfter({ 'test/one': 'good', 'test/two': 'bad' })).toEqual(['one two', ...failed])
+    expect(await runAfter({})).toEqual(['two', ...failed])
+    expect(await runAfter({ 'test/a.ts': 'a helper' })).toEqual(['one two', ...failed])
+    expect(await runAfter({ 'src/a.ts': 'a fix' })).toEqual(['one two', ...failed])
+    open().forgetFiles(tests)
+    expect(await runAfter({})).toEqual(['one two', ...failed])
+    expect(await runAfter({ 'test/two': 'good' })).toEqual(['two', 'passed', 'after a repeat of 1 of 2 files'])
+    expect(await runAfter({})).toEqual(['one two', 'passed', ''])
+    expect(await runAfter({ 'test/one': 'bad' })).toEqual(['one', ...failed])
+  })
+
+  it('counts no file of a run that failed for another reason', async () => {
+    const { root, open, statusOf } = makeCheckout()
+    const files = { one: ['test/a.ts'], two: ['test/a.ts'] }
+    const tests = step('tests', 'echo $FILES >> runs; printf "%s\\n" $FILES > "$PASSED"; false', { files })
+    await open().run([tests, tests])
+    expect(statusOf(tests)).toBe('failed')
+    expect(readFileSync(join(root, 'runs'), 'utf8')).toBe('one two\none two\n')
+  })
+
   it('counts no step during or before which the sources were edited', async () => {
     const { root, open, statusOf } = makeCheckout()
     const steps = [step('edits', 'echo b > src/a.ts'), step('on-a-stale-build', 'true')]
@@ -129,9 +163,34 @@ describe('the runner', needs('git', hasGit()), () => {
   })
 })
 
+const longFilesOf = ({ command, files = {} }: Step): string[] => [
+  ...Object.keys(files),
+  ...(command.match(/\btest\/long\/\S+/g) ?? [])
+]
+
+describe('the report of passed files', () => {
+  it('names no file with a failure, a skip or a stray error', () => {
+    const root = mkdtempSync(join(tmpdir(), 'hp-release-test-'))
+    onTestFinished(() => rmSync(root, { recursive: true, force: true }))
+    const pathOf = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url))
+    writeTree(root, {
+      'vitest.config.mjs': `import { PassReporter } from ${JSON.stringify(pathOf('test/helpers/pass-report.ts'))}
+        export default { test: { globals: true, reporters: [new PassReporter('passed')] } }`,
+      'good.test.js': "it('a', () => {})",
+      'fails.test.js': "it('a', () => {}); it('b', () => expect(1).toBe(2))",
+      'hook.test.js': "it('a', () => {}); afterAll(() => { throw new Error('hook') })",
+      'skips.test.js': "it('a', () => {}); it.skip('b', () => {})",
+      'stray.test.js': "it('a', () => { Promise.reject(new Error('stray')); return new Promise(setImmediate) })"
+    })
+    spawnSync(process.execPath, [pathOf('node_modules/vitest/vitest.mjs'), 'run'], { cwd: root })
+    expect(readFileSync(join(root, 'passed'), 'utf8')).toBe('good.test.js\n')
+  })
+})
+
 describe('the list', () => {
   it('names files that exist, and flags that their scripts take', () => {
-    for (const { command } of STEPS) {
+    for (const { command, files = {} } of STEPS) {
+      for (const path of Object.keys(files)) read(path)
       for (const path of command.match(/\b(?:test|scripts)\/\S+\.ts\b/g) ?? []) read(path)
       for (const [, script = '', words = ''] of command.matchAll(/tsx (\S+\.ts)(.*)/g)) {
         const source = read(script)
@@ -143,14 +202,17 @@ describe('the list', () => {
   })
 
   it('runs each file of the long tier once', () => {
-    const run = STEPS.flatMap(({ command }) => command.match(/\btest\/long\/\S+/g) ?? [])
+    const run = STEPS.flatMap(longFilesOf)
     expect(run.sort()).toEqual(TEST_FILES.filter((file) => file.startsWith('test/long/')))
     expect(run.length).toBeGreaterThan(100)
   })
 
   it('repeats, after the change of a test file, the steps that run it', () => {
     const usersOf = (file: string) =>
-      STEPS.filter(({ uses = [] }) => uses.includes('test') && !uses.includes(`:!${file}`)).map(({ name }) => name)
+      STEPS.filter(
+        ({ uses = [], files = {} }) =>
+          (uses.includes('test') && !uses.includes(`:!${file}`)) || Object.values(files).flat().includes(file)
+      ).map(({ name }) => name)
     expect(usersOf('test/long/engine/absence.test.ts')).toEqual(['long-load', 'ci'])
     expect(usersOf('test/process/rolling-update.test.ts')).toEqual(['long-releases', 'ci'])
     expect(usersOf('test/unit/links.test.ts')).toEqual(['node-26', 'ci'])
@@ -165,7 +227,7 @@ describe('the list', () => {
 
   it('has a nightly job for each step with files of the long tier', () => {
     const [, jobs = ''] = /step:\s*\[(.*?)\]/s.exec(read('.github/workflows/nightly.yml')) ?? []
-    const steps = STEPS.filter(({ command }) => command.includes('test/long/'))
+    const steps = STEPS.filter((each) => longFilesOf(each).length > 0)
     expect(jobs.match(/[\w-]+/g)).toEqual(steps.map(({ name }) => name))
   })
 
