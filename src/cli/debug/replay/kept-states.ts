@@ -19,6 +19,8 @@ export class KeptStates {
   readonly #copy: DirectoryCopy
   /** Directories by the ledger that ran on them, or by their root. */
   readonly #dirs = new Map<number | Hash, string>()
+  /** Ledgers at which a pass has started. Their states may be known only by their roots. */
+  readonly #started = new Set<number>()
 
   private constructor(source: LedgerSource, copy: DirectoryCopy) {
     this.#source = source
@@ -45,10 +47,12 @@ export class KeptStates {
 
   /** Restores the nearest state at or before ledger `from`, or the oldest of all. Returns its ledger. */
   async start(from: number | undefined, to: number): Promise<number> {
-    const seqs = [this.#source.first, ...[...this.#dirs.keys()].filter((key) => typeof key === 'number')]
+    const seqs = this.#listLedgers()
     const usable = seqs.filter((seq) => seq <= (from ?? to))
     for (const seq of new Set(from === undefined ? usable : [from, ...usable.reverse()])) {
-      if (await this.reach(seq, await this.#source.rootAt(seq))) return seq
+      if (!(await this.reach(seq, await this.#source.rootAt(seq)))) continue
+      this.#started.add(seq)
+      return seq
     }
     const later = seqs.find((seq) => seq > (from ?? to))
     const reach = later === undefined ? '' : `; a replay can start at ledger ${later}`
@@ -60,7 +64,7 @@ export class KeptStates {
 
   /** Restores the nearest state before ledger `seq`. Returns its ledger, or null if there is none. */
   async startBefore(seq: number): Promise<number | null> {
-    const seqs = [this.#source.first, ...[...this.#dirs.keys()].filter((key) => typeof key === 'number')]
+    const seqs = this.#listLedgers()
     for (const earlier of seqs.filter((each) => each < seq).reverse()) {
       this.#copy.root = null
       if (await this.reach(earlier, await this.#source.rootAt(earlier))) return earlier
@@ -89,5 +93,11 @@ export class KeptStates {
     if (dir === undefined) return null
     const found = await hashState(dir).catch(() => null)
     return found?.root === root ? { dir, after: found.tree } : null
+  }
+
+  /** The ledgers whose states may be kept, oldest first. */
+  #listLedgers(): number[] {
+    const checkpoints = [...this.#dirs.keys()].filter((key) => typeof key === 'number')
+    return [...new Set([this.#source.first, ...checkpoints, ...this.#started])].sort((a, b) => a - b)
   }
 }

@@ -4,9 +4,16 @@
  *
  * The copy's state advances only when a run reproduces the agreed state root. After a difference, the replay can
  * therefore continue only from a ledger whose state is kept, and one fault never causes false differences later.
+ *
+ * When all validators restart at once, their new web servers agree with each other, and can serve requests before any
+ * ledger records the restart. The only trace is the coordinated restart that the nodes ask for a moment later. So if a
+ * result differs just before such a request, the replay tries a restart at that ledger and at a few earlier ones. A guess
+ * counts only if it reproduces every ledger from there on.
  */
 
 import type { AgreedResult } from '../../../base/model/index.js'
+import { messageOf } from '../../../base/util/thrown.js'
+import type { Execution } from '../../../contract/index.js'
 import type { Intercept } from '../../../contract/start/types.js'
 import { describeAgainstAgreed, listChanges } from '../../../engine/compare/agreed.js'
 import { escapeText } from '../../../engine/compare/compare.js'
@@ -117,19 +124,23 @@ async function replayFrom(source: LedgerSource, options: ReplayOptions): Promise
     await copy.copyPrivateFiles()
     const states = await KeptStates.find(source, copy)
     if (options.state !== undefined) await states.add(options.state, options.from ?? source.first)
-    for (let start = await states.start(options.from, to); ; ) {
-      const replay = new Replay({ ...options, source }, copy, states, { from: options.from ?? start, to })
-      if (options.from === undefined && start > 1)
-        replay.note(`ledgers before ${start} or their states are not kept here`)
-      for await (const entry of readAgreed(source, { dir: config.dir, from: start, to, signal }))
-        await replay.take(entry)
-      // A server's random generators can only be reproduced from its last restart, so try again from an earlier state.
-      const earlier = replay.lacksStart && options.from !== undefined ? await states.startBefore(start) : null
-      if (earlier === null) return replay.finish()
-      start = earlier
-    }
+    return await replayRange({ ...options, source, to }, { copy, states, restarts: new Set(), searched: new Set() })
   } finally {
     await copy.close()
+  }
+}
+
+async function replayRange(options: OpenedOptions, workspace: Workspace): Promise<ReplayReport> {
+  const { source, config, from, to, signal } = options
+  const { states } = workspace
+  for (let start = await states.start(from, to); ; ) {
+    const replay = new Replay(options, workspace, { from: from ?? start, to })
+    if (from === undefined && start > 1) replay.note(`ledgers before ${start} or their states are not kept here`)
+    for await (const entry of readAgreed(source, { dir: config.dir, from: start, to, signal })) await replay.take(entry)
+    // A server's random generators can only be reproduced from its last restart, so try again from an earlier state.
+    const earlier = replay.lacksStart && from !== undefined ? await states.startBefore(start) : null
+    if (earlier === null) return replay.finish()
+    start = earlier
   }
 }
 
@@ -146,7 +157,25 @@ function checkRange({ first, tip }: LedgerSource, from: number, to: number): voi
   }
 }
 
-type OpenedOptions = ReplayOptions & { source: LedgerSource }
+type OpenedOptions = ReplayOptions & { source: LedgerSource; to: number; isRepeat?: boolean }
+
+/** What all passes of one command share. */
+interface Workspace {
+  copy: DirectoryCopy
+  states: KeptStates
+  /** Ledgers before which the server is restarted, although none records that. */
+  restarts: Set<number>
+  /** Ledgers whose difference has had its search for such a restart. */
+  searched: Set<number>
+}
+
+interface Attempt {
+  node: ScratchNode
+  run: ScratchRun
+}
+
+/** Executes one ledger again. */
+type Executor = (node: ScratchNode, more: Partial<Execution>) => Promise<Attempt>
 
 class Replay {
   readonly report: ReplayReport
@@ -159,12 +188,14 @@ class Replay {
   readonly #options: OpenedOptions
   readonly #copy: DirectoryCopy
   readonly #states: KeptStates
+  readonly #workspace: Workspace
 
-  constructor(options: OpenedOptions, copy: DirectoryCopy, states: KeptStates, range: { from: number; to: number }) {
+  constructor(options: OpenedOptions, workspace: Workspace, range: { from: number; to: number }) {
     this.#options = options
-    this.#copy = copy
-    this.#states = states
-    this.#starts = new ServerStarts(options.config)
+    this.#copy = workspace.copy
+    this.#states = workspace.states
+    this.#workspace = workspace
+    this.#starts = new ServerStarts(options.config, workspace.restarts)
     this.report = { ok: true, ...range, counts: {}, findings: [], printed: '', notes: [] }
   }
 
@@ -198,7 +229,7 @@ class Replay {
     const { ledger, config, nextConfig, agreed, contractId } = entry
     const { seq, result: before } = ledger.header
     const { from, to } = this.report
-    const isSingle = from === to && seq === from
+    const isSingle = from === to && seq === from && !this.#options.isRepeat
     const isIdle =
       agreed.stateRoot === before.stateRoot && entry.outputs?.length === 0 && nextConfig.patch === config.patch
     if ((entry.isSkipped || entry.isRepeated || agreed.status === 'void') && !isIdle) {
@@ -215,7 +246,7 @@ class Replay {
     if (!isReached) return 'noState'
 
     const debug = seq >= from ? this.#options.debug : undefined
-    const node = await this.#copy.nodeFor(config.program, contractId, debug)
+    let node = await this.#copy.nodeFor(config.program, contractId, debug)
     if (node === null) return 'noProgram'
     if (node.runner.sandbox.reason !== null)
       this.note(`the contract ran without a sandbox: ${node.runner.sandbox.reason}`)
@@ -225,13 +256,16 @@ class Replay {
     const isUntimed = debug !== undefined || agreed.status === 'ok'
     const execution = { ...executionOf(ledger, config), ...this.#starts.run(node), isUntimed, ledger }
     let run = await node.execute(execution, this.#options.signal, limits)
-    /** What the first run gave, if a second has overwritten its files without confirming the ledger. */
+    /** What the first run gave, if a later one has overwritten its files without confirming the ledger. */
     let firstLines: string[] | undefined
     if (debug === undefined && (await this.#mayHaveRestarted(node, run, entry))) {
       const lines = await this.#describe(run, 'differs', entry)
-      await node.state.rollback()
-      if (isSingle) await node.takePrinted()
-      run = await node.execute({ ...execution, continues: false }, this.#options.signal)
+      const attempt = await this.#tryRestarts(node, entry, async (on, more) => {
+        if (isSingle) await on.takePrinted()
+        return { node: on, run: await on.execute({ ...execution, ...more }, this.#options.signal) }
+      })
+      if (attempt === null) return await this.#addFinding(seq, 'differs', async () => lines)
+      ;({ node, run } = attempt)
       if (!isConfirmed(run, agreed)) firstLines = lines
     }
     if (isSingle) this.report.printed = await node.takePrinted()
@@ -266,9 +300,53 @@ class Replay {
   }
 
   /**
-   * When all validators restart at once, their new servers agree with each other, and can serve requests before any
-   * ledger records the restart. The only trace is the coordinated restart that the nodes ask for a moment later.
+   * Returns the first run that confirms the ledger, or else one after a restart at the ledger itself. Returns null if
+   * the ledger's state is lost.
    */
+  async #tryRestarts(node: ScratchNode, entry: AgreedLedger, execute: Executor): Promise<Attempt | null> {
+    const { ledger, agreed, config, contractId } = entry
+    const { seq, result: before } = ledger.header
+    const { restarts, searched } = this.#workspace
+    const confirms = (attempt: Attempt | null): boolean => attempt !== null && isConfirmed(attempt.run, agreed)
+    const executeAnew = async (more: Partial<Execution>): Promise<Attempt | null> => {
+      const next = this.#copy.root === before.stateRoot ? await this.#copy.nodeFor(config.program, contractId) : null
+      if (next === null) return null
+      this.#starts.continueOn(next)
+      return await execute(next, more)
+    }
+
+    await node.state.rollback()
+    const atOnce = await execute(node, { continues: false })
+    const guesses = this.#starts.listPossibleRestarts()
+    const isTestingGuess = this.#options.isRepeat === true && seq >= this.report.from
+    if (confirms(atOnce) || guesses.length === 0 || isTestingGuess || searched.has(seq)) return atOnce
+    searched.add(seq)
+    for (const guess of guesses) {
+      restarts.add(guess)
+      const attempt = (await this.#repeat(guess, seq - 1)) ? await executeAnew({}) : null
+      if (confirms(attempt)) return attempt
+      restarts.delete(guess)
+    }
+    // If only the outputs differ, the later ledgers need this one's state.
+    await this.#repeat(seq - 1, seq - 1)
+    return await executeAnew({ continues: false })
+  }
+
+  /** Takes the copy through ledgers that were judged before. Returns true if they all pass. */
+  async #repeat(from: number, to: number): Promise<boolean> {
+    const options = { ...this.#options, from, to, debug: undefined, isRepeat: true, onProgress() {} }
+    // The copy's server has already run later ledgers, even if its state is the wanted one.
+    this.#copy.root = null
+    try {
+      return (await replayRange(options, this.#workspace)).ok
+    } catch (error) {
+      // A running node may have pruned the earlier ledgers or states meanwhile.
+      options.signal.throwIfAborted()
+      this.note(`a difference may come from a restart of all validators, which could not be tried: ${messageOf(error)}`)
+      return false
+    }
+  }
+
   async #mayHaveRestarted(node: ScratchNode, run: ScratchRun, { ledger, agreed }: AgreedLedger): Promise<boolean> {
     if (!node.runner.needsCoordinatedRestart || agreed.status !== 'ok' || isConfirmed(run, agreed)) return false
     const { source, config, signal } = this.#options

@@ -14,6 +14,9 @@ import { findProgram } from '../../../governance/deploy/store.js'
 import type { ScratchNode } from '../scratch-node.js'
 import type { AgreedLedger } from './ledgers.js'
 
+/** A node asks for a restart after its first new ledger, so only a few pass before one runs that request. */
+const UNRECORDED_LEDGERS_MAX = 4
+
 export class ServerStarts {
   /** True if the last run's server was started for the same ledger as on the nodes, and has had the same requests. */
   isInStep = false
@@ -28,12 +31,21 @@ export class ServerStarts {
   /** The period of the server's lifetime in which the last ledger lay. */
   #period: number | null = null
   #node: ScratchNode | null = null
+  #seq = 0
+  /** The latest ledgers that the server has run after the one that started it, newest first. */
+  #served: number[] = []
 
-  constructor(private readonly config: NodeConfig) {}
+  /** @param unrecorded the ledgers before which the server is restarted, although none records that */
+  constructor(
+    private readonly config: NodeConfig,
+    private readonly unrecorded: ReadonlySet<number>
+  ) {}
 
   /** Called for each ledger before it is judged. Returns true if a server runs it, whose memory it can change. */
   async begin({ ledger, previous, config, isSkipped }: AgreedLedger): Promise<boolean> {
-    const { timeMs } = ledger.header
+    const { seq: present, timeMs } = ledger.header
+    this.#seq = present
+    this.#isDiscarded ||= this.unrecorded.has(present)
     this.#headers.set(previous.seq, previous)
     for (const [seq, header] of this.#headers) {
       if (header.timeMs >= timeMs - 2 * ASK_LIFE_MS) break
@@ -44,7 +56,7 @@ export class ServerStarts {
     const lifetimeMs = lifetimeOf(config, 'http')
     const before = this.#period ?? periodOf(previous.timeMs, lifetimeMs)
     this.#period = periodOf(timeMs, lifetimeMs)
-    this.#isFresh ||= this.#renews || !previous.isSalted || before !== this.#period
+    this.#isFresh ||= this.#isDiscarded || this.#renews || !previous.isSalted || before !== this.#period
     return isServer && ledger.header.isSalted === true
   }
 
@@ -52,10 +64,24 @@ export class ServerStarts {
   run(node: ScratchNode): Pick<Execution, 'renews' | 'continues'> {
     const more = { renews: this.#renews, ...(this.#isDiscarded && { continues: false }) }
     this.isInStep = this.#isFresh || (this.isInStep && node === this.#node)
+    this.#served = this.#isFresh ? [] : [this.#seq, ...this.#served.slice(0, UNRECORDED_LEDGERS_MAX)]
     this.#isFresh = false
     this.#isDiscarded = false
     this.#node = node
     return more
+  }
+
+  /** The earlier ledgers before which an unrecorded restart could have changed the present run, newest first. */
+  listPossibleRestarts(): number[] {
+    if (!this.isInStep) return []
+    const earlier = this.#served.slice(1)
+    const found = earlier.findIndex((seq) => this.unrecorded.has(seq))
+    return found === -1 ? earlier : earlier.slice(0, found)
+  }
+
+  /** Called when another node has run the same ledgers, and takes over. */
+  continueOn(node: ScratchNode): void {
+    this.#node = node
   }
 
   /** Whether a node asks for a restart in one of the ledgers that follow the present one. */
