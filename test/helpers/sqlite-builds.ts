@@ -11,6 +11,8 @@ import { NEEDS_PYTHON, needs } from './needs.js'
 
 const CACHE = join(PACKAGE_DIR, 'node_modules/.cache/hp-p2p/sqlite-builds')
 const run = promisify(execFile)
+/** The tests run without the certificates that a private registry may need. */
+const npmEnvironment = () => ({ ...process.env, NODE_EXTRA_CA_CERTS: process.env.HP_REGISTRY_CA_CERTS })
 const has = (command: string): boolean => spawnSync(command, ['--version']).status === 0
 
 /** Waits while another process installs into `dir`. The lock only saves work, so that of a dead process is ignored. */
@@ -68,7 +70,7 @@ export async function installBetterSqlite(node = process.execPath): Promise<stri
     const headers = existsSync(join(prefix, 'include/node/node.h')) && { npm_config_nodedir: prefix }
     const PATH = `${dirname(node)}:${process.env.PATH}`
     // Optimising SQLite would take minutes.
-    const env = { ...process.env, ...headers, PATH, CFLAGS: '-O0', CXXFLAGS: '-O0', JOBS: '2' }
+    const env = { ...npmEnvironment(), ...headers, PATH, CFLAGS: '-O0', CXXFLAGS: '-O0', JOBS: '2' }
     await run('npm', ['install', '--no-audit', '--no-fund'], { cwd, env })
   })
   return join(dir, 'node_modules')
@@ -81,7 +83,8 @@ export async function installNodeDatabaseLibraries(): Promise<string> {
     // `--prefix` would also hide the machine's settings for npm. Drizzle names dozens of drivers as its peers.
     await writeFile(join(cwd, 'package.json'), '{}')
     await run('npm', ['install', '--no-audit', '--no-fund', '--ignore-scripts', '--legacy-peer-deps', ...packages], {
-      cwd
+      cwd,
+      env: npmEnvironment()
     })
   })
   return join(dir, 'node_modules')
