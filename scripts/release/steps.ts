@@ -223,7 +223,7 @@ export const STEPS: Step[] = [
   longTests('releases', 19, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
   longTests('containers', 14, SERIAL_PARTS.containers, { count: 1, firstPortShare: 3 }),
   ...dealOtherFiles(4).map((files, part) =>
-    longTests(`${part + 1}`, 26, files, { count: 3, firstPortShare: 4 + 3 * part })
+    longTests(`${part + 1}`, 26, files, { count: 2, firstPortShare: 4 + 3 * part })
   ),
   longTests('alone', 6, SERIAL_PARTS.alone, { count: 1, firstPortShare: 0 }),
   {
