@@ -9,6 +9,7 @@ import initSqlite, { type SqlValue } from '@sqlite.org/sqlite-wasm'
 import { transformSync } from 'esbuild'
 import * as v from 'valibot'
 import { onTestFinished, vi } from 'vitest'
+import { formatCursor } from '../../src/base/codec/events/cursor.js'
 import { PACKAGE_DIR } from '../../src/base/util/package.js'
 import type { Calls } from '../../src/client/calls/calls.js'
 import { CallLine } from '../../src/client/calls/line.js'
@@ -148,15 +149,21 @@ export class LiveOffice {
           }
         return { seq, members: Buffer.from(`"value":${JSON.stringify(answer)}`).toString('latin1') }
       }
+      // The hub reports a fork for a cursor with a wrong time. It first echoes that cursor, which must be the client's own.
+      const forked = cursor && cursor.seq < forkSeq ? { seq: forkSeq, timeMs: 1, count: null } : null
+      const withOwnCursor = (bytes: Uint8Array): Uint8Array =>
+        cursor && forked
+          ? Buffer.from(String(Buffer.from(bytes)).replaceAll(`"${formatCursor(forked)}"`, `"${formatCursor(cursor)}"`))
+          : bytes
       hub.subscribe({
         address: 'office',
         user,
         patterns,
-        cursor: cursor && cursor.seq < forkSeq ? { seq: forkSeq, timeMs: 1, count: null } : cursor,
+        cursor: forked ?? cursor,
         format: JSON_LINES,
         signal: ending.signal,
         readState: read === null ? undefined : readState,
-        write: (bytes, sent) => deliver(() => [handlers.part?.(bytes), sent()]),
+        write: (bytes, sent) => deliver(() => [handlers.part?.(withOwnCursor(bytes)), sent()]),
         refuse: (refusal) => deliver(() => handlers.refusal({ ...refusal }))
       })
       losses.add(() => ending.signal.aborted || handlers.loss(new HotPocketClientError('closed', 'lost')))
