@@ -15,7 +15,8 @@ import { Talker } from '../../helpers/talker.js'
 /** Slow enough for a node that is behind to come up to the others on a machine that has much to do. */
 const config = { roundtime: 1000 }
 const PAUSE_MS = 500
-const DISK_MB = 24
+/** A copy of the state briefly takes four times its size, and a slow machine collects more ledgers until then. */
+const DISK_MB = 48
 const DATA_BYTES = 6_000_000
 const CATCH_UP_MS = 180_000
 
@@ -75,6 +76,7 @@ describe('a node whose disk is full', needs('root, to mount a file system', isPo
     makeRoom()
     await node.start()
     await cluster.waitUntilReady()
+    await node.waitFor('its state', ({ lastExecution }) => lastExecution !== null, CATCH_UP_MS)
     await Promise.all(talkers.map((talker) => talker.stop()))
     // It takes part again: with another one gone, its votes are needed.
     await cluster.node(2).stop()
