@@ -144,6 +144,12 @@ const page = await build({
   logLevel: 'warning'
 })
 
+/**
+ * The minifier writes characters in place of their escapes. A NUL makes the review of a deploy take a page's whole script
+ * for a binary file, and an HTML parser replaces it in an inline script. Other characters depend on the page's charset.
+ */
+const toAscii = (code) => code.replace(/[^\n -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+
 /** A page imports such a library as one file, and thus needs no bundler. Returns esbuild's metafile. */
 async function bundleForBrowsers(entryPoint, file, title) {
   // test/long/client/bundlers.test.ts checks the functions that the client calls against the same browsers.
@@ -161,7 +167,7 @@ async function bundleForBrowsers(entryPoint, file, title) {
   const { code, errors } = minifySync(file, outputFiles[0].text, { module: true, compress: { target } })
   if (errors.length > 0) throw new Error(`${file} cannot be minified: ${errors[0].message}`)
   const heading = `/*! ${title} (MIT). It contains:\n\n${licensesOf(findBundled(metafile))}*/\n`
-  writeFileSync(join(OUT, file), heading + code)
+  writeFileSync(join(OUT, file), heading + toAscii(code))
   return metafile
 }
 
