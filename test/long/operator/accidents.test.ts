@@ -175,8 +175,6 @@ describe('status tells the truth after', NEEDS_SANDBOX, () => {
     await site.start()
     await addWebhook(site)
     for (const key of Object.keys(CONFIG_KEYS) as ConfigKey[]) {
-      // A result that is agreed only after the restart counts as a working contract, whose first failure is no condition.
-      if (site.node.isRunning) await site.cluster.waitUntilSettled()
       await site.node.stop()
       site.env[variableOf(key)] = 'o!ff'
       await site.start()

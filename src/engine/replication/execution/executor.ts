@@ -105,7 +105,7 @@ export class Executor implements LedgerListener {
     backlog.startAt(first ?? tip, tip)
     if (run !== null) {
       this.agreedState.committed(run.ledger)
-      this.#report(run)
+      this.#report({ ...run, isResumed: true })
     }
     this.#wake()
   }
@@ -309,7 +309,7 @@ export class Executor implements LedgerListener {
       log.warn(`the state was changed after the execution of ledger ${seq}, not by the contract: ${error.message}`)
       return false
     }
-    if (run.reason === null) this.failures.worked()
+    if (run.reason === null && !run.isResumed) this.failures.worked()
     if (run.reason === null) this.#runs.agreedRun = result.stateRoot
     await this.#answer(run, agreed)
     return true

@@ -5,7 +5,14 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT, inputsHashOf, outputsRootOf } from '../../../../src/base/codec/index.js'
-import type { AgreedResult, Hash, Ledger, LedgerInput, UserOutput } from '../../../../src/base/model/index.js'
+import type {
+  AgreedResult,
+  ExecutionResult,
+  Hash,
+  Ledger,
+  LedgerInput,
+  UserOutput
+} from '../../../../src/base/model/index.js'
 import type { ExecutionOutcome } from '../../../../src/contract/index.js'
 import { LedgerStoreError } from '../../../../src/engine/ledger/index.js'
 import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
@@ -14,6 +21,7 @@ import { Backlog } from '../../../../src/engine/replication/execution/backlog.js
 import { CoordinatedRestart } from '../../../../src/engine/replication/execution/coordinated-restart.js'
 import { Executor, type ExecutorOptions } from '../../../../src/engine/replication/execution/executor.js'
 import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.js'
+import { findUncommittedRun } from '../../../../src/engine/replication/execution/resume.js'
 import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.js'
 import { Lifecycle } from '../../../../src/engine/replication/lifecycle.js'
 import { StateError } from '../../../../src/engine/state/index.js'
@@ -49,7 +57,7 @@ vi.mock('../../../../src/engine/replication/fetch/state-copy.js', () => ({
   }
 }))
 vi.mock('../../../../src/engine/replication/execution/resume.js', () => ({
-  findUncommittedRun: () => null,
+  findUncommittedRun: vi.fn(() => null),
   commitIfAgreed: () => {},
   findFirstToExecute: () => null
 }))
@@ -231,6 +239,36 @@ describe('a few ledgers that were missed', () => {
     expect(rig.settled.map(({ ledger }) => ledger.header.seq)).toEqual(rig.executed.slice(0, -1))
     expect(rig.copied).toEqual([])
     await rig.lifecycle.stop()
+  })
+})
+
+describe('the first failure after a restart', () => {
+  /** Ledger 1 was executed before the restart. Each later one runs now, and the last of them fails. */
+  async function failAt(seq: number) {
+    const ledger = ledgerOf(1, [], 0)
+    const result = ledgerOf(2).header.result as ExecutionResult
+    const resumed = { ledger, result, outputs: answerOf(1), reason: null, isSkipped: false }
+    vi.mocked(findUncommittedRun).mockResolvedValueOnce(resumed)
+    const rig = new Rig()
+    onTestFinished(() => rig.lifecycle.stop())
+    const { runner } = rig.options
+    const { execute } = runner
+    const failure = { status: 'failed', reason: 'exit code 1', durationMs: 0 } as ExecutionOutcome
+    runner.execute = async (execution) => (execution.seq === seq ? failure : execute(execution))
+    await rig.waitUntilIdle()
+    rig.closeTo(seq)
+    await vi.waitFor(() => expect(rig.executor.lastExecution?.status).toBe('failed'), { timeout: 20_000 })
+    expect(rig.settled[0]).toMatchObject({ status: 'ok', ledger })
+    expect(rig.executed).not.toContain(1)
+    return rig.executor.failures.streak
+  }
+
+  it('is reported at once, although a result from before the restart was agreed', async () => {
+    expect(await failAt(2)).toMatchObject({ count: 1, firstSeq: 2 })
+  })
+
+  it('is not reported if the contract has worked since', async () => {
+    expect(await failAt(3)).toBeNull()
   })
 })
 
