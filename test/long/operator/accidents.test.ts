@@ -23,7 +23,7 @@ import { describeRemote, installTool, S3Server } from '../../helpers/s3.js'
 import { findSandboxLack } from '../../helpers/sandbox-lack.js'
 import { canMountDisks, fillDisk } from '../../helpers/small-disk.js'
 import { NEEDS_CONDA } from '../../helpers/sqlite-builds.js'
-import { PATIENCE_MS } from '../../helpers/wait.js'
+import { PATIENCE_MS, waitUntil } from '../../helpers/wait.js'
 
 vi.setConfig({ testTimeout: 600_000 })
 
@@ -118,7 +118,15 @@ const ACCIDENTS: Record<string, Accident> = {
   'a full disk': {
     needs: needs('root, to mount a file system', canMountDisks()),
     beforeStart: ({ node }) => giveDisk(node, 64),
-    later: ({ node }) => fillDisk(node.dir),
+    // The node ends at a write of its own, and that may be a while after the first request has failed.
+    async later({ node, url }) {
+      await fillDisk(node.dir)
+      const hasEnded = async () => {
+        await fetch(`${url}/v1/request`, { method: 'POST', body: 'order' }).catch(() => null)
+        return !node.isRunning
+      }
+      await waitUntil('the end of the node', hasEnded)
+    },
     fails: ['everything'],
     cause: /make room/
   },
