@@ -51,17 +51,26 @@ export function isWritable(folder: string): boolean {
   }
 }
 
-function isUnchanged(before: BigIntStats, after: BigIntStats | undefined): boolean {
-  if (after === undefined) return false
-  const { ino, size, mode, mtimeNs } = before
-  const isEqual = ino === after.ino && size === after.size && mode === after.mode && mtimeNs === after.mtimeNs
-  return isEqual || (before.isDirectory() && after.isDirectory())
-}
+type Comparison = (before: BigIntStats, after: BigIntStats) => boolean
+
+/** Misses a write that keeps the size and then sets the old time again. It suits files that only the node writes. */
+export const hasSameContentStats: Comparison = (before, after) =>
+  before.ino === after.ino &&
+  before.size === after.size &&
+  before.mode === after.mode &&
+  before.mtimeNs === after.mtimeNs
+
+/** No program can set the change time, so this misses no write. A rename, a hard link or a `chmod` counts as one too. */
+export const hasSameStats: Comparison = (before, after) =>
+  before.ctimeNs === after.ctimeNs && hasSameContentStats(before, after)
 
 /** Lists the paths that were added, removed or written between two listings. It runs for each read. */
-export function findWritten(before: Entries, after: Entries): string[] {
+export function findWritten(before: Entries, after: Entries, isSame = hasSameContentStats): string[] {
   const written: string[] = []
-  for (const [path, stats] of before) if (!isUnchanged(stats, after.get(path))) written.push(path)
+  for (const [path, old] of before) {
+    const now = after.get(path)
+    if (now === undefined || !(isSame(old, now) || (old.isDirectory() && now.isDirectory()))) written.push(path)
+  }
   for (const path of after.keys()) if (!before.has(path)) written.push(path)
   return written
 }

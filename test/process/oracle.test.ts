@@ -9,7 +9,8 @@ import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
 import { Random } from '../sim/random.js'
 
-const SEEDS = [2, 7, ...OLD_FAULTS.map(({ seed }) => seed)]
+/** In the third, a declared read replaces a file by one of the same size and time. */
+const SEEDS = [2, 7, 884_702, ...OLD_FAULTS.map(({ seed }) => seed)]
 const NEEDS = NEEDS_PYTHON.skip ? NEEDS_PYTHON : skipFor(findTracingLack())
 
 it('drawn servers answer and store under the adapter as they do alone', NEEDS, async () => {

@@ -51,17 +51,23 @@ export class CopyTimes {
     for (const [path, stats] of entries) if (stats.isDirectory()) this.noteUndated(path)
   }
 
-  /** Dates what has been noted. A file that was written since the last scan stays, so that the next scan finds it. */
-  repair(watch: FolderWatch): void {
+  /**
+   * Dates what has been noted, and returns true if a file was among it. A file that was written since the last scan stays,
+   * so that the next scan finds it.
+   */
+  repair(watch: FolderWatch): boolean {
+    let hasDatedFile = false
     for (const path of this.#undated) {
       const [place, agreed] = [`${watch.root}/${path}`, this.#agreed.get(path)]
       const stats = orElse(() => fs.lstatSync(place, { bigint: true }), undefined)
       if (agreed === undefined || stats === undefined || hasTime(stats, agreed.timeNs)) continue
-      if (!stats.isDirectory() && stats.mtimeNs !== watch.entries.get(path)?.mtimeNs) continue
+      if (!stats.isDirectory() && !watch.isAsSeen(path)) continue
       // A timer of the server may have removed it just now.
       orElse(() => setTime(place, agreed.timeNs, stats.atimeNs), undefined)
       if (!stats.isDirectory() && fs.existsSync(place)) watch.update([path])
+      hasDatedFile ||= !stats.isDirectory()
     }
     this.#undated.clear()
+    return hasDatedFile
   }
 }

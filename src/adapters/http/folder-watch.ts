@@ -1,11 +1,14 @@
 /**
  * Finds what has been written below a folder, by comparing listings. That happens after each read, so a large tree is
  * not listed whole: inotify names the entries to look at. It queues an event before the writer's system call returns.
+ *
+ * A server may set a file's modification time as it likes, so a new change time counts as a write too. After the adapter
+ * has touched a file itself, it must call `update`, and let the file clock tick before the server gets a request.
  */
 import { isUtf8 } from 'node:buffer'
 import * as fs from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { type Entries, findWritten, listEntries } from '../files.js'
+import { type Entries, findWritten, hasSameContentStats, hasSameStats, listEntries } from '../files.js'
 
 const LISTED_MAX = 1024
 /** inotify misses writes through a mapping, so this many entries nearest to the top are always looked at. */
@@ -19,6 +22,10 @@ export interface Write {
   before: fs.BigIntStats | undefined
   after: fs.BigIntStats | undefined
 }
+
+/** True if only the change time has moved. That is mostly a `chmod` or `chown`, but the content may be new too. */
+export const hasOnlyNewChangeTime = ({ before, after }: Partial<Write> = {}): boolean =>
+  before !== undefined && after !== undefined && hasSameContentStats(before, after)
 
 const limitOf = (name: string): number => Number(fs.readFileSync(`/proc/sys/fs/inotify/${name}`, 'latin1'))
 
@@ -73,6 +80,12 @@ export class FolderWatch {
     return this.#compare(before, after)
   }
 
+  /** False if the next scan will report this file. */
+  isAsSeen(path: string): boolean {
+    const [old, now] = [this.entries.get(path), this.#stat(path)]
+    return old !== undefined && now !== undefined && hasSameStats(old, now)
+  }
+
   restart(): void {
     this.close()
     this.entries = listEntries(this.root, listNames)
@@ -97,7 +110,8 @@ export class FolderWatch {
   }
 
   #compare(before: Entries, after: Entries): Write[] {
-    return findWritten(before, after).map((path) => ({ path, before: before.get(path), after: after.get(path) }))
+    const written = findWritten(before, after, hasSameStats)
+    return written.map((path) => ({ path, before: before.get(path), after: after.get(path) }))
   }
 
   #stat(path: string): fs.BigIntStats | undefined {

@@ -22,10 +22,10 @@ import { Mirror } from '../mirror.js'
 import { type AdapterOptions, disposableOf } from '../options.js'
 import { asStart, markFailedStart, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
-import { agreedStateDir, isNearlyFull, sortListings } from './copy-layout.js'
+import { agreedStateDir, isNearlyFull } from './copy-layout.js'
 import { type Change, findEntry, nameOf } from './disposable.js'
 import { exchange, type Miss, type Received } from './exchange.js'
-import type { Write } from './folder-watch.js'
+import { hasOnlyNewChangeTime, type Write } from './folder-watch.js'
 import { MappedFiles } from './mapped-files.js'
 import { FIRST_PART, type Header, type HttpRequest, SAVES_LATE, STARTING, WRITES } from './message.js'
 import { NewCookies } from './new-cookies.js'
@@ -167,7 +167,7 @@ export class ReadServer {
     const settle = (ms: number) => server.settle(ms)
     const send: Send = async (asked, filter) =>
       server.address ? await exchange(server.address, asked, timeout * 1000, { filter, settle }) : 'broken'
-    this.#copy.times.repair(this.#copy.watch)
+    if (this.#copy.times.repair(this.#copy.watch)) await nextFileTime()
     this.#last = request
     this.#cleanAtMs = null
     await this.#timers.beginRead(server)
@@ -234,8 +234,9 @@ export class ReadServer {
     const writes = (await copy.scan()).filter(({ path }) => !this.#local.has(path))
     for (const write of writes) this.#passing?.note(write)
     const compare = (path: string): Change[] => {
-      const isChanged =
-        this.#isDisposable(path) || this.#changedByStart.has(path) || (countsTimes && copy.hasNewTime(path))
+      // A start script may set the owner of all files, which must not make each session count as written.
+      const isDropped = this.#isDisposable(path) && !hasOnlyNewChangeTime(copy.writes.get(path))
+      const isChanged = isDropped || this.#changedByStart.has(path) || (countsTimes && copy.hasNewTime(path))
       const changes = isChanged ? [{ path }] : copy.compare(path)
       if (changes.length === 0 && (copy.databaseOf(path) === null || copy.isIntact(path))) copy.forgetWrite(path)
       return changes.map((change) => this.#markStore(change))
@@ -408,10 +409,11 @@ export class ReadServer {
     for (const path of restored) copy.restore(path, holds.has(path))
     if (this.options.keepreader) {
       const folders = new Set(restored.map(dirname).filter((folder) => folder === '.' || copy.agreed.has(folder)))
-      for (const folder of folders) sortListings(`${copy.dir}/${folder}`, false)
+      for (const folder of folders) copy.sortListing(folder)
       for (const path of restored) this.#changedByStart.delete(path)
     }
     for (const path of databases) this.#changedByStart.delete(path)
+    copy.times.repair(copy.watch)
     copy.writes.clear()
     copy.changed.clear()
     return true

@@ -11,7 +11,7 @@
  *   keeps its inode, and the change counter or WAL-index and the schema cookie get values that no connection has seen.
  */
 import * as fs from 'node:fs'
-import { dirname, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { TIMES_FILE } from '../../base/model/times-file.js'
 import { isMadeByReading } from '../changes.js'
 import { blocksBetween, copyBlocks, findDifferingBlocks, readBlock, withFile } from '../file-blocks.js'
@@ -21,16 +21,17 @@ import { parentOf } from '../mirror-plan.js'
 import { hasHotJournal } from '../rollback-journal.js'
 import { findChangedTables, readLog } from '../sqlite-rows.js'
 import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.js'
-import { agreedStateDir, findLeftOut, isInOwnMemory, roomForCopy, sortListings } from './copy-layout.js'
+import { agreedStateDir, findLeftOut, isInMemory, isInOwnMemory, roomForCopy, sortListings } from './copy-layout.js'
 import { CopyTimes } from './copy-times.js'
 import type { Change } from './disposable.js'
-import { FolderWatch, type Write } from './folder-watch.js'
+import { FolderWatch, hasOnlyNewChangeTime, type Write } from './folder-watch.js'
 
 /** A smaller file is copied whole. */
 const PATCHED_BYTES_MIN = 1024 * 1024
 /** A connection parses the schema again when this number of the database's header changes. */
 const SCHEMA_COOKIE_AT = 40
 const COMPANION = /-(wal|shm|journal)$/
+const IS_ROOT = process.geteuid?.() === 0
 
 /** For some files, the blocks that a ledger has changed. */
 export type ChangedBlocks = [path: string, blocks: number[]][]
@@ -104,8 +105,10 @@ export class StateCopy {
     return (await this.watch.scan()).filter((write) => {
       const { path, after } = write
       this.#noteStale(path)
-      if (isMadeByReading(path, after?.size) && journalModeOf(`${this.dir}/${path.replace(COMPANION, '')}`))
-        return false
+      // As root, SQLite sets the owner of a log whenever it opens it.
+      const isReopened = IS_ROOT && path.endsWith('-wal') && hasOnlyNewChangeTime(write)
+      const isOfReading = isReopened || isMadeByReading(path, after?.size)
+      if (isOfReading && journalModeOf(`${this.dir}/${path.replace(COMPANION, '')}`)) return false
       return this.writes.set(path, { ...(this.writes.get(path) ?? write), after })
     })
   }
@@ -211,6 +214,16 @@ export class StateCopy {
     this.#make(path, Number.POSITIVE_INFINITY, isOpen)
     this.watch.update([path])
     this.#noteFolderOf(path)
+  }
+
+  /** Sorts the listing of a folder in which a file was restored. The renames that this takes are not the server's writes. */
+  sortListing(folder: string): void {
+    const place = `${this.dir}/${folder}`
+    if (!isInMemory(place)) return
+    const files = fs.readdirSync(place, { withFileTypes: true }).filter((entry) => !entry.isDirectory())
+    const unwritten = files.map(({ name }) => join(folder, name)).filter((path) => this.watch.isAsSeen(path))
+    sortListings(place, false)
+    this.watch.update(unwritten)
   }
 
   /** Makes the copy equal to the state. Returns false if time ran out, and it must be called again. */

@@ -9,7 +9,7 @@
  *   the list that the library reads in each ledger.
  */
 import { existsSync, lstatSync, mkdirSync, readdirSync, rmdirSync } from 'node:fs'
-import { findWritten, listEntries } from '../files.js'
+import { findWritten, hasSameStats, listEntries } from '../files.js'
 import { orElse } from '../machine.js'
 import type { AdapterOptions } from '../options.js'
 
@@ -45,6 +45,6 @@ export class UploadedBodies {
     for (const name of readdirSync(folder)) orElse(() => rmdirSync(`${folder}/${name}`), undefined)
     const list = () => listEntries(folder).set('', lstatSync(folder, { bigint: true }))
     const before = list()
-    return () => orElse(() => findWritten(before, list()).length > 0, true)
+    return () => orElse(() => findWritten(before, list(), hasSameStats).length > 0, true)
   }
 }

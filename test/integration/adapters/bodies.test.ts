@@ -28,6 +28,7 @@ require('http').createServer(async (request, response) => {
     })
   }
   if (url === '/damage') fs.writeFileSync('hp-files/unfinished.json', '[]')
+  if (url === '/forge') require('child_process').execSync('cd hp-files; cp -p unfinished.json /tmp/old$$; tr a-z A-Z </tmp/old$$ >unfinished.json; touch -r /tmp/old$$ unfinished.json; rm /tmp/old$$')
   const line = headers['content-length'] + ' ' + require('crypto').hash('sha1', Buffer.concat(await request.toArray())) + '\\n'
   fs.appendFileSync('got', line)
   response.end(line)
@@ -121,7 +122,8 @@ it('keeps an unfinished body from the server, and removes it', async () => {
   await reached('piece')
   expect(brief(await adapted.read('POST /list'))).toBe('200 ')
   expect(await adapted.read('POST /query')).toMatch(/^HTTP 405.*hp-adapter: writes/s)
-  expect((await adapted.send(['POST /damage'])).answers[0]).toMatch(/^HTTP 502.*hp-files/s)
+  for (const request of ['POST /damage', 'POST /forge'])
+    expect((await adapted.send([request])).answers[0], request).toMatch(/^HTTP 502.*hp-files/s)
   expect(listPieces()).toHaveLength(2)
   socket.resetAndDestroy()
   await reached('cancel')

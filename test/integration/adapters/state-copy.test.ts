@@ -3,6 +3,7 @@ import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { nextFileTime } from '../../../src/adapters/changes.js'
 import { BLOCK_BYTES } from '../../../src/adapters/file-blocks.js'
 import { listEntries } from '../../../src/adapters/files.js'
 import { StateCopy } from '../../../src/adapters/http/state-copy.js'
@@ -12,11 +13,11 @@ import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
 import { writeTree } from '../../helpers/trees.js'
 import { Random } from '../../sim/random.js'
 
-async function open(fill: (state: string) => unknown) {
+async function open(fill: (state: string) => unknown, place?: string) {
   const dir = await makeTempDir()
   const state = writeTree(join(dir, 'state'), { other: '' })
   fill(state)
-  const copy = new StateCopy(state, [join(dir, 'copy')])
+  const copy = new StateCopy(state, [join(place ?? dir, 'copy')])
   onTestFinished(() => copy.watch.close())
   copy.look()
   await copy.rebuild(Number.POSITIVE_INFINITY)
@@ -39,6 +40,30 @@ describe("a read server's copy", () => {
     writeTree(copy.dir, { lock: 'a', seen: '2030-01-01 00:00:01.5', 'ann-wal': '', sess_1: '' })
     fs.mkdirSync(join(copy.dir, 'seat'))
     expect((await findChanges()).map(({ path }) => path).sort()).toEqual(['ann-wal', 'seat/', 'seen', 'sess_1'])
+  })
+
+  it.each([0, 1100])('has changed by a write that keeps the size and the time, beside %i files', async (count) => {
+    const others = Object.fromEntries(Array.from({ length: count }, (_, at) => [`items/${at}`, '']))
+    const { copy, findChanges } = await open((state) => writeTree(state, { ...others, 'items/synced': 'old' }))
+    const store = async (text: string) => {
+      await nextFileTime()
+      fs.writeFileSync(join(copy.dir, 'items/synced'), text)
+      fs.utimesSync(join(copy.dir, 'items/synced'), 2_100_000_000, 2_100_000_000)
+      return await findChanges()
+    }
+    expect([await store('old'), await store('old')]).toEqual([[], []])
+    expect(await store('new')).toEqual([{ path: 'items/synced' }])
+  })
+
+  it("does not take the sorting of a listing for the server's write, nor hide one by it", NEEDS_LINUX, async () => {
+    const memory = fs.mkdtempSync('/dev/shm/hp-test-')
+    onTestFinished(() => fs.rmSync(memory, { recursive: true }))
+    const { copy } = await open((state) => writeTree(state, { a: 'a', b: 'b', c: 'c' }), memory)
+    await nextFileTime()
+    copy.restore('b')
+    writeTree(copy.dir, { c: 'C' })
+    copy.sortListing('.')
+    expect((await copy.scan()).map(({ path }) => path)).toEqual(['c'])
   })
 
   it(

@@ -106,6 +106,14 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     expect(causes).toEqual([null, 'state', 'state', 'state'])
   })
 
+  it('to a file on which the start has run chmod needs no restart either', async () => {
+    const { ask, read } = await open(`fs.chmodSync('cache/page', fs.statSync('cache/page').mode)`, {
+      'cache/page': 'old'
+    })
+    await ask(`fs.writeFileSync('cache/page', 'new')`, '', 'GET /')
+    expect(await read(`text('cache/page')`)).toBe('2 old')
+  })
+
   it('to a cache is taken back without a restart', async () => {
     const { read } = await open('', { 'cache/old': 'agreed' })
     await read(`fs.writeFileSync('cache/new', 'page'); fs.writeFileSync('cache/old', text('cache/old') + ' more')`)
@@ -161,6 +169,16 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect(await judge(`response.statusCode = 500; fs.writeFileSync('token', 'a')`)).toEqual(STATE)
     expect(await judge(`fs.writeFileSync('excepted', 'a')`)).toBeNull()
     expect(await judge('1')).toBeNull()
+  })
+
+  it('for other content of the same size and time, but not for a chmod', async () => {
+    const date = `fs.utimesSync('synced', 86400, 86400)`
+    const { judge, read } = await open('', { synced: 'old' })
+    expect(await judge(date)).toBeNull()
+    expect(await judge(`fs.chmodSync('synced', fs.statSync('synced').mode)`)).toBeNull()
+    expect(await read('1')).toBe('3 1')
+    expect(await judge(`fs.writeFileSync('synced', 'new'); ${date}`)).toEqual(STATE)
+    expect(await read(`text('synced')`)).toMatch(/ old$/)
   })
 
   it('for deleting or renaming an agreed file, unless the project itself lists that place', async () => {
