@@ -1,4 +1,5 @@
 /** Compares and copies files block by block, so that a small change of a large file costs little. */
+import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 
 /** The node numbers a file's changed blocks by this size too (protocols/resident.md). */
@@ -24,6 +25,19 @@ export const readBlock = (fd: number, block: number, buffer = BUFFERS[0]): Buffe
 export function blocksBetween(...offsets: [number | bigint, number | bigint]): number[] {
   const [from = 0, to = 0] = offsets.map((offset) => Number(offset) / BLOCK_BYTES).sort((a, b) => a - b)
   return Array.from({ length: Math.ceil(to) - Math.floor(from) }, (_, at) => Math.floor(from) + at)
+}
+
+/** Returns null if the file cannot be read. */
+export function hashFile(path: string): string | null {
+  const hash = createHash('sha256')
+  try {
+    withFile(path, READ_QUIETLY, (fd) => {
+      for (const block of blocksBetween(0, fs.fstatSync(fd).size)) hash.update(readBlock(fd, block))
+    })
+  } catch {
+    return null
+  }
+  return hash.digest('hex')
 }
 
 export function findDifferingBlocks(original: string, copy: string): number[] {

@@ -60,7 +60,10 @@ export const hasSameContentStats: Comparison = (before, after) =>
   before.mode === after.mode &&
   before.mtimeNs === after.mtimeNs
 
-/** No program can set the change time, so this misses no write. A rename, a hard link or a `chmod` counts as one too. */
+/**
+ * No program can set the change time, so this finds each write by a system call once the file clock has ticked. A rename, a
+ * hard link or a `chmod` counts as one too.
+ */
 export const hasSameStats: Comparison = (before, after) =>
   before.ctimeNs === after.ctimeNs && hasSameContentStats(before, after)
 

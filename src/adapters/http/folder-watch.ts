@@ -23,7 +23,7 @@ export interface Write {
   after: fs.BigIntStats | undefined
 }
 
-/** True if only the change time has moved. That is mostly a `chmod` or `chown`, but the content may be new too. */
+/** True if at most the change time has moved. That is mostly a `chmod` or `chown`, but the content may be new too. */
 export const hasOnlyNewChangeTime = ({ before, after }: Partial<Write> = {}): boolean =>
   before !== undefined && after !== undefined && hasSameContentStats(before, after)
 
@@ -53,8 +53,16 @@ export class FolderWatch {
     return this.#watchers.length > 0
   }
 
-  /** Returns the writes since the last call. */
-  async scan(): Promise<Write[]> {
+  /** Returns the writes since the last call. @param suspects files that count as written, whatever their times say */
+  async scan(suspects: string[] = []): Promise<Write[]> {
+    const unseen = new Map(suspects.map((path) => [path, this.entries.get(path)]))
+    const writes = await this.#findWrites(suspects)
+    for (const { path } of writes) unseen.delete(path)
+    for (const [path, before] of unseen) if (before) writes.push({ path, before, after: this.entries.get(path) })
+    return writes
+  }
+
+  async #findWrites(suspects: string[]): Promise<Write[]> {
     // Two turns enclose one poll for events.
     if (this.usesEvents) await nextTurn().then(() => nextTurn())
     const named = [...new Set(this.#named)]
@@ -62,7 +70,8 @@ export class FolderWatch {
     const hasFolder = () =>
       named.some((path) => this.entries.get(path)?.isDirectory()) ||
       named.some((path) => this.#stat(path)?.isDirectory())
-    if (isComplete && !hasFolder() && !named.some(isUndecoded)) return this.update([...this.#top, ...named])
+    if (isComplete && !hasFolder() && !named.some(isUndecoded))
+      return this.update([...this.#top, ...named, ...suspects])
     const before = this.entries
     this.restart()
     return this.#compare(before, this.entries)

@@ -1,59 +1,76 @@
 /**
- * Notices a read's writes through a shared mapping, which need not change the file's time. The mapped files are compared
- * by their content instead, and get a new time if that has changed. Everything else then sees an ordinary write.
+ * Notices a read's writes through a shared mapping. In memory, where a small copy of the state lies, the kernel changes no
+ * time of a file for a write to a page that has been read before. So these files are compared by their content:
  *
- * A mapping that the server makes later is found within a second. Its first write does change the time, on most systems.
+ * - Those that the server has mapped for writing, or had at the last look.
+ * - GDBM databases, such as those of Python's `shelve`, which are often mapped for one request only.
+ *
+ * Any other mapping that begins and ends within one read leaves no trace.
  */
-import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
-import { blocksBetween, READ_QUIETLY, readBlock, withFile } from '../file-blocks.js'
-import { listMappedPaths } from '../machine.js'
+import { hashFile, READ_QUIETLY, withFile } from '../file-blocks.js'
+import { listMappedPaths, orElse } from '../machine.js'
 import { journalModeOf } from '../wal.js'
+import { isInMemory } from './copy-layout.js'
+import type { FolderWatch } from './folder-watch.js'
 
-const SEARCH_EVERY_MS = 1000
+/** The upper three bytes of the magic number of each variant of the format. */
+const GDBM_MAGIC = 0x13579a
+/** A database consists of whole blocks, so most files need not be opened. */
+const GDBM_BLOCK_BYTES_MIN = 512n
 
-function hashOf(place: string): string | undefined {
-  const stats = fs.statSync(place, { throwIfNoEntry: false })
-  if (stats === undefined) return undefined
-  const hash = createHash('sha256')
-  withFile(place, READ_QUIETLY, (fd) => {
-    for (const block of blocksBetween(0, stats.size)) hash.update(readBlock(fd, block))
-  })
-  return hash.digest('hex')
+function isGdbm(place: string, stats: fs.BigIntStats | undefined): boolean {
+  if (!stats?.isFile() || stats.size === 0n || stats.size % GDBM_BLOCK_BYTES_MIN !== 0n) return false
+  const magic = Buffer.alloc(4)
+  orElse(() => withFile(place, READ_QUIETLY, (fd) => fs.readSync(fd, magic, 0, magic.length, 0)), 0)
+  return magic.readUInt32LE() >>> 8 === GDBM_MAGIC
 }
 
+/** What is known of one run of the server. */
 export class MappedFiles {
   readonly #prefix: string
-  #hashes = new Map<string, string | undefined>()
-  #searchedMs = 0
+  readonly #databases = new Set<string>()
+  /** By path, at the last look. */
+  #hashes = new Map<string, string | null>()
 
-  /** @param pids lists the processes of one run of the server */
+  /** @param pids lists the server's processes */
   constructor(
-    folder: string,
+    private readonly watch: FolderWatch,
     private readonly pids: () => number[]
   ) {
-    this.#prefix = `${fs.realpathSync(folder)}/`
-    this.#search()
-    for (const place of this.#hashes.keys()) this.#hashes.set(place, hashOf(place))
+    this.#prefix = `${fs.realpathSync(watch.root)}/`
+    this.noteReplaced(watch.entries.keys())
+    this.findSuspects()
   }
 
-  /** Call this while the server is quiet. @param searches nobody would see the time of a new mapping's first write */
-  stampWritten(searches = false): void {
-    if (searches || performance.now() - this.#searchedMs >= SEARCH_EVERY_MS) this.#search()
-    for (const [place, before] of this.#hashes) {
-      const hash = hashOf(place)
-      if (hash === before || hash === undefined) continue
-      this.#hashes.set(place, hash)
-      const { atime, mtimeMs } = fs.statSync(place)
-      fs.utimesSync(place, atime, new Date(Math.max(Date.now(), mtimeMs + 2)))
+  /** Call this for the files that the adapter has changed in the copy. */
+  noteReplaced(paths: Iterable<string>): void {
+    // On a disk, the first write through a new mapping changes the file's time, which a whole listing shows.
+    const isBlind = this.watch.usesEvents || isInMemory(this.#prefix)
+    for (const path of paths) {
+      this.#hashes.delete(path)
+      if (isBlind && isGdbm(this.#prefix + path, this.watch.entries.get(path))) this.#databases.add(path)
+      else this.#databases.delete(path)
     }
   }
 
+  /** Returns the files whose content has changed since the last call, or was unknown then. The server must be quiet. */
+  findSuspects(): string[] {
+    const before = this.#hashes
+    const hashOf = (path: string) => hashFile(this.#prefix + path)
+    this.#hashes = new Map(
+      [...new Set([...this.#databases, ...this.#listMapped()])].map((path) => [path, hashOf(path)])
+    )
+    return [...new Set([...before.keys(), ...this.#hashes.keys()])].filter((path) => {
+      const hash = this.#hashes.get(path) ?? hashOf(path)
+      return hash === null || hash !== before.get(path)
+    })
+  }
+
   /** SQLite writes its databases by system calls, and its index holds no data. */
-  #search(): void {
+  #listMapped(): string[] {
     const isData = (place: string) => place.startsWith(this.#prefix) && !place.endsWith('-shm') && !journalModeOf(place)
     const places = listMappedPaths(this.pids(), true).filter(isData)
-    this.#hashes = new Map(places.map((place) => [place, this.#hashes.get(place)]))
-    this.#searchedMs = performance.now()
+    return places.map((place) => place.slice(this.#prefix.length))
   }
 }

@@ -47,6 +47,7 @@ import {
 import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { PortClash, StartFailure, WebServer } from './server.js'
 import { findFreePort } from './shared-loopback.js'
+import { StartChanges } from './start-changes.js'
 import { type ChangedBlocks, StateCopy } from './state-copy.js'
 import { UploadedBodies } from './uploaded-bodies.js'
 import { withReadValidators } from './validators.js'
@@ -85,6 +86,7 @@ type Findings = Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'>
 
 export class ReadServer {
   readonly #copy: StateCopy
+  readonly #byStart: StartChanges
   readonly #mirror: Mirror
   readonly #local: LocalFiles
   readonly #disposable: readonly string[]
@@ -95,8 +97,6 @@ export class ReadServer {
   #mapped: MappedFiles | null = null
   #passing: PassingWrites | null = null
   #beforeStart: Entries = new Map()
-  /** The files in which the start has made the copy differ. A read that makes them equal again has changed them. */
-  #changedByStart = new Set<string>()
   /** The version of the state that the copy knows of. */
   #version: string | null = null
   readonly #reported = new Set<string>()
@@ -123,6 +123,7 @@ export class ReadServer {
   ) {
     const uploads = new UploadedBodies(options, stateDir)
     this.#copy = new StateCopy(agreedStateDir ?? stateDir, copyDirs, (path) => uploads.has(path))
+    this.#byStart = new StartChanges(this.#copy)
     this.#local = new LocalFiles(options, stateDir)
     this.#mirror = new Mirror(options, stateDir, 'adapter-read-program')
     this.#disposable = disposableOf(options)
@@ -181,6 +182,7 @@ export class ReadServer {
     const leftMs = this.#wasBusy && (cursor ?? FIRST_PART) !== FIRST_PART ? null : endMs - nowMs
     const result = typeof part === 'string' ? part : await this.#answer(server, request, part, { mayRepeat, leftMs })
     if (typeof result === 'string') await this.stop()
+    if (result === 'again') return await this.serve(request, version, cursor, endMs)
     if (result === 'broken' && wasListening) return await this.serve(request, version, cursor)
     return typeof result === 'string' ? ownResponse(...describeMiss(result, timeout)) : result
   }
@@ -216,7 +218,7 @@ export class ReadServer {
 
   /** What the start has made counts as agreed, because the ledgers' server makes it too. */
   #removesAgreed({ path, before, after }: Write): boolean {
-    const isAgreed = this.#copy.agreed.has(path) || [path, `${path}/`].some((each) => this.#changedByStart.has(each))
+    const isAgreed = this.#copy.agreed.has(path) || [path, `${path}/`].some((each) => this.#byStart.paths.has(each))
     return isAgreed && before !== undefined && before.isDirectory() !== after?.isDirectory()
   }
 
@@ -228,15 +230,17 @@ export class ReadServer {
   /** @param countsTimes a new time is a change too. For a GET it is none, as many pages touch their session or a lock. */
   async #scan(server: WebServer, isBusy: boolean, countsTimes = false): Promise<Findings> {
     const copy = this.#copy
-    this.#mapped?.stampWritten(copy.watch.usesEvents)
+    const suspects = this.#mapped?.findSuspects()
     this.#isMirrorChanged ||= this.#mirror.isChanged()
     const stray = this.#isMirrorChanged ? this.#mirror.collect(() => server.pids()) : null
-    const writes = (await copy.scan()).filter(({ path }) => !this.#local.has(path))
+    const found = (await copy.scan(suspects)).filter(({ path }) => !this.#local.has(path))
+    for (const { path } of found) if (this.#byStart.isHarmless(path)) copy.writes.delete(path)
+    const writes = found.filter(({ path }) => copy.writes.has(path))
     for (const write of writes) this.#passing?.note(write)
     const compare = (path: string): Change[] => {
       // A start script may set the owner of all files, which must not make each session count as written.
       const isDropped = this.#isDisposable(path) && !hasOnlyNewChangeTime(copy.writes.get(path))
-      const isChanged = isDropped || this.#changedByStart.has(path) || (countsTimes && copy.hasNewTime(path))
+      const isChanged = isDropped || this.#byStart.paths.has(path) || (countsTimes && copy.hasNewTime(path))
       const changes = isChanged ? [{ path }] : copy.compare(path)
       if (changes.length === 0 && (copy.databaseOf(path) === null || copy.isIntact(path))) copy.forgetWrite(path)
       return changes.map((change) => this.#markStore(change))
@@ -246,7 +250,7 @@ export class ReadServer {
       compare(path).map((change) => (removed.has(path) ? { ...change, isRemoved: true } : change))
     )
     // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
-    if (writes.length > 0) await nextFileTime()
+    if (found.length > 0) await nextFileTime()
     this.#cleanAtMs = changes.length === 0 && !isBusy ? performance.now() : null
     return { changes, stray, isBusy }
   }
@@ -297,9 +301,10 @@ export class ReadServer {
     request: HttpRequest,
     part: Part,
     { mayRepeat, leftMs }: { mayRepeat: boolean; leftMs: number | null }
-  ): Promise<Buffer | Miss> {
+  ): Promise<Buffer | Miss | 'again'> {
     const [response, header] = [withReadValidators(part.response, this.#copy), part.header]
     const { facts, verdict, late } = await this.#judge(server, request, part, leftMs)
+    if (verdict.needsLedger && this.#byStart.lacksHashes) return 'again'
     this.#writesData ||= verdict.needsLedger
     this.#mayLoseSave = !verdict.needsLedger && !facts.isExcepted
     // A ledger would undo the request for its size, which restarts the servers of all nodes.
@@ -410,9 +415,10 @@ export class ReadServer {
     if (this.options.keepreader) {
       const folders = new Set(restored.map(dirname).filter((folder) => folder === '.' || copy.agreed.has(folder)))
       for (const folder of folders) copy.sortListing(folder)
-      for (const path of restored) this.#changedByStart.delete(path)
+      for (const path of restored) this.#byStart.paths.delete(path)
     }
-    for (const path of databases) this.#changedByStart.delete(path)
+    for (const path of databases) this.#byStart.paths.delete(path)
+    this.#mapped?.noteReplaced(restored)
     copy.times.repair(copy.watch)
     copy.writes.clear()
     copy.changed.clear()
@@ -445,11 +451,11 @@ export class ReadServer {
     const copy = this.#copy
     // Events do not tell access times, so this makes the scan list everything.
     copy.watch.close()
-    this.#changedByStart.clear()
-    this.#changedByStart = new Set((await this.#observe(server)).changes.map(({ path }) => path))
+    this.#byStart.paths.clear()
+    this.#byStart.record((await this.#observe(server)).changes.map(({ path }) => path))
     this.#passing = new PassingWrites(copy, (path) => this.#isDisposable(path), this.#seesReads, this.#beforeStart)
     copy.times.noteFolders(copy.agreed)
-    this.#mapped = new MappedFiles(copy.dir, () => server.pids())
+    this.#mapped = new MappedFiles(copy.watch, () => server.pids())
     this.#isMirrorChanged = false
     copy.writes.clear()
   }

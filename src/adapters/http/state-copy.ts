@@ -100,13 +100,17 @@ export class StateCopy {
     }
   }
 
-  /** Returns what the server has written since the last call, and adds that to `writes`. */
-  async scan(): Promise<Write[]> {
-    return (await this.watch.scan()).filter((write) => {
+  /**
+   * Returns what the server has written since the last call, and adds that to `writes`.
+   *
+   * @param suspects files that count as written, whatever their times say
+   */
+  async scan(suspects: string[] = []): Promise<Write[]> {
+    return (await this.watch.scan(suspects)).filter((write) => {
       const { path, after } = write
       this.#noteStale(path)
-      // As root, SQLite sets the owner of a log whenever it opens it.
-      const isReopened = IS_ROOT && path.endsWith('-wal') && hasOnlyNewChangeTime(write)
+      // As root, SQLite sets the owner of a log or a journal whenever it opens it.
+      const isReopened = IS_ROOT && COMPANION.test(path) && hasOnlyNewChangeTime(write)
       const isOfReading = isReopened || isMadeByReading(path, after?.size)
       if (isOfReading && journalModeOf(`${this.dir}/${path.replace(COMPANION, '')}`)) return false
       return this.writes.set(path, { ...(this.writes.get(path) ?? write), after })

@@ -101,6 +101,16 @@ describe("a read server's copy", () => {
     }
   })
 
+  // The difference shows as root, for whom SQLite sets the owner of these files whenever it opens them.
+  it.each(['persist', 'wal'])('is not written by a query in the mode %s', NEEDS_PYTHON, async (mode) => {
+    const script = 'import os, sqlite3, sys; d = sqlite3.connect("db"); d.executescript(sys.argv[1]); os._exit(0)'
+    const run = (cwd: string, sql: string) => execFileSync('/usr/bin/python3', ['-c', script, sql], { cwd })
+    const { copy } = await open((dir) => run(dir, `pragma journal_mode=${mode}; create table item as select 1`))
+    await nextFileTime()
+    run(copy.dir, 'select * from item')
+    expect(await copy.scan()).toEqual([])
+  })
+
   it.each(['delete', 'wal'])(
     'names the changed tables in the mode %s, and takes them back',
     NEEDS_PYTHON,

@@ -181,6 +181,32 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect(await read(`text('synced')`)).toMatch(/ old$/)
   })
 
+  describe.each([
+    ['rewritten', `fs.writeFileSync('conf', 'new')`],
+    ['appended to', `fs.appendFileSync('conf', 'new')`],
+    ['made', `fs.writeFileSync('made', 'new')`]
+  ])('with a file that the start has %s', (kind, write) => {
+    const file = JSON.stringify(kind === 'made' ? 'made' : 'conf')
+    const date = `fs.utimesSync(${file}, 86400, 86400)`
+    const chmod = `fs.chmodSync(${file}, fs.statSync(${file}).mode)`
+    const change = `fs.writeFileSync(${file}, text(${file}).toUpperCase()); ${date}`
+
+    it('not for a chmod, which fails no download and restarts the server only once', async () => {
+      const { ask, judge, read } = await open(`${write}; ${date}`, { conf: 'old' })
+      expect((await ask(`${chmod}; 'x'.repeat(7e6)`)).status).toBe(200)
+      expect(await judge(chmod)).toBeNull()
+      expect(await judge(`fs.linkSync(${file}, 'link'); fs.rmSync('link')`)).toBeNull()
+      expect(await read('1')).toBe('4 1')
+      expect(await judge(change)).toEqual(STATE)
+      expect(await judge(chmod), 'after the restart for that write').toBeNull()
+    })
+
+    it('for other content of the same size and time', async () => {
+      const { judge } = await open(`${write}; ${date}`, { conf: 'old' })
+      expect([await judge(change), await judge(change)]).toEqual([STATE, STATE])
+    })
+  })
+
   it('for deleting or renaming an agreed file, unless the project itself lists that place', async () => {
     const files = { 'trip.log': '', 'cache/a': '', 'cache/b': '' }
     const { judge } = await open('', files)

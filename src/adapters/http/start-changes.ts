@@ -1,0 +1,47 @@
+/**
+ * The files in which a read server's start has made the copy differ from the state.
+ *
+ * The state cannot tell whether a read has changed such a file, so each write to it counts. But a new change time alone may
+ * be a mere `chmod`, and only a hash from the end of the start can tell. Few servers need that, and a start may change a large
+ * database. So hashes are taken only from the first such doubt on, and the read that has raised it must run again.
+ */
+import { hashFile } from '../file-blocks.js'
+import { hasOnlyNewChangeTime } from './folder-watch.js'
+import type { StateCopy } from './state-copy.js'
+
+export class StartChanges {
+  /** A database stands for its journal and log too. The path of a folder ends with a slash. */
+  readonly paths = new Set<string>()
+  /** Null if this run of the server has begun without them. */
+  #hashes: Map<string, string | null> | null = null
+  #needsHashes = false
+
+  constructor(private readonly copy: StateCopy) {}
+
+  /** True if a doubt has come up that the next start will settle. */
+  get lacksHashes(): boolean {
+    return this.#needsHashes && this.#hashes === null
+  }
+
+  /** Call this when a start has ended. */
+  record(paths: string[]): void {
+    for (const path of paths) this.paths.add(path)
+    const files = [...this.paths]
+      .flatMap((path) => [path, `${path}-wal`, `${path}-journal`])
+      .filter((path) => this.copy.watch.entries.get(path)?.isFile())
+    this.#hashes = this.#needsHashes ? new Map(files.map((path) => [path, this.#hashOf(path)])) : null
+  }
+
+  /** True if all writes to this file that await their repair have left it as the start has made it. */
+  isHarmless(path: string): boolean {
+    const { writes } = this.copy
+    if (!hasOnlyNewChangeTime(writes.get(path)) || !this.paths.has(this.copy.databaseOf(path) ?? path)) return false
+    this.#needsHashes = true
+    const hash = this.#hashes?.get(path)
+    return typeof hash === 'string' && hash === this.#hashOf(path)
+  }
+
+  #hashOf(path: string): string | null {
+    return hashFile(`${this.copy.dir}/${path}`)
+  }
+}

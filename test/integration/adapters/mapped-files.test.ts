@@ -1,0 +1,79 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { FIRST_PART, parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
+import { readMarks } from '../../../src/adapters/http/read-verdict.js'
+import { ReadServer } from '../../../src/adapters/http/reader.js'
+import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
+import { type Tree, writeTree } from '../../helpers/trees.js'
+
+/** Runs the code of each request. `put` reads the page first, so that tmpfs changes no time for the write. */
+const serverOf = (start: string) => `
+import http.server, mmap, os
+def open_map(path):
+    with open(path, "r+b") as file: return mmap.mmap(file.fileno(), 0)
+def put(memory, letter): memory[4]; memory[4] = ord(letter); return memory
+${start}
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        exec(self.headers["code"], globals())
+        self.send_response(200); self.end_headers()
+    do_POST = do_GET
+    def log_message(*_): pass
+http.server.HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()`
+
+/** GDBM's magic number on a 64-bit machine, in a file of one block. */
+const GDBM = Buffer.concat([Buffer.from('cf9a5713', 'hex'), Buffer.alloc(4092, 'a')])
+
+/** Returns a function that tells whether a read with this code asks for a ledger. The copy lies in memory. */
+async function open(start: string, others: Tree, store: string | Buffer = 'aaaaa', more = {}) {
+  const [dir, memory] = [await makeTempDir(), mkdtempSync('/dev/shm/hp-test-')]
+  const state = writeTree(join(dir, 'state'), { ...others, 'z/store': '' })
+  writeFileSync(join(state, 'z/store'), store)
+  mkdirSync(join(dir, 'own'))
+  const words = ['/usr/bin/python3', '-c', serverOf(start)]
+  const options = { ...DEFAULT_OPTIONS, timeout: 600, ...more }
+  const reader = new ReadServer(words, options, state, join(dir, 'own'), join(memory, 'copy'))
+  onTestFinished(() => reader.stop().then(() => rmSync(memory, { recursive: true })))
+  const writes = async (code: string, method = 'GET'): Promise<boolean> => {
+    const request = parseRequest(Buffer.from(`${method} /\nhost: a\ncode: ${code}`))
+    const response = parseResponse(await reader.serve(request, '0', FIRST_PART))
+    if (response.status === 503) return await writes(code, method)
+    expect([200, 405]).toContain(response.status)
+    return readMarks(response).cause !== null
+  }
+  return writes
+}
+
+const many = Object.fromEntries(Array.from({ length: 1100 }, (_, at) => [`a/${at}`, '']))
+
+describe.each([
+  ['a small state', {}],
+  ['a state of many files', many]
+])('in %s, a read asks for a ledger', NEEDS_LINUX.skip ? NEEDS_LINUX : NEEDS_PYTHON, (_, others) => {
+  it('for a write through a mapping of the start, if that changes the content', async () => {
+    const writes = await open('kept = open_map("z/store")', others)
+    expect([await writes('put(kept, "a")'), await writes('put(kept, "b")')]).toEqual([false, true])
+  })
+
+  it('for a write through a mapping that it has just made, or then removes', async () => {
+    const writes = await open('', others)
+    expect(await writes('kept = put(open_map("z/store"), "b")')).toBe(true)
+    expect(await writes('kept = open_map("z/store")', 'POST')).toBe(false)
+    expect(await writes('put(kept, "b").close()')).toBe(true)
+  })
+
+  it('not for mapping a file that the start has changed', async () => {
+    const writes = await open('open("z/store", "w").write("bbbbb")', others)
+    expect([await writes('kept = open_map("z/store")'), await writes('put(kept, "a")')]).toEqual([false, true])
+  })
+
+  it.each([{}, { keepreader: true }])('each time that it maps and changes a GDBM file, with %o', async (options) => {
+    const writes = await open('', others, GDBM, options)
+    const verdicts: boolean[] = []
+    for (const letter of 'abba') verdicts.push(await writes(`put(open_map("z/store"), "${letter}").close()`))
+    expect(verdicts).toEqual([false, true, true, false])
+  })
+})
