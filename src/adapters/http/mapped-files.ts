@@ -33,10 +33,14 @@ export class MappedFiles {
   /** By path, at the last look. */
   #hashes = new Map<string, string | null>()
 
-  /** @param pids lists the server's processes */
+  /**
+   * @param pids lists the server's processes
+   * @param isIgnored tells the files whose writes do not count
+   */
   constructor(
     private readonly watch: FolderWatch,
-    private readonly pids: () => number[]
+    private readonly pids: () => number[],
+    private readonly isIgnored: (path: string) => boolean
   ) {
     this.#prefix = `${fs.realpathSync(watch.root)}/`
     this.noteReplaced(watch.entries.keys())
@@ -58,9 +62,8 @@ export class MappedFiles {
   findSuspects(): string[] {
     const before = this.#hashes
     const hashOf = (path: string) => hashFile(this.#prefix + path)
-    this.#hashes = new Map(
-      [...new Set([...this.#databases, ...this.#listMapped()])].map((path) => [path, hashOf(path)])
-    )
+    const paths = [...new Set([...this.#databases, ...this.#listMapped()])].filter((path) => !this.isIgnored(path))
+    this.#hashes = new Map(paths.map((path) => [path, hashOf(path)]))
     return [...new Set([...before.keys(), ...this.#hashes.keys()])].filter((path) => {
       const hash = this.#hashes.get(path) ?? hashOf(path)
       return hash === null || hash !== before.get(path)

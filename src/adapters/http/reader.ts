@@ -82,7 +82,10 @@ const TOO_LARGE = 'this request needs a ledger, and its response is too large fo
 /** The empty `WROTE` keeps these ledgers within the node's budget, from which only the paths of `writes` are exempt. */
 const refuseForPort = (): Buffer => ownResponse(405, NO_PORT, WRITES, encodeNames(WROTE, []))
 
-type Findings = Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'>
+interface Findings extends Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'> {
+  /** A change was made through a mapping, so no time tells when. */
+  isUndated: boolean
+}
 
 export class ReadServer {
   readonly #copy: StateCopy
@@ -230,7 +233,7 @@ export class ReadServer {
   /** @param countsTimes a new time is a change too. For a GET it is none, as many pages touch their session or a lock. */
   async #scan(server: WebServer, isBusy: boolean, countsTimes = false): Promise<Findings> {
     const copy = this.#copy
-    const suspects = this.#mapped?.findSuspects()
+    const suspects = this.#mapped?.findSuspects() ?? []
     this.#isMirrorChanged ||= this.#mirror.isChanged()
     const stray = this.#isMirrorChanged ? this.#mirror.collect(() => server.pids()) : null
     const found = (await copy.scan(suspects)).filter(({ path }) => !this.#local.has(path))
@@ -252,7 +255,7 @@ export class ReadServer {
     // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
     if (found.length > 0) await nextFileTime()
     this.#cleanAtMs = changes.length === 0 && !isBusy ? performance.now() : null
-    return { changes, stray, isBusy }
+    return { changes, stray, isBusy, isUndated: changes.some(({ path }) => suspects.includes(path)) }
   }
 
   /** @param leftMs of the read's time, or null if the server is not worth a wait */
@@ -265,7 +268,7 @@ export class ReadServer {
     const isBusy = !(await server.settle(waitMs))
     // A timer that ran out between the scan and this look would be in neither.
     const dueMs = this.#timers.endRead(server, endMs)
-    const facts: ReadFacts = {
+    const facts: ReadFacts & Findings = {
       ...(await this.#scan(server, isBusy, request.method === 'POST')),
       request,
       status: response.status,
@@ -292,7 +295,7 @@ export class ReadServer {
     // That search leaves out logs, and would miss a user's file with such a name.
     const isUsers = ({ path }: Change) => findEntry(this.#disposable, { path }) && !this.#isDisposable(path)
     const hasSavedLate = () =>
-      facts.changes.some(isUsers) || new FileChanges(this.#copy.dir).findDataSince(lateNs) !== null
+      facts.isUndated || facts.changes.some(isUsers) || new FileChanges(this.#copy.dir).findDataSince(lateNs) !== null
     return { facts, verdict, late: verdict.needsLedger && (awaitsTimer || hasSavedLate()) ? [SAVES_LATE] : [] }
   }
 
@@ -455,7 +458,11 @@ export class ReadServer {
     this.#byStart.record((await this.#observe(server)).changes.map(({ path }) => path))
     this.#passing = new PassingWrites(copy, (path) => this.#isDisposable(path), this.#seesReads, this.#beforeStart)
     copy.times.noteFolders(copy.agreed)
-    this.#mapped = new MappedFiles(copy.watch, () => server.pids())
+    this.#mapped = new MappedFiles(
+      copy.watch,
+      () => server.pids(),
+      (path) => this.#local.has(path)
+    )
     this.#isMirrorChanged = false
     copy.writes.clear()
   }

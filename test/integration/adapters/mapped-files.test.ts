@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { FIRST_PART, parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
+import { FIRST_PART, parseRequest, parseResponse, SAVES_LATE } from '../../../src/adapters/http/message.js'
 import { readMarks } from '../../../src/adapters/http/read-verdict.js'
 import { ReadServer } from '../../../src/adapters/http/reader.js'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
@@ -42,7 +42,10 @@ async function open(start: string, others: Tree, store: string | Buffer = 'aaaaa
     const response = parseResponse(await reader.serve(request, '0', FIRST_PART))
     if (response.status === 503) return await writes(code, method)
     expect([200, 405]).toContain(response.status)
-    return readMarks(response).cause !== null
+    const needsLedger = readMarks(response).cause !== null
+    // No time tells whether the write came after the response, so its ledger must be ready to wait.
+    if (needsLedger) expect(response.headers).toContainEqual(SAVES_LATE)
+    return needsLedger
   }
   return writes
 }
