@@ -5,7 +5,7 @@
  * - Those that the server has mapped for writing, or had at the last look.
  * - GDBM databases, such as those of Python's `shelve`, which are often mapped for one request only.
  *
- * Any other mapping that begins and ends within one read leaves no trace.
+ * Any other mapping leaves no trace if it is writable only in the midst of a read or of the start.
  */
 import * as fs from 'node:fs'
 import { hashFile, READ_QUIETLY, withFile } from '../file-blocks.js'
@@ -44,6 +44,11 @@ export class MappedFiles {
   ) {
     this.#prefix = `${fs.realpathSync(watch.root)}/`
     this.noteReplaced(watch.entries.keys())
+  }
+
+  /** Takes what the start has left as the content to compare with. @param written the start's files, which may be new */
+  acceptStart(written: Iterable<string>): void {
+    this.noteReplaced(written)
     this.findSuspects()
   }
 

@@ -454,15 +454,18 @@ export class ReadServer {
     const copy = this.#copy
     // Events do not tell access times, so this makes the scan list everything.
     copy.watch.close()
-    this.#byStart.paths.clear()
-    this.#byStart.record((await this.#observe(server)).changes.map(({ path }) => path))
-    this.#passing = new PassingWrites(copy, (path) => this.#isDisposable(path), this.#seesReads, this.#beforeStart)
-    copy.times.noteFolders(copy.agreed)
-    this.#mapped = new MappedFiles(
+    // The start may have written through a mapping too.
+    const mapped = new MappedFiles(
       copy.watch,
       () => server.pids(),
       (path) => this.#local.has(path)
     )
+    this.#mapped = mapped
+    this.#byStart.paths.clear()
+    this.#byStart.record((await this.#observe(server)).changes.map(({ path }) => path))
+    this.#passing = new PassingWrites(copy, (path) => this.#isDisposable(path), this.#seesReads, this.#beforeStart)
+    copy.times.noteFolders(copy.agreed)
+    mapped.acceptStart(copy.writes.keys())
     this.#isMirrorChanged = false
     copy.writes.clear()
   }

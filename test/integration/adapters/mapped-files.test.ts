@@ -73,6 +73,24 @@ describe.each([
     expect([await writes('kept = open_map("z/store")'), await writes('put(kept, "a")')]).toEqual([false, true])
   })
 
+  it.each([
+    ['it keeps', 'aaaaa', 'kept = memory'],
+    ['is a GDBM file', GDBM, 'memory.close()']
+  ])('not for a chmod after a start has written through a mapping that %s', async (_, store, end) => {
+    const writes = await open(`memory = open_map("z/store"); memory[4] += 1; ${end}`, others, store)
+    // Each restart must begin with the agreed content again.
+    const check = 'assert open("z/store", "rb").read()[4] == ord("b")'
+    const chmod = `os.chmod("z/store", os.stat("z/store").st_mode); ${check}`
+    expect([await writes(chmod), await writes(chmod)]).toEqual([false, false])
+    expect([await writes('put(open_map("z/store"), "a").close()'), await writes(check)]).toEqual([true, false])
+  })
+
+  it('for a write to a GDBM file that the start has made', async () => {
+    const writes = await open('open("z/made", "wb").write(open("z/store", "rb").read())', others, GDBM)
+    const put = (letter: string) => writes(`put(open_map("z/made"), "${letter}").close()`)
+    expect([await put('a'), await put('b')]).toEqual([false, true])
+  })
+
   it.each([{}, { keepreader: true }])('each time that it maps and changes a GDBM file, with %o', async (options) => {
     const writes = await open('', others, GDBM, options)
     const verdicts: boolean[] = []
