@@ -3,7 +3,8 @@
  * time of a file for a write to a page that has been read before. So these files are compared by their content:
  *
  * - Those that the server has mapped for writing, or had at the last look.
- * - GDBM databases, such as those of Python's `shelve`, which are often mapped for one request only.
+ * - GDBM databases, such as those of Python's `shelve`, which are often mapped for one request only. A small copy on a
+ *   disk needs no hashes of those.
  *
  * Any other mapping leaves no trace if it is writable only in the midst of a read or of the start.
  */
@@ -43,42 +44,50 @@ export class MappedFiles {
     private readonly isIgnored: (path: string) => boolean
   ) {
     this.#prefix = `${fs.realpathSync(watch.root)}/`
-    this.noteReplaced(watch.entries.keys())
+    this.#findDatabases(watch.entries.keys())
   }
 
-  /** Takes what the start has left as the content to compare with. @param written the start's files, which may be new */
-  acceptStart(written: Iterable<string>): void {
-    this.noteReplaced(written)
-    this.findSuspects()
+  /** Call this after the scan of the start, which may have made databases, or switched the watch to events. */
+  acceptStart(): void {
+    this.#findDatabases(this.watch.entries.keys())
+    for (const path of this.#databases) if (!this.#hashes.has(path)) this.#hashes.set(path, this.#hashOf(path))
   }
 
   /** Call this for the files that the adapter has changed in the copy. */
-  noteReplaced(paths: Iterable<string>): void {
-    // On a disk, the first write through a new mapping changes the file's time, which a whole listing shows.
-    const isBlind = this.watch.usesEvents || isInMemory(this.#prefix)
-    for (const path of paths) {
-      this.#hashes.delete(path)
-      if (isBlind && isGdbm(this.#prefix + path, this.watch.entries.get(path))) this.#databases.add(path)
-      else this.#databases.delete(path)
-    }
+  noteReplaced(paths: string[]): void {
+    for (const path of paths) this.#hashes.delete(path)
+    this.#findDatabases(paths)
   }
 
   /** Returns the files whose content has changed since the last call, or was unknown then. The server must be quiet. */
   findSuspects(): string[] {
     const before = this.#hashes
-    const hashOf = (path: string) => hashFile(this.#prefix + path)
-    const paths = [...new Set([...this.#databases, ...this.#listMapped()])].filter((path) => !this.isIgnored(path))
-    this.#hashes = new Map(paths.map((path) => [path, hashOf(path)]))
-    return [...new Set([...before.keys(), ...this.#hashes.keys()])].filter((path) => {
-      const hash = this.#hashes.get(path) ?? hashOf(path)
+    const paths = new Set([...this.#databases, ...this.#listMapped()])
+    this.#hashes = new Map([...paths].map((path) => [path, this.#hashOf(path)]))
+    return [...new Set([...before.keys(), ...paths])].filter((path) => {
+      const hash = this.#hashes.get(path) ?? this.#hashOf(path)
       return hash === null || hash !== before.get(path)
     })
+  }
+
+  #hashOf(path: string): string | null {
+    return hashFile(this.#prefix + path)
+  }
+
+  #findDatabases(paths: Iterable<string>): void {
+    // On a disk, the first write through a new mapping changes the file's time, which a whole listing shows.
+    const isBlind = this.watch.usesEvents || isInMemory(this.#prefix)
+    for (const path of paths) {
+      const isFound = isBlind && isGdbm(this.#prefix + path, this.watch.entries.get(path)) && !this.isIgnored(path)
+      if (isFound) this.#databases.add(path)
+      else this.#databases.delete(path)
+    }
   }
 
   /** SQLite writes its databases by system calls, and its index holds no data. */
   #listMapped(): string[] {
     const isData = (place: string) => place.startsWith(this.#prefix) && !place.endsWith('-shm') && !journalModeOf(place)
     const places = listMappedPaths(this.pids(), true).filter(isData)
-    return places.map((place) => place.slice(this.#prefix.length))
+    return places.map((place) => place.slice(this.#prefix.length)).filter((path) => !this.isIgnored(path))
   }
 }

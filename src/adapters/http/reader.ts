@@ -83,7 +83,7 @@ const TOO_LARGE = 'this request needs a ledger, and its response is too large fo
 const refuseForPort = (): Buffer => ownResponse(405, NO_PORT, WRITES, encodeNames(WROTE, []))
 
 interface Findings extends Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'> {
-  /** A change was made through a mapping, so no time tells when. */
+  /** A change may have been made through a mapping, so no time tells when. */
   isUndated: boolean
 }
 
@@ -465,7 +465,7 @@ export class ReadServer {
     this.#byStart.record((await this.#observe(server)).changes.map(({ path }) => path))
     this.#passing = new PassingWrites(copy, (path) => this.#isDisposable(path), this.#seesReads, this.#beforeStart)
     copy.times.noteFolders(copy.agreed)
-    mapped.acceptStart(copy.writes.keys())
+    mapped.acceptStart()
     this.#isMirrorChanged = false
     copy.writes.clear()
   }

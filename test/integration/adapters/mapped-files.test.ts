@@ -1,4 +1,5 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { FIRST_PART, parseRequest, parseResponse, SAVES_LATE } from '../../../src/adapters/http/message.js'
@@ -27,16 +28,22 @@ http.server.HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_fo
 /** GDBM's magic number on a 64-bit machine, in a file of one block. */
 const GDBM = Buffer.concat([Buffer.from('cf9a5713', 'hex'), Buffer.alloc(4092, 'a')])
 
-/** Returns a function that tells whether a read with this code asks for a ledger. The copy lies in memory. */
-async function open(start: string, others: Tree, store: string | Buffer = 'aaaaa', more = {}) {
-  const [dir, memory] = [await makeTempDir(), mkdtempSync('/dev/shm/hp-test-')]
+interface Scene {
+  others: Tree
+  /** Of the copy. */
+  place: string
+}
+
+/** Returns a function that tells whether a read with this code asks for a ledger. */
+async function open(start: string, { others, place }: Scene, store: string | Buffer = 'aaaaa', more = {}) {
+  const [dir, room] = [await makeTempDir(), mkdtempSync(join(place, 'hp-test-'))]
   const state = writeTree(join(dir, 'state'), { ...others, 'z/store': '' })
   writeFileSync(join(state, 'z/store'), store)
   mkdirSync(join(dir, 'own'))
   const words = ['/usr/bin/python3', '-c', serverOf(start)]
   const options = { ...DEFAULT_OPTIONS, timeout: 600, ...more }
-  const reader = new ReadServer(words, options, state, join(dir, 'own'), join(memory, 'copy'))
-  onTestFinished(() => reader.stop().then(() => rmSync(memory, { recursive: true })))
+  const reader = new ReadServer(words, options, state, join(dir, 'own'), join(room, 'copy'))
+  onTestFinished(() => reader.stop().then(() => rmSync(room, { recursive: true })))
   const writes = async (code: string, method = 'GET'): Promise<boolean> => {
     const request = parseRequest(Buffer.from(`${method} /\nhost: a\ncode: ${code}`))
     const response = parseResponse(await reader.serve(request, '0', FIRST_PART))
@@ -53,23 +60,24 @@ async function open(start: string, others: Tree, store: string | Buffer = 'aaaaa
 const many = Object.fromEntries(Array.from({ length: 1100 }, (_, at) => [`a/${at}`, '']))
 
 describe.each([
-  ['a small state', {}],
-  ['a state of many files', many]
-])('in %s, a read asks for a ledger', NEEDS_LINUX.skip ? NEEDS_LINUX : NEEDS_PYTHON, (_, others) => {
+  ['a small copy in memory', { others: {}, place: '/dev/shm' }],
+  ['a large copy in memory', { others: many, place: '/dev/shm' }],
+  ['a large copy on the disk', { others: many, place: tmpdir() }]
+])('in %s, a read asks for a ledger', NEEDS_LINUX.skip ? NEEDS_LINUX : NEEDS_PYTHON, (_, scene) => {
   it('for a write through a mapping of the start, if that changes the content', async () => {
-    const writes = await open('kept = open_map("z/store")', others)
+    const writes = await open('kept = open_map("z/store")', scene)
     expect([await writes('put(kept, "a")'), await writes('put(kept, "b")')]).toEqual([false, true])
   })
 
   it('for a write through a mapping that it has just made, or then removes', async () => {
-    const writes = await open('', others)
+    const writes = await open('', scene)
     expect(await writes('kept = put(open_map("z/store"), "b")')).toBe(true)
     expect(await writes('kept = open_map("z/store")', 'POST')).toBe(false)
     expect(await writes('put(kept, "b").close()')).toBe(true)
   })
 
   it('not for mapping a file that the start has changed', async () => {
-    const writes = await open('open("z/store", "w").write("bbbbb")', others)
+    const writes = await open('open("z/store", "w").write("bbbbb")', scene)
     expect([await writes('kept = open_map("z/store")'), await writes('put(kept, "a")')]).toEqual([false, true])
   })
 
@@ -77,7 +85,7 @@ describe.each([
     ['it keeps', 'aaaaa', 'kept = memory'],
     ['is a GDBM file', GDBM, 'memory.close()']
   ])('not for a chmod after a start has written through a mapping that %s', async (_, store, end) => {
-    const writes = await open(`memory = open_map("z/store"); memory[4] += 1; ${end}`, others, store)
+    const writes = await open(`memory = open_map("z/store"); memory[4] += 1; ${end}`, scene, store)
     // Each restart must begin with the agreed content again.
     const check = 'assert open("z/store", "rb").read()[4] == ord("b")'
     const chmod = `os.chmod("z/store", os.stat("z/store").st_mode); ${check}`
@@ -86,13 +94,13 @@ describe.each([
   })
 
   it('for a write to a GDBM file that the start has made', async () => {
-    const writes = await open('open("z/made", "wb").write(open("z/store", "rb").read())', others, GDBM)
+    const writes = await open('open("z/made", "wb").write(open("z/store", "rb").read())', scene, GDBM)
     const put = (letter: string) => writes(`put(open_map("z/made"), "${letter}").close()`)
     expect([await put('a'), await put('b')]).toEqual([false, true])
   })
 
   it.each([{}, { keepreader: true }])('each time that it maps and changes a GDBM file, with %o', async (options) => {
-    const writes = await open('', others, GDBM, options)
+    const writes = await open('', scene, GDBM, options)
     const verdicts: boolean[] = []
     for (const letter of 'abba') verdicts.push(await writes(`put(open_map("z/store"), "${letter}").close()`))
     expect(verdicts).toEqual([false, true, true, false])
