@@ -122,7 +122,9 @@ export function parseJournal(bytes: Uint8Array): ParsedJournal {
     }
     records.push(record.record)
     offset = record.end
-    if (records.length === 1) ownerLength = offset
+    // Only the first record names the salt. A rewrite gives the file a new one, which no later record may override.
+    if (records.length > 1) continue
+    ownerLength = offset
     const { owner } = record.record
     if (owner !== undefined && !isKnownVersion(owner)) break
     if (owner !== undefined) salt = owner.salt

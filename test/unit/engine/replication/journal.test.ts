@@ -54,6 +54,22 @@ it('erases old records with the next write, or all but the last vote if no write
   expect([again.records.length, again.journal.salt]).toEqual([1, journal.salt])
 })
 
+it('takes the salt from the first record alone, so that a rewrite keeps the records after a stray owner', async () => {
+  const { journal } = await Journal.open(await openJournalFile(path), networkId, key)
+  const salt = Buffer.from(journal.salt, 'hex')
+  journal.add({ owner: { version: 5, networkId: Buffer.from(networkId, 'hex'), key: Buffer.from(key, 'hex'), salt } })
+  journal.add(content('kept'))
+  await journal.flush()
+  await journal.close()
+  await writeFile(path, 'a damaged end', { flag: 'a' })
+  for (let start = 0; start < 2; start++) {
+    const again = await Journal.open(await openJournalFile(path), networkId, key)
+    await again.journal.close()
+    expect(again.journal.salt).not.toBe(journal.salt)
+    expect(String(Buffer.from(again.records.at(-1)?.content ?? []))).toBe('kept')
+  }
+})
+
 /** All in one write. */
 async function append(...texts: string[]): Promise<void> {
   const { journal } = await Journal.open(await openJournalFile(path), networkId, key)
