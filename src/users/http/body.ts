@@ -20,6 +20,7 @@ export interface BodyOptions {
 
 /** A body has its connection to itself, so it must reach half of what TCP carries on the slowest link. */
 const BYTES_PER_MS = 3
+const DISCARDED_CHUNKS_PER_TURN = 1024
 const NO_BYTES = Buffer.alloc(0)
 
 const tooLarge = (bytes: number) =>
@@ -42,6 +43,17 @@ export const hasBody = ({ headers }: IncomingMessage): boolean =>
   Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined
 
 export const isGzip = (headers: IncomingHttpHeaders): boolean => /^(x-)?gzip$/i.test(headers['content-encoding'] ?? '')
+
+/** Node.js reads up to 2 MB of a socket in one turn of the event loop, which takes seconds if the chunks are tiny. */
+export function discardBody(request: IncomingMessage): void {
+  let chunks = 0
+  const count = (): void => {
+    if (++chunks % DISCARDED_CHUNKS_PER_TURN !== 0) return
+    request.pause()
+    setImmediate(() => request.resume())
+  }
+  request.on('data', count).resume()
+}
 
 /** Unpacks piece by piece, and stops at the limit of any body. Rejects with an HttpError. */
 export async function unpackBody(packed: Buffer, { limits, signal, onGrown }: BodyOptions): Promise<Buffer> {

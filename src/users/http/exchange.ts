@@ -11,7 +11,7 @@ import type { UserLimits } from '../../engine/config/user-limits.js'
 import type { Integration } from '../integrations/types.js'
 import type { CutOff } from '../reads/types.js'
 import type { PublicConditions } from '../server/conditions.js'
-import { checkBodyHeaders, hasBody, isGzip, readBody, unpackBody } from './body.js'
+import { checkBodyHeaders, discardBody, hasBody, isGzip, readBody, unpackBody } from './body.js'
 import { HttpError } from './errors.js'
 import type { HttpShares } from './shares.js'
 
@@ -277,7 +277,7 @@ export class Exchange implements Caller {
     await within(
       lingerMs,
       new Promise((resolve) => {
-        this.request.resume().once('close', resolve)
+        discardBody(this.request.once('close', resolve))
         if (isUploading) this.#ending.addEventListener('abort', () => resolve(null))
       })
     )

@@ -1,6 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
+import type { Socket } from 'node:net'
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { gzipSync } from 'node:zlib'
@@ -133,6 +134,24 @@ describe('a body', () => {
     await open(chunked + '1\r\na\r\n'.repeat(1100)).hear(/too many chunks/)
     expect((await ask('/v1/request', { body: Buffer.alloc(4_000_000) })).status).toBe(413)
     expect(node.submitted).toEqual([])
+  })
+
+  it('that is refused and goes on in tiny chunks is discarded whole, over many turns of the event loop', async () => {
+    const { open } = await startHttp({ limits: { messageBytes: 2000, closeMs: 600_000 } })
+    const sockets: Socket[] = []
+    const note = (event: unknown) => void sockets.push((event as { socket: Socket }).socket)
+    subscribe('http.server.request.start', note)
+    onTestFinished(() => void unsubscribe('http.server.request.start', note))
+    const text = `${head('POST /v1/request', 'Transfer-Encoding: chunked')}${'1\r\na\r\n'.repeat(100_000)}0\r\n\r\n`
+    const caller = open(text)
+    let [read, mostPerTurn] = [0, 0]
+    for (; read < text.length; await nextTurn()) {
+      const now = sockets[0]?.bytesRead ?? 0
+      mostPerTurn = Math.max(mostPerTurn, now - read)
+      read = now
+    }
+    expect(mostPerTurn).toBeLessThanOrEqual(2 * 65_536)
+    expect(await caller.closed).toMatch(/too many chunks/)
   })
 
   it('that stalls or breaks off runs nothing, and frees its memory', async () => {
