@@ -22,6 +22,8 @@ const START_MS = 60_000
 /** Hurts one node as planned, and heals it. What was done is told in the timeline and counted. */
 export class Faults {
   readonly counts = new Map<string, number>()
+  /** The nodes whose ledger store has been damaged. */
+  readonly damagedStores = new Set<number>()
 
   constructor(
     private readonly network: ChaosNetwork,
@@ -228,6 +230,7 @@ export class Faults {
     const base = paths.dir
     let what: string | null = null
     if (kind === 'ledgers-damaged') what = damage([paths.ledgers], base, random, false)
+    if (kind === 'ledgers-damaged') this.damagedStores.add(index)
     if (kind === 'state-damaged') what = damage([paths.state, paths.snapshot], base, random, true)
     if (kind === 'journal-damaged') what = damage([paths.journal], base, random, false)
     if (kind === 'journal-deleted') {

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { runCli } from '../helpers/cli.js'
 import { Faults } from './faults.js'
 import { type ChaosVerdict, judge } from './judge.js'
 import {
@@ -203,11 +204,24 @@ class ChaosRun {
     )
   }
 
+  /** A node votes again before its background check has reached the old ledgers, and has repaired them. */
+  async #untilScrubbed(index: number): Promise<void> {
+    const endMs = performance.now() + HEAL_MS
+    for (; ; await delay(1000)) {
+      const { code, stderr } = await runCli(['ledger', 'verify', this.network.node(index).dir])
+      if (code !== 0 && performance.now() > endMs)
+        this.watch.fail(`node ${index} has not repaired its ledgers within ${HEAL_MS / 1000} s: ${stderr.trim()}`)
+      this.watch.check()
+      if (code === 0) return
+    }
+  }
+
   /** Everything is well, every input is settled: then the network is stopped and looked at. */
   async #finish(): Promise<ChaosVerdict> {
     const { watch, network, users, manifest } = this
     await Promise.all(users.map((user) => user.quiet()))
     await this.#heal()
+    for (const index of this.faults.damagedStores) await this.#untilScrubbed(index)
     const newest = watch.newest
     const isSettled = (index: number): boolean => (watch.status(index)?.lastExecution?.seq ?? 0) > newest
     await watch.until(
