@@ -1,4 +1,4 @@
-/** Keeps the table in docs/development/guarantees.md in step with the guarantees and with the tests that it names. */
+/** Keeps the tables in docs/development/guarantees.md in step with the guarantees and with the tests that it names. */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { titlesIn } from '../helpers/test-titles.js'
@@ -11,15 +11,21 @@ const [promises = '', notPromised] = read('docs/guarantees.md').split('\n## Not 
 /** A bold phrase names a guarantee or an attacker. */
 const names = [...promises.matchAll(/\*\*(.+?)\.?\*\*/g)].map(([, name]) => name)
 
-/** The table's rows after its head. A row without a name continues the guarantee above it. */
-const rows = read('docs/development/guarantees.md')
-  .split('\n')
-  .filter((line) => line.startsWith('|'))
-  .slice(2)
-  .map((line) => {
-    const [, name = '', file = '', title = ''] = line.split('|').map((cell) => cell.trim())
-    return { name, file: file.replaceAll('`', ''), title }
-  })
+/** A table's rows after its head. A row without a name continues the guarantee above it. */
+const rowsOf = (table: string) =>
+  table
+    .split('\n')
+    .filter((line) => line.startsWith('|'))
+    .slice(2)
+    .map((line) => {
+      const [, name = '', file = '', title = ''] = line.split('|').map((cell) => cell.trim())
+      return { name, file: file.replaceAll('`', ''), title }
+    })
+
+const [rows = [], featureRows = []] = read('docs/development/guarantees.md')
+  .split('\n## Promises of features\n')
+  .map(rowsOf)
+const allRows = [...rows, ...featureRows]
 
 it('every guarantee has a row, in the order of the manual, and every row has a guarantee', () => {
   expect(notPromised).toBeDefined()
@@ -39,14 +45,19 @@ it('every group of guarantees names a test of its own rows as its judge', () => 
   }
 })
 
+it('every promise of a feature links to the page that makes it', () => {
+  expect(featureRows).not.toEqual([])
+  expect(featureRows.filter(({ name }) => !/^(\[.+\]\(\.\.\/.+\))?$/.test(name))).toEqual([])
+})
+
 it('every row names a test that exists', () => {
-  expect(rows.filter(({ file, title }) => !titlesIn(file).includes(title))).toEqual([])
+  expect(allRows.filter(({ file, title }) => !titlesIn(file).includes(title))).toEqual([])
 })
 
 it('every guarantee has a test that CI runs', () => {
-  const untested = new Set(names)
+  const untested = new Set(allRows.map(({ name }) => name).filter((name) => name !== ''))
   let guarantee = ''
-  for (const { name, file } of rows) {
+  for (const { name, file } of allRows) {
     guarantee = name || guarantee
     if (tierOf(file) !== 'long') untested.delete(guarantee)
   }
