@@ -19,9 +19,8 @@ const format = (text: string): string =>
     )
     .replace(/^[a-z]/, (letter) => letter.toUpperCase())
 
-function formatRow([code, { summary, remedy, breaks = [], unready, onDemand }]: [string, Entry]): string {
-  const broken = [...breaks, ...(unready ? ['readiness'] : [])].join(', ')
-  return `| \`${code}\`${onDemand ? ' †' : ''} | ${format(summary)} | ${broken} | ${format(remedy)} |`
+function formatRow([code, { summary, remedy, onDemand }]: [string, Entry]): string {
+  return `| \`${code}\`${onDemand ? ' †' : ''} | ${format(summary)} | ${format(remedy)} |`
 }
 
 export function withConditionTables(page: string): string {
@@ -29,8 +28,8 @@ export function withConditionTables(page: string): string {
     [
       `### ${title}`,
       '',
-      '| Code | Meaning | Breaks | Remedy |',
-      '|---|---|---|---|',
+      '| Code | Meaning | Remedy |',
+      '|---|---|---|',
       ...Object.entries(entries).map(formatRow)
     ].join('\n')
   )
