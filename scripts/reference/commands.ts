@@ -10,11 +10,11 @@ const SHARED_MIN_CHARS = 36
 const CONVENTIONS = `\`hp-p2p COMMAND --help\` prints the same options, with examples. \`hp-p2p --version\` prints the release.
 
 - \`<dir>\` is the node directory, and \`--json\` prints the result as JSON.
-- \`<peer>\` is a node's name, public key or peer id.
+- \`<peer>\` is a name from \`peers name\`, a public key or a peer id.
 - As a file, \`-\` means standard input or output, as in \`hp-p2p backup node1 - | ssh other 'cat > node1.hpb'\`.
 - You may shorten a key or hash to six digits if that is unambiguous. Approving a new validator or program takes at least 16. A network id or a recovery hash must be complete.`
 /** The arguments that the conventions explain. */
-const USUAL_ARGUMENT = /^ {2}(dir +the (contract|node) directory|peer +name, public key.*)\n/gm
+const USUAL_ARGUMENT = /^ {2}(dir +the (contract|node) directory|peer +a name from .*(\n {3,}.*)*)\n/gm
 /** The guides show the commands in use. These cannot be understood without their examples. */
 const WITH_EXAMPLES = ['completion', 'recover']
 const EXAMPLES = /^Examples?:\n( .*\n)+/m

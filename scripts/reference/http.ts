@@ -86,7 +86,7 @@ function describeRoute(title: string, operation: Operation, previous?: Operation
     `${operation.summary}. ${isLikePrevious ? 'Otherwise like the route above.' : textOf(operation)}`.trim(),
     table(['Name', 'In', 'Meaning'], inputs),
     common.length === 0 ? '' : `[Common headers](#common-headers): ${common.join(', ')}.`,
-    successes.length > 1 ? table(['Status', 'Response'], successes.map(describeResponse)) : '',
+    successes.length > 1 && !isLikePrevious ? table(['Status', 'Response'], successes.map(describeResponse)) : '',
     table(['Field', 'Meaning'], fieldsOf(resolve(answer, components.schemas)))
   )
 }
