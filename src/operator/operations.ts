@@ -20,6 +20,7 @@ import {
   type ExportView,
   type PingResult
 } from './admin-api/index.js'
+import type { ArchiveTarget } from './backup/archive.js'
 import { ArchiveError, backUp, exportLedgers as exportChain } from './backup/index.js'
 import { describeBelongings } from './belongings.js'
 import { describeProgram, viewDeployments } from './deploys.js'
@@ -55,8 +56,10 @@ export function createOperations(node: NodeView): AdminOperations {
       const publicKey = findPeer(node, peer)
       return { publicKey, wasBanned: node.network.unban(publicKey) }
     },
-    backup: (request, signal) => backup(node, request, signal),
-    exportLedgers: (request, signal) => exportLedgers(node, request, signal),
+    backup: ({ path, ...request }, signal) => backup(node, request, path, signal),
+    streamBackup: (request, send, signal) => backup(node, request, send, signal),
+    exportLedgers: ({ path, ...request }, signal) => exportLedgers(node, request, path, signal),
+    streamExport: (request, send, signal) => exportLedgers(node, request, send, signal),
     exportState: () => exportState(node.state),
     stateDiff: ({ peer, files }) => compareStates(node, findPeer(node, peer), { files }),
     ping: (peer, count) => ping(node, findPeer(node, peer), count)
@@ -135,14 +138,15 @@ async function ping(node: NodeView, publicKey: PublicKey, count: number): Promis
 
 async function backup(
   node: NodeView,
-  { path, keys = true, ...order }: BackupRequest,
+  { keys = true, ...order }: Omit<BackupRequest, 'path'>,
+  target: ArchiveTarget,
   asking: AbortSignal
 ): Promise<BackupResult> {
   const { config, ledgers, state } = node
-  return await writeFile(node, path, asking, async (signal) => {
+  return await writeFile(node, target, asking, async (signal) => {
     const observers = node.network.connected().filter((peer) => !node.chain.isValidator(peer))
     const options = { ...order, keys, observers, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
-    const result = await backUp({ dir: config.dir, ledgers, state }, path, options)
+    const result = await backUp({ dir: config.dir, ledgers, state }, target, options)
     node.log.info({ path: result.path, bytes: result.bytes, seq: result.seq }, 'a backup is written')
     return result
   })
@@ -150,13 +154,17 @@ async function backup(
 
 async function exportLedgers(
   node: NodeView,
-  { path, from, to }: ExportRequest,
+  { from, to }: Omit<ExportRequest, 'path'>,
+  target: ArchiveTarget,
   asking: AbortSignal
 ): Promise<ExportView> {
   const { ledgers } = node
-  return await writeFile(node, path, asking, async (signal) => {
-    const result = await exportChain(ledgers, path, { from, to, signal, nodeDir: node.config.dir })
-    node.log.info({ path, bytes: result.bytes, first: result.first, last: result.last }, 'ledgers are exported')
+  return await writeFile(node, target, asking, async (signal) => {
+    const result = await exportChain(ledgers, target, { from, to, signal, nodeDir: node.config.dir })
+    node.log.info(
+      { path: result.path, bytes: result.bytes, first: result.first, last: result.last },
+      'ledgers are exported'
+    )
     return result
   })
 }
@@ -164,13 +172,14 @@ async function exportLedgers(
 /** @param asking aborted when the command that asked for the file has exited, for example on Ctrl-C */
 async function writeFile<T>(
   node: NodeView,
-  path: string,
+  target: ArchiveTarget,
   asking: AbortSignal,
   write: (signal: AbortSignal) => Promise<T>
 ): Promise<T> {
   try {
     return await write(AbortSignal.any([node.signal, asking]))
   } catch (error) {
+    const path = typeof target === 'string' ? target : '-'
     if (asking.aborted) node.log.info({ path }, 'the file was not completed: the command that asked for it has ended')
     if (asking.aborted) throw asking.reason
     if (error instanceof ArchiveError) throw new AdminError('refused', `${error.message}${adviceOf(error)}`)

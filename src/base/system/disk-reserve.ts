@@ -86,16 +86,6 @@ export function requireSpare(path: string, bytes: number, use: DiskUse): void {
   if (spareBytes(path, use.nodeDir) < bytes) throw new ReserveError(path, bytes, use)
 }
 
-/** A step of a pipeline that ends in a file on the disk of `path`. */
-export function sparingReserve(path: string, use: DiskUse) {
-  return async function* (chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    for await (const chunk of chunks) {
-      if (spareBytes(path, use.nodeDir) < chunk.length) throw new ReserveError(path, 0, use)
-      yield chunk
-    }
-  }
-}
-
 /**
  * For writes that cannot be announced, such as a program's: aborts `work` once the disk is down to its reserve.
  *

@@ -32,8 +32,11 @@ export async function replaceDrafts(draft: FileHandle, path: string, random = PA
 
 function removeUnlocked(path: string): Promise<void> {
   return withOpen(open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK), async (file) => {
+    const found = await file.stat()
+    // A command may just have made this folder, and be about to lock it.
+    if (found.isDirectory() && (await readdir(path)).length === 0) return
     // Another user could swap a folder of their own for a link while it is being emptied.
-    const recursive = (await file.stat()).uid === process.geteuid?.()
+    const recursive = found.uid === process.geteuid?.()
     if (tryLock(file.fd, 'exclusive')) await rm(path, { recursive })
   })
 }

@@ -10,7 +10,8 @@ import { hasLeftRoot } from '../../base/system/credentials.js'
 import { withCommandLock } from '../../base/system/directory-lock.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { listPorts, loadConfig, readSetting } from '../../engine/config/index.js'
-import { AdminError, adminPost, type BackupResult } from '../../operator/admin-api/index.js'
+import { AdminError, type BackupResult } from '../../operator/admin-api/index.js'
+import type { ArchiveSource, ArchiveTarget } from '../../operator/backup/archive.js'
 import type { RestoreReport } from '../../operator/backup/index.js'
 import { CliError, usageError } from '../errors.js'
 import { checkBinaryStdout, STDIO, withInputFile, withOutputFile } from '../named-file.js'
@@ -24,9 +25,10 @@ import {
 } from '../operator/age-options.js'
 import { describeUnrenewed } from '../operator/approvals.js'
 import { noteIfCutOff } from '../operator/data-age.js'
-import { LONG_TASK_TIMEOUT_MS, runLongTask, untilSignal } from '../operator/long-task.js'
+import { runLongTask, untilSignal } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
-import { loadBackup, orOffline } from '../operator/node-api.js'
+import { loadBackup } from '../operator/node-api.js'
+import { orderArchive } from '../operator/order-archive.js'
 import { type JsonOption, onlyOnce, requireContractDir, wholeNumber } from '../options.js'
 import { isServiceBackup, isServiceDir, serviceOf } from '../service/places.js'
 import { mayAccess } from '../sudo/become.js'
@@ -61,22 +63,19 @@ type Backup = BackupResult & { copy?: string }
 
 const isCopied = ({ copyTo, restic }: BackupOptions): boolean => copyTo !== undefined || restic === true
 
-function writeTo(dir: string, path: string, options: BackupOptions): Promise<BackupResult> {
-  const { keys, keep, recipients } = options
-  const order = { keys, keep, recipients, prune: isCopied(options) ? false : undefined }
-  return orOffline(
-    () =>
-      adminPost(dir, '/v1/backup', { path, ...order }, { timeoutMs: LONG_TASK_TIMEOUT_MS }).catch((error: unknown) => {
-        if (error instanceof AdminError && error.code === 'bad-request' && error.message.includes('recipients'))
-          throw new CliError('the node runs an older release, which cannot encrypt: restart it with this one')
-        throw error
-      }),
-    async () => {
-      const { backupDirectory } = await loadBackup()
-      const { isProgramWhole } = await loadPrograms()
-      return await runLongTask(options, (task) => backupDirectory(dir, path, { ...order, isProgramWhole, ...task }))
-    }
-  )
+function writeTo(dir: string, target: ArchiveTarget, options: BackupOptions, signal?: AbortSignal): Promise<Backup> {
+  const { keys, keep, recipients, json } = options
+  const body = { keys, keep, recipients, prune: isCopied(options) ? false : undefined }
+  const write = orderArchive({ dir, route: '/v1/backup', body, json }, async (to, task) => {
+    const { backupDirectory } = await loadBackup()
+    const { isProgramWhole } = await loadPrograms()
+    return await backupDirectory(dir, to, { ...body, isProgramWhole, ...task })
+  })
+  return write(target, signal).catch((error: unknown) => {
+    if (error instanceof AdminError && error.code === 'bad-request' && error.message.includes('recipients'))
+      throw new CliError('the node runs an older release, which cannot encrypt: restart it with this one')
+    throw error
+  })
 }
 
 async function writeAndCopy(dir: string, folder: string, options: BackupOptions): Promise<Backup> {
@@ -111,7 +110,12 @@ async function keepBeyondNode(dir: string, folder: string, options: BackupOption
   if (isCopied(options)) throw usageError(`a copy needs a folder that the owner of ${dir} can write to`)
   const { keep, ...single } = options
   const { rotateAsRoot } = await import('../sudo/backup-folder.js')
-  return await rotateAsRoot(dir, { folder, keep, holdsKeys: options.keys, write: (path) => writeTo(dir, path, single) })
+  return await rotateAsRoot(dir, {
+    folder,
+    keep,
+    holdsKeys: options.keys,
+    write: (send, signal) => writeTo(dir, send, single, signal)
+  })
 }
 
 async function writeBackup(dir: string, file: string, options: BackupOptions): Promise<Backup> {
@@ -130,7 +134,7 @@ async function writeBackup(dir: string, file: string, options: BackupOptions): P
     if (isRotated) return await record(() => keepBeyondNode(dir, path, { ...options, keep }))
     await requireNewFile(path)
   }
-  return await record(() => withOutputFile(file, { nodeDir: dir }, (path) => writeTo(dir, path, options)))
+  return await record(() => withOutputFile(file, { nodeDir: dir }, (to, signal) => writeTo(dir, to, options, signal)))
 }
 
 async function runBackup(dir: string, file: string, flags: BackupFlags): Promise<void> {
@@ -227,11 +231,11 @@ async function runRestore(
   const { isProgramWhole } = await loadPrograms()
   const { replay, quick } = options
   const identities = await readIdentities(options, { 'the backup': file === STDIO })
-  const restore = (path: string) =>
+  const restore = (source: ArchiveSource) =>
     runLongTask({ ...options, isLogged: true }, (task) =>
-      restoreBackup(path, dir, { replay, quick, identities, isProgramWhole, ...task })
+      restoreBackup(source, dir, { replay, quick, identities, isProgramWhole, ...task })
     )
-  const report = await withInputFile(file, restore, { isForNode: true, near: dirname(resolve(dir)) })
+  const report = await withInputFile(file, restore)
   if (report.isNewKey) await withCommandLock(dir, async () => (await loadRekey()).adoptNewKey(dir, report.publicKey))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (options.json) return printValue(report)

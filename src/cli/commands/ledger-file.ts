@@ -3,19 +3,19 @@
  * with their certificates, so that it can be verified without a node.
  */
 
-import { join } from 'node:path'
 import type { Command } from 'commander'
 import { formatCount } from '../../base/util/format.js'
 import type { Recovery } from '../../engine/ledger/index.js'
 import { describeAwaited } from '../../operator/admin-api/history-words.js'
-import { adminPost, MAX_SEQ } from '../../operator/admin-api/index.js'
+import { MAX_SEQ } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { STDIO, withInputFile, withOutputFile } from '../named-file.js'
 import { addIdentityOption, type IdentityOption, readIdentities } from '../operator/age-options.js'
 import { noteIfCutOff } from '../operator/data-age.js'
-import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
+import { runLongTask } from '../operator/long-task.js'
 import { readFullNetworkId } from '../operator/network-id.js'
-import { loadBackup, orOffline } from '../operator/node-api.js'
+import { loadBackup } from '../operator/node-api.js'
+import { orderArchive } from '../operator/order-archive.js'
 import type { RecoveryOption } from '../operator/recovery-option.js'
 import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
 import { formatRange, printFields, printLine, printNote, printValue } from '../terminal/output.js'
@@ -30,15 +30,11 @@ async function runExport(dir: string, file: string, options: ExportCommandOption
   await requireContractDir(dir)
   await noteIfCutOff(dir)
   const range = { from: options.from, to: options.to }
-  const result = await withOutputFile(file, { nodeDir: dir, json: options.json }, (path) =>
-    orOffline(
-      () => adminPost(dir, '/v1/export', { path, ...range }, { timeoutMs: LONG_TASK_TIMEOUT_MS }),
-      async () => {
-        const { exportDirectory } = await loadBackup()
-        return await runLongTask(options, (task) => exportDirectory(dir, path, { ...range, ...task }))
-      }
-    )
+  const { json } = options
+  const write = orderArchive({ dir, route: '/v1/export', body: range, json }, async (target, task) =>
+    (await loadBackup()).exportDirectory(dir, target, { ...range, ...task })
   )
+  const result = await withOutputFile(file, { nodeDir: dir, json }, write)
   if (result.awaitedBefore !== undefined) printNote(`note: the file lacks ${describeAwaited(result.awaitedBefore)}`)
   for (const { first, last } of result.apart ?? [])
     printNote(`note: a gap keeps ledgers ${first} to ${last} out of this file: export them with --from ${first}`)
@@ -62,8 +58,9 @@ async function runImport(dir: string, file: string, options: JsonOption & Identi
   await requireContractDir(dir)
   const identities = await readIdentities(options, { 'the file': file === STDIO })
   const { importDirectory } = await loadBackup()
-  const take = (path: string) => runLongTask(options, (task) => importDirectory(dir, path, { ...task, identities }))
-  const result = await withInputFile(file, take, { isForNode: true, near: join(dir, 'hist') })
+  const result = await withInputFile(file, (source) =>
+    runLongTask(options, (task) => importDirectory(dir, source, { ...task, identities }))
+  )
   noteUnconfirmed(result.first, result.last)
   if (result.note !== undefined) printNote(`warning: ${result.note}`)
   if (options.json) return printValue(result)
@@ -96,8 +93,8 @@ export function printRecoveries(found: Recovery[] = []): void {
 export async function verifyFile(file: string, options: JsonOption & RecoveryOption): Promise<void> {
   const { verifyExport } = await loadBackup()
   const recoveries = new Set(options.recovery)
-  const report = await withInputFile(file, (path) =>
-    runLongTask({ ...options, isLogged: true }, (task) => verifyExport(path, { ...task, recoveries }))
+  const report = await withInputFile(file, (source) =>
+    runLongTask({ ...options, isLogged: true }, (task) => verifyExport(source, { ...task, recoveries }))
   )
   requireRecoveries(options, report.recoveries)
   noteUnconfirmed(report.first, report.last)

@@ -73,8 +73,8 @@ async function listOfNode(dir: string, options: RequestsOptions): Promise<Listed
 async function listOfFile(file: string, options: RequestsOptions): Promise<Listed> {
   const { searchExportedRequests } = await import('../../operator/requests/search.js')
   const recoveries = new Set(options.recovery)
-  const { report, ...listed } = await withInputFile(file, (path) =>
-    runLongTask(options, (task) => searchExportedRequests(path, searchOf(options), { ...task, recoveries }))
+  const { report, ...listed } = await withInputFile(file, (source) =>
+    runLongTask(options, (task) => searchExportedRequests(source, searchOf(options), { ...task, recoveries }))
   )
   requireRecoveries(options, report.recoveries)
   printNote(`the file is sound: ledgers ${formatRange(report.first, report.last)} of network ${report.fullNetworkId}`)

@@ -2,6 +2,7 @@
 
 import { symlink } from 'node:fs/promises'
 import { join } from 'node:path'
+import { inDraftFolder } from '../../base/system/drafts.js'
 import { QUERY_SECONDS, type QueryReader, type QueryRequest } from '../../operator/admin-api/query.js'
 import { parseBody, QUERY } from '../../operator/admin-api/requests.js'
 import { extractState, type StoredState, withStoppedState } from '../../operator/backup/stored-state.js'
@@ -16,7 +17,10 @@ type Work = (folder: string, signal: AbortSignal) => Promise<boolean>
 
 function inPrivateFolder(request: QueryRequest, work: Work): Promise<boolean> {
   checkRequest(parseBody(QUERY, request))
-  return untilSignal((signal) => inWorkFolder('query', (folder) => work(folder, signal)))
+  // A killed query leaves a whole state behind, which the next one removes.
+  return untilSignal((signal) =>
+    inWorkFolder('query-state', (folder) => inDraftFolder(folder, () => work(folder, signal), /\w{6}$/))
+  )
 }
 
 async function ask(

@@ -1,13 +1,14 @@
 /**
  * `backup --keep` into a folder that root can write to and the node cannot, such as /var/backups.
  *
- * The node's owner writes the backup into the node's directory. Root copies the open file and rotates the folder, which
+ * The node's owner streams the backup into a file that root has opened. Root then rotates the folder, which
  * it holds open so that no rename can redirect it. Root opens no file of the node, and takes no path from its owner.
  */
 import { mkdir } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { asUser, currentUser, ROOT } from '../../base/system/credentials.js'
 import { type PathWalk, withWalk } from '../../base/system/path-walk.js'
+import type { Send } from '../../base/util/send.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { loadConfig } from '../../engine/config/index.js'
 import type { BackupResult } from '../../operator/admin-api/index.js'
@@ -15,18 +16,17 @@ import { withCopyLock } from '../../operator/backup/copies.js'
 import { requireMounted } from '../../operator/backup/mounts.js'
 import { checkBackupFolder } from '../../operator/backup/place.js'
 import { readBackupStatus } from '../../operator/backup/record.js'
-import { rotateBackups } from '../../operator/backup/rotation.js'
+import { type NewBackup, rotateBackups } from '../../operator/backup/rotation.js'
 import { CliError } from '../errors.js'
-import { withScratchFile } from '../named-file.js'
 import { untilSignal } from '../operator/long-task.js'
-import { copyForCaller } from './operator-files.js'
+import { showFolder, writeForCaller } from './operator-files.js'
 import { refuseForeignLinks } from './owners.js'
 
 interface Order {
   folder: string
   keep: number
   holdsKeys: boolean
-  write(path: string): Promise<BackupResult>
+  write(send: Send, signal: AbortSignal): Promise<BackupResult>
 }
 
 /** Creates the folder if need be. The returned path leads to it until the walk is closed. */
@@ -45,10 +45,7 @@ function inFolder(folder: string, work: (held: string) => Promise<BackupResult>)
       throw new CliError(`backups cannot be kept in ${folder}: ${messageOf(error)}`)
     })
     const show = (text: string) => text.replaceAll(held, () => folder)
-    const result = await work(held).catch((error: unknown) => {
-      if (error instanceof Error) error.message = show(error.message)
-      throw error
-    })
+    const result = await work(held).catch(showFolder(held, folder))
     return { ...result, path: show(result.path), notes: result.notes.map(show) }
   }
   return asUser(ROOT, () => withWalk(run))
@@ -62,22 +59,21 @@ export async function rotateAsRoot(nodeDir: string, { folder, keep, holdsKeys, w
   if (holdsKeys) await checkBackupFolder(nodeDir, folder)
   const ofDisk = await asUser(ROOT, () => requireMounted(folder, nodeDir, (work) => asUser(owner, work)))
   return await withCopyLock(nodeDir, () =>
-    withScratchFile(nodeDir, write, (file, made) => {
-      const isEncrypted = made.sha256 !== undefined
-      // The checksum becomes a part of the file's name.
-      if (isEncrypted && (typeof made.sha256 !== 'string' || !/^[0-9a-f]{64}$/.test(made.sha256)))
-        throw new CliError('the node has reported an invalid checksum')
-      return untilSignal((signal) => {
-        const copy = async (path: string) => {
-          // The size decides how many older backups give way, so only what root has copied counts.
-          const bytes = await copyForCaller(file, path, { nodeDir, signal })
-          return { ...made, path, bytes, notes: [...ofDisk, ...made.notes] }
-        }
-        const backup = { write: copy, isEncrypted, holdsKeys, prunes: true, latest, awaitedBefore: made.awaitedBefore }
-        return inFolder(folder, (held) =>
-          rotateBackups({ folder: held, nodeDir, keep, publicKey, secretKey, uid: owner.uid, signal }, backup)
-        )
-      })
+    untilSignal((signal) => {
+      const fill = async (send: Send) => {
+        const made = await write(send, signal)
+        // The checksum becomes a part of the file's name.
+        if (made.sha256 !== undefined && (typeof made.sha256 !== 'string' || !/^[0-9a-f]{64}$/.test(made.sha256)))
+          throw new CliError('the node has reported an invalid checksum')
+        backup.awaitedBefore = made.awaitedBefore
+        return { ...made, notes: [...ofDisk, ...made.notes] }
+      }
+      // The size decides how many older backups give way, so only what root has counted is believed.
+      const save = (path: string) => writeForCaller(path, { nodeDir, nodeOwner: owner }, fill)
+      const backup: NewBackup = { write: save, isNamedLater: true, holdsKeys, prunes: true, latest }
+      return inFolder(folder, (held) =>
+        rotateBackups({ folder: held, nodeDir, keep, publicKey, secretKey, uid: owner.uid, signal }, backup)
+      )
     })
   )
 }

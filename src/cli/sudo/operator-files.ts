@@ -2,22 +2,18 @@
  * Under sudo, a command works as the node's owner, and returns to root only for the files that the operator names. Root
  * reaches those through a walk, because they too may lie where another user can put a link.
  */
-import { randomBytes } from 'node:crypto'
 import { constants } from 'node:fs'
-import { access, type FileHandle, lstat, open, realpath, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { access, type FileHandle, lstat, open, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
-import type { Readable } from 'node:stream'
-import { asUser, hasLeftRoot, ROOT } from '../../base/system/credentials.js'
+import { asUser, currentUser, hasLeftRoot, ROOT, type User } from '../../base/system/credentials.js'
 import { withWalk } from '../../base/system/path-walk.js'
-import { syncDir } from '../../base/util/durable-file.js'
-import { ifThere, readPieces, withOpen } from '../../base/util/files.js'
+import { ifThere } from '../../base/util/files.js'
+import type { Send } from '../../base/util/send.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import { CliError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
 import { isHidden, isServiceDir } from '../service/places.js'
 import { findCaller, isFixed, refuseForeignLinks } from './owners.js'
-
-const PIECE_BYTES = 1024 * 1024
 
 function openAsRoot(path: string): Promise<FileHandle> {
   return withWalk(async (walk) => {
@@ -30,12 +26,11 @@ function openAsRoot(path: string): Promise<FileHandle> {
   })
 }
 
-export async function openOperatorFile(path: string): Promise<Readable> {
-  const file = await open(path).catch((error: unknown) => {
+export function openOperatorFile(path: string): Promise<FileHandle> {
+  return open(path).catch((error: unknown) => {
     if (!hasLeftRoot() || errorCodeOf(error) !== 'EACCES') throw error
     return asUser(ROOT, () => openAsRoot(path))
   })
-  return file.createReadStream()
 }
 
 /** True if root has become a node's owner, and the node cannot write into `folder`, or sees another one under that name. */
@@ -59,59 +54,51 @@ export async function requireOpenToOwner(folder: string, use: 'read' | 'write to
   })
 }
 
-const takenError = (path: string) => new CliError(`${path} already exists: choose another name`)
-
 export function requireNewFile(path: string): Promise<void> {
   return asUser(ROOT, async () => {
-    if ((await ifThere(lstat(path))) !== null) throw takenError(path)
+    if ((await ifThere(lstat(path))) !== null) throw new CliError(`${path} already exists: choose another name`)
     if (!(await ifThere(stat(dirname(path))))?.isDirectory()) throw new CliError(`there is no folder ${dirname(path)}`)
   })
 }
 
 /**
- * Copies a file for the user who has called sudo. The copy gets its name only when it is complete.
+ * Writes a file for the user who has called sudo. Root opens it, and `fill` runs as the node's owner, who thus chooses
+ * only its bytes.
  *
  * @param target lies in a folder that a walk holds open
- * @param shown names it in messages
- * @returns the size of the copy
  */
-export async function copyForCaller(
-  source: FileHandle,
+export async function writeForCaller<T>(
   target: string,
-  { nodeDir, signal, shown = target }: { nodeDir: string; signal: AbortSignal; shown?: string }
-): Promise<number> {
-  const { requireSpare } = await import('../../base/system/disk-reserve.js')
-  const { replaceDrafts } = await import('../../base/system/drafts.js')
-  const { uid, gid } = findCaller()
-  const { size } = await source.stat()
-  requireSpare(dirname(shown), size, { what: 'the file', otherwise: 'name another disk', nodeDir })
-  const partial = `${target}.${randomBytes(16).toString('hex')}.part`
-  try {
-    const copied = await withOpen(open(partial, 'wx', 0o600), async (file) => {
-      await replaceDrafts(file, partial)
-      await writeFile(file, readPieces(source, size, PIECE_BYTES), { signal })
-      // Some file systems, such as FAT, have no owners.
-      await file.chown(uid, gid).catch(() => {})
-      await file.sync()
-      return await file.stat()
-    })
-    if ((await ifThere(lstat(target))) !== null) throw takenError(shown)
-    await rename(partial, target)
-    await syncDir(dirname(target))
-    return copied.size
-  } finally {
-    await rm(partial, { force: true })
-  }
+  { nodeDir, nodeOwner }: { nodeDir: string; nodeOwner: User },
+  fill: (send: Send) => Promise<T>
+): Promise<T & { path: string; bytes: number }> {
+  const { writeNewFile } = await import('../../operator/backup/new-file.js')
+  return await writeNewFile(target, { nodeDir, owner: findCaller() }, (send) => asUser(nodeOwner, () => fill(send)))
 }
 
-export async function saveOperatorFile(source: FileHandle, path: string, nodeDir: string): Promise<void> {
-  await asUser(ROOT, () =>
+/** Gives a folder that a walk holds open its own name in an error. */
+export const showFolder =
+  (held: string, folder: string) =>
+  (error: unknown): never => {
+    if (error instanceof Error) error.message = error.message.replaceAll(held, () => folder)
+    throw error
+  }
+
+/** Call this as the node's owner. */
+export function saveOperatorFile<T>(
+  path: string,
+  nodeDir: string,
+  write: (send: Send, signal: AbortSignal) => Promise<T>
+): Promise<T> {
+  const node = { nodeDir, nodeOwner: currentUser() }
+  return asUser(ROOT, () =>
     withWalk(async (walk) => {
       const way = walk.follow(dirname(path))
       if (!way.isWhole || way.last.kind !== 'folder') throw new CliError(`there is no folder ${dirname(path)}`)
       refuseForeignLinks(way, way.last.uid)
       const target = `${way.last.pinned}/${basename(path)}`
-      await untilSignal((signal) => copyForCaller(source, target, { nodeDir, signal, shown: path }))
+      const saving = untilSignal((signal) => writeForCaller(target, node, (send) => write(send, signal)))
+      return { ...(await saving.catch(showFolder(way.last.pinned, dirname(path)))), path }
     })
   )
 }

@@ -13,6 +13,7 @@ import type { PublicKey } from '../../base/model/index.js'
 import type { SkippedEvent } from '../../base/model/webhook.js'
 import { holdsLock, readNodePid } from '../../base/system/directory-lock.js'
 import { asOwnerOf, closedError } from '../../base/system/directory-owner.js'
+import type { Send } from '../../base/util/send.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { AdminError, type AdminErrorCode } from './errors.js'
 import type { Health } from './health.js'
@@ -229,10 +230,10 @@ export async function adminPost<P extends keyof AdminPosts>(
   return (await ask(dir, path, JSON.stringify(body), options)) as AdminPosts[P]['answer']
 }
 
-async function postForStream(dir: string, path: string, body: unknown): Promise<IncomingMessage> {
+async function postForStream(dir: string, path: string, body: unknown, signal?: AbortSignal): Promise<IncomingMessage> {
   const short = await shortSocketPath(adminSocketPath(dir))
   const headers = { 'content-type': 'application/json' }
-  const call = request({ socketPath: short.path, path, agent: false, method: 'POST', headers })
+  const call = request({ socketPath: short.path, path, agent: false, method: 'POST', headers, signal })
   // After the response has begun, a broken connection is an error of the response too.
   call.on('error', () => {}).end(JSON.stringify(body))
   const [response] = (await once(call, 'response').finally(() => short.release())) as [IncomingMessage]
@@ -246,6 +247,36 @@ export async function adminExportState(dir: string, signal: AbortSignal): Promis
     return addAbortSignal(signal, await asOwnerOf(dir, () => postForStream(dir, '/v1/state/export', {})))
   } catch (error) {
     throw await connectError(dir, error)
+  }
+}
+
+/**
+ * Like `adminPost`, but the node streams the file to `send`. 'not-reachable' and 'not-found', which a node before
+ * release 0.10 answers, come only before the first byte.
+ */
+export async function adminStreamFile<P extends '/v1/backup' | '/v1/export'>(
+  dir: string,
+  path: P,
+  body: Omit<AdminPosts[P]['body'], 'path'>,
+  send: Send,
+  { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: CallOptions
+): Promise<AdminPosts[P]['answer']> {
+  const { receiveFile } = await import('./file-stream.js')
+  const overdue = new AbortController()
+  const timer = setTimeout(
+    () => overdue.abort(new AdminError('timeout', `the node did not finish within ${timeoutMs} ms`)),
+    timeoutMs
+  )
+  const stop = AbortSignal.any([overdue.signal, ...(signal ? [signal] : [])])
+  try {
+    const response = await postForStream(dir, `${path}/stream`, body, stop).catch(async (error: unknown) => {
+      throw await connectError(dir, error)
+    })
+    return (await receiveFile(response, send)) as AdminPosts[P]['answer']
+  } catch (error) {
+    throw stop.reason ?? error
+  } finally {
+    clearTimeout(timer)
   }
 }
 

@@ -3,7 +3,15 @@
  * transport and the JSON types. src/operator implements the answers.
  */
 
-export { type AdminAnswers, type AdminPosts, adminExportState, adminPost, adminQuery, adminRequest } from './client.js'
+export {
+  type AdminAnswers,
+  type AdminPosts,
+  adminExportState,
+  adminPost,
+  adminQuery,
+  adminRequest,
+  adminStreamFile
+} from './client.js'
 export * from './conditions.js'
 export { AdminError, type AdminErrorCode, rethrowAsAdminError } from './errors.js'
 export { answerProbe } from './health.js'

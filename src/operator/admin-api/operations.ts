@@ -4,6 +4,7 @@
  */
 
 import type { ConfigApproval, Hash, PublicKey } from '../../base/model/index.js'
+import type { Send } from '../../base/util/send.js'
 import type { PendingChangeView } from './membership.js'
 import type { RolloutOperations } from './rollout.js'
 
@@ -180,6 +181,8 @@ export interface AdminOperations extends RolloutOperations {
   backup(request: BackupRequest, signal: AbortSignal): Promise<BackupResult>
   /** Writes ledgers and their proofs into one file. An abort removes the partial file. */
   exportLedgers(request: ExportRequest, signal: AbortSignal): Promise<ExportView>
+  streamBackup?(request: Omit<BackupRequest, 'path'>, send: Send, signal: AbortSignal): Promise<BackupResult>
+  streamExport?(request: Omit<ExportRequest, 'path'>, send: Send, signal: AbortSignal): Promise<ExportView>
   /** Streams the agreed state as JSON lines. */
   exportState?(): AsyncIterable<Uint8Array>
   /** Compares this node's state with a peer's current state. */

@@ -7,6 +7,7 @@ import * as v from 'valibot'
 import { CONFIG_NUMBERS } from '../../base/codec/limits.js'
 import type { ConfigNumber } from '../../base/model/index.js'
 import { AdminError } from './errors.js'
+import { streamFile } from './file-stream.js'
 import type { IntegrationOperations } from './integrations.js'
 import { QUERY_LISTS, QUERY_SECONDS, type QueryRequest } from './query.js'
 import { REQUESTS_LISTED, type RequestSearch } from './request-list.js'
@@ -317,9 +318,23 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     )
   ],
   [
+    '/v1/backup/stream',
+    operation(
+      'Streams a backup as JSON lines, with pieces in `base64`. The last has the `kind` `end` or `error`.',
+      v.pick(BACKUP, ['keys', 'recipients']),
+      (source, request, signal) => streamFile(source.streamBackup?.bind(source, request), signal)
+    )
+  ],
+  [
     '/v1/export',
     operation('Writes ledgers with their proofs to an absolute path.', EXPORT, (source, request, signal) =>
       source.exportLedgers(request, signal)
+    )
+  ],
+  [
+    '/v1/export/stream',
+    operation('Streams an export likewise.', v.omit(EXPORT, ['path']), (source, request, signal) =>
+      streamFile(source.streamExport?.bind(source, request), signal)
     )
   ],
   [

@@ -3,21 +3,23 @@
  * Both directions stream, so a file may be larger than memory. A file appears under its name only when it is complete,
  * and a reader verifies the checksum before it returns any frame. Either can encrypt or decrypt on the way, so that an
  * encrypted file never lies on a disk in the clear. See protocols/backup.md.
+ *
+ * An archive may also pass through a pipe, and touch no disk. Only its checksum then shows that it is complete, so the
+ * reader of a stream must keep nothing of it before the end.
  */
 
-import { createHash, randomBytes } from 'node:crypto'
-import { type FileHandle, open, rename, stat, unlink } from 'node:fs/promises'
-import { dirname, resolve } from 'node:path'
+import { createHash } from 'node:crypto'
+import { type FileHandle, open, stat } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { addAbortSignal, Readable } from 'node:stream'
 import { constants, gunzipSync } from 'node:zlib'
 import { createHasher } from '../../base/crypto/index.js'
 import type { Hash } from '../../base/model/index.js'
-import { ReserveError, spareBytes } from '../../base/system/disk-reserve.js'
-import { replaceDrafts } from '../../base/system/drafts.js'
-import { syncDir } from '../../base/util/durable-file.js'
-import { exists, readPieces, readRange, withOpen } from '../../base/util/files.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { readPieces, readRange, withOpen } from '../../base/util/files.js'
+import type { Send } from '../../base/util/send.js'
 import { type Cipher, createCipher, decrypt, type Encryption, isEncrypted, readEncryptionMark } from './encryption.js'
 import { ArchiveError, toArchiveError } from './errors.js'
+import { writeNewFile } from './new-file.js'
 
 /**
  * A file of frames, written and read from its beginning to its end:
@@ -49,7 +51,15 @@ export interface Frame {
   payload: Buffer
 }
 
+/** The path of a new file, or a stream. */
+export type ArchiveTarget = string | Send
+/** A path, or what the caller has opened and will close. A stream can be read only once. */
+export type ArchiveSource = string | { name: string; content: FileHandle | Readable }
+
+export const nameOf = (source: ArchiveSource): string => (typeof source === 'string' ? source : source.name)
+
 export interface Written {
+  /** `-` for a stream. */
   path: string
   bytes: number
   /** The BLAKE3-256 digest of all bytes before the last frame, which stores it. */
@@ -82,58 +92,19 @@ function frameHead(type: number, payloadBytes: number): Buffer {
   return head
 }
 
-/**
- * Writes an archive under a temporary name, and moves it into place when it is complete. Before a write would touch
- * the disk's reserve, it gives its space back. It then only counts, so that its error can name the whole size.
- */
 export class ArchiveWriter {
-  readonly #path: string
-  readonly #draft: string
-  readonly #nodeDir: string | undefined
-  readonly #file: FileHandle
   readonly #hasher = createHasher()
-  readonly #cipher: Cipher | undefined
   readonly #encrypted = createHash('sha256')
   #pending: Uint8Array[] = []
   #pendingBytes = 0
-  #bytes = 0
-  #fits = true
+  #sentBytes = 0
 
-  private constructor(path: string, draft: string, file: FileHandle, nodeDir: string | undefined, cipher?: Cipher) {
-    this.#cipher = cipher
-    this.#path = path
-    this.#draft = draft
-    this.#nodeDir = nodeDir
-    this.#file = file
-  }
-
-  /** Only the owner can read the new file. @throws ArchiveError 'exists' or 'io' */
-  static async create(
-    path: string,
-    kind: ArchiveKind,
-    { nodeDir, version = VERSIONS.plain, encryption }: WriteOptions = {}
-  ): Promise<ArchiveWriter> {
-    const place = resolve(path)
-    const draft = `${place}.${randomBytes(6).toString('hex')}.part`
-    try {
-      if (await exists(place)) {
-        throw new ArchiveError('exists', `${place} already exists: name another file or remove it`)
-      }
-      const cipher = encryption && (await createCipher(encryption))
-      const writer = new ArchiveWriter(place, draft, await open(draft, 'wx', 0o600), nodeDir, cipher)
-      await replaceDrafts(writer.#file, draft).catch((error: unknown) =>
-        writer.abort().then(() => Promise.reject(error))
-      )
-      writer.#add(Buffer.from(`hp-p2p ${kind} ${version}\n`))
-      return writer
-    } catch (error) {
-      if (errorCodeOf(error) === 'ENOENT') {
-        throw new ArchiveError('io', `${place} cannot be created: there is no directory ${dirname(place)}`, {
-          cause: error
-        })
-      }
-      throw toArchiveError(error, `${place} cannot be made`)
-    }
+  constructor(
+    firstLine: string,
+    private readonly send: Send,
+    private readonly cipher: Cipher | undefined
+  ) {
+    this.#add(Buffer.from(firstLine))
   }
 
   /** @param type 1..254 */
@@ -143,48 +114,18 @@ export class ArchiveWriter {
     if (this.#pendingBytes >= PIECE_BYTES) await this.#flush(this.#takePending())
   }
 
-  /** The file is in its place and on disk when this returns. @throws ArchiveError 'io', 'exists'; ReserveError */
   async finish(): Promise<Written> {
     const rest = this.#takePending()
     const hash = this.#hasher.digest()
-    this.#bytes += END_BYTES
     await this.#flush(Buffer.concat([rest, frameHead(END, HASH_BYTES), hash]))
-    if (this.#cipher && this.#fits) await this.#store(await this.#cipher.final())
-    const bytes = this.#cipher?.sizeOf(this.#bytes) ?? this.#bytes
-    if (!this.#fits)
-      throw new ReserveError(dirname(this.#path), bytes, {
-        what: 'the file',
-        nodeDir: this.#nodeDir,
-        otherwise: 'name a path on another disk'
-      })
-    try {
-      await this.#file.sync()
-      if (await exists(this.#path)) {
-        throw new ArchiveError(
-          'exists',
-          `${this.#path} was created by another process in the meantime: name another file`
-        )
-      }
-      await rename(this.#draft, this.#path)
-      await this.#file.close()
-      await syncDir(dirname(this.#path))
-    } catch (error) {
-      throw toArchiveError(error, `${this.#path} cannot be written`)
-    }
-    const written = { path: this.#path, bytes, digest: hash.toString('hex') }
-    return this.#cipher ? { ...written, sha256: this.#encrypted.digest('hex') } : written
-  }
-
-  /** Removes the partial file. */
-  async abort(): Promise<void> {
-    await this.#file.close().catch(() => {})
-    await unlink(this.#draft).catch(() => {})
+    if (this.cipher) await this.#store(await this.cipher.final())
+    const written = { path: '-', bytes: this.#sentBytes, digest: hash.toString('hex') }
+    return this.cipher ? { ...written, sha256: this.#encrypted.digest('hex') } : written
   }
 
   #add(bytes: Uint8Array): void {
     this.#pending.push(bytes)
     this.#pendingBytes += bytes.length
-    this.#bytes += bytes.length
   }
 
   /** Frames are hashed together, because most are so small that the call would cost more than the hash. */
@@ -197,90 +138,91 @@ export class ArchiveWriter {
   }
 
   async #flush(bytes: Buffer): Promise<void> {
+    if (this.cipher === undefined) return await this.#store(bytes)
     // One frame may be large, and the node must not pause for all of its encryption.
-    for (let at = 0; at < bytes.length && this.#fits; at += CIPHER_BYTES) {
-      if (this.#cipher === undefined) return await this.#store(bytes)
-      await this.#store(await this.#cipher.update(bytes.subarray(at, at + CIPHER_BYTES)))
-    }
+    for (let at = 0; at < bytes.length; at += CIPHER_BYTES)
+      await this.#store(await this.cipher.update(bytes.subarray(at, at + CIPHER_BYTES)))
   }
 
-  async #store(bytes: Buffer): Promise<void> {
-    if (this.#cipher) this.#encrypted.update(bytes)
-    try {
-      this.#fits = spareBytes(dirname(this.#path), this.#nodeDir) >= bytes.length
-      if (!this.#fits) return await this.#file.truncate(0)
-      for (let done = 0; done < bytes.length; ) done += (await this.#file.write(bytes, done)).bytesWritten
-    } catch (error) {
-      throw toArchiveError(error, `${this.#path} cannot be written`)
-    }
+  #store(bytes: Buffer): Promise<void> {
+    if (this.cipher) this.#encrypted.update(bytes)
+    this.#sentBytes += bytes.length
+    return this.send(bytes)
   }
 }
 
-/** Runs `write` and finishes the archive, or leaves nothing behind. */
+/**
+ * Runs `write` and finishes the archive. A failure leaves no file, and a stream without its checksum.
+ *
+ * @throws ArchiveError 'io', 'exists'; ReserveError
+ */
 export async function writeArchive<T>(
-  path: string,
+  target: ArchiveTarget,
   kind: ArchiveKind,
   write: (archive: ArchiveWriter) => Promise<T>,
-  options?: WriteOptions
+  { nodeDir, version = VERSIONS.plain, encryption }: WriteOptions = {}
 ): Promise<Written & { result: T }> {
-  const archive = await ArchiveWriter.create(path, kind, options)
-  try {
+  const cipher = encryption && (await createCipher(encryption))
+  const fill = async (send: Send) => {
+    const archive = new ArchiveWriter(`hp-p2p ${kind} ${version}\n`, send, cipher)
     const result = await write(archive)
     return { ...(await archive.finish()), result }
-  } catch (error) {
-    await archive.abort()
-    throw error
   }
+  return await (typeof target === 'string' ? writeNewFile(resolve(target), { nodeDir }, fill) : fill(target))
 }
 
-/** Starts to read an archive's bytes from the beginning. */
-type Content = () => AsyncGenerator<Buffer>
-
-interface Outline {
-  /** Where the last frame begins. */
-  end: number
-  firstLineBytes: number
-  digest: Buffer
-}
-
-/** Reads an archive in pieces. The digest of the whole file is verified before any frame is returned. */
+/** Reads an archive in pieces. The digest of a file is verified before any frame is returned, that of a stream last. */
 export class ArchiveReader {
+  /** The size of a file, or what has arrived of a stream. */
+  bytes = 0
+  #file: FileHandle | undefined
+  /** Set if the file was opened here. */
+  #ownFile: FileHandle | undefined
+  #stream: AsyncGenerator<Buffer> | undefined
+  #digest: Buffer | undefined
+  #failure: unknown
+
   private constructor(
     readonly path: string,
-    private readonly file: FileHandle,
-    readonly bytes: number,
-    private readonly content: Content,
-    private readonly outline: Outline,
-    private readonly signal: AbortSignal | undefined
+    private readonly kind: ArchiveKind,
+    private readonly signal: AbortSignal | undefined,
+    private readonly identities: string[]
   ) {}
 
   /**
    * @param signal aborts this call and all later reads
    * @param identities the secret keys of age with which an encrypted backup is opened
-   * @throws ArchiveError 'io', 'no-archive', 'newer-version', 'key' or 'damaged'
+   * @throws ArchiveError 'io', 'no-archive', 'newer-version', 'key' or 'damaged'. For a stream, `frames` throws them.
    */
   static async open(
-    path: string,
+    source: ArchiveSource,
     kind: ArchiveKind,
     signal?: AbortSignal,
     identities: string[] = [],
     openFile = openRegular
   ): Promise<ArchiveReader> {
-    const place = resolve(path)
-    let opened: FileHandle | null = null
+    const reader = new ArchiveReader(
+      typeof source === 'string' ? resolve(source) : source.name,
+      kind,
+      signal,
+      identities
+    )
     try {
-      const file = await openFile(place)
-      opened = file
-      const { size } = await file.stat()
-      const head = await readRange(file, 0, HEAD_BYTES)
-      if (kind === 'ledgers' && readEncryptionMark(head) !== null) throw otherKindError(place, kind)
-      const stored = () => readPieces(file, size, PIECE_BYTES)
-      const content = kind === 'backup' && isEncrypted(head) ? () => decrypt(place, stored(), identities) : stored
-      return new ArchiveReader(place, file, size, content, await checkWhole(content, place, kind, signal), signal)
+      if (typeof source === 'string') reader.#file = reader.#ownFile = await openFile(reader.path)
+      else if (source.content instanceof Readable) reader.#stream = reader.#check(reader.#gather(source.content))
+      else reader.#file = source.content
+      if (reader.#file === undefined) return reader
+      reader.bytes = (await reader.#file.stat()).size
+      for await (const _ of reader.#content());
+      return reader
     } catch (error) {
-      await opened?.close()
-      throw toArchiveError(error, `${place} cannot be read`)
+      await reader.close()
+      throw toArchiveError(error, `${reader.path} cannot be read`)
     }
+  }
+
+  get isStream(): boolean {
+    return this.#stream !== undefined
   }
 
   /**
@@ -290,30 +232,30 @@ export class ArchiveReader {
    * @throws ArchiveError 'damaged', also if the file has changed since it was opened
    */
   async *frames(maxBytes: (type: number) => number | undefined): AsyncGenerator<Frame> {
-    const pieces = this.content()
+    const pieces = this.#content()
+    const input = new PieceReader(pieces)
     try {
-      yield* this.#readFrames(new PieceReader(pieces, this.outline.end), maxBytes)
+      while (await input.hasMore()) {
+        this.signal?.throwIfAborted()
+        const head = await input.take(FRAME_HEAD_BYTES)
+        const type = head?.readUInt8() ?? 0
+        const length = head?.readUInt32BE(1) ?? 0
+        const most = maxBytes(type)
+        if (most === undefined) throw this.damaged(`it holds a part of type ${type}, which does not belong there`)
+        if (length > most) throw this.damaged(`it holds a part of ${length} bytes, at most ${most} are allowed there`)
+        const payload = await input.take(length)
+        if (head === null || payload === null) throw this.damaged('a part extends past its end')
+        yield { type, payload }
+      }
     } finally {
-      await pieces.return(undefined)
+      if (!this.isStream) await pieces.return(undefined)
     }
   }
 
-  async *#readFrames(input: PieceReader, maxBytes: (type: number) => number | undefined): AsyncGenerator<Frame> {
-    const { end, firstLineBytes, digest } = this.outline
-    await input.take(firstLineBytes)
-    while (input.at < end) {
-      this.signal?.throwIfAborted()
-      const head = await input.take(FRAME_HEAD_BYTES)
-      const type = head?.readUInt8() ?? 0
-      const length = head?.readUInt32BE(1) ?? 0
-      const most = maxBytes(type)
-      if (most === undefined) throw this.damaged(`it holds a part of type ${type}, which does not belong there`)
-      if (length > most) throw this.damaged(`it holds a part of ${length} bytes, at most ${most} are allowed there`)
-      const payload = await input.take(length)
-      if (head === null || payload === null) throw this.damaged('a part extends past its end')
-      yield { type, payload }
-    }
-    if (!input.hasher.digest().equals(digest)) throw this.damaged('it was changed while it was read')
+  /** Reads what is left of a stream, and throws unless all of it has matched its digest. */
+  async checkRest(): Promise<void> {
+    for await (const _ of this.#stream ?? []);
+    if (this.#failure !== undefined) throw this.#failure
   }
 
   damaged(what: string): ArchiveError {
@@ -321,13 +263,80 @@ export class ArchiveReader {
   }
 
   async close(): Promise<void> {
-    await this.file.close()
+    await this.#ownFile?.close()
+  }
+
+  #content(): AsyncGenerator<Buffer> {
+    return this.#stream ?? this.#check(readPieces(this.#file as FileHandle, this.bytes, PIECE_BYTES))
+  }
+
+  /** A pipe delivers pieces of any size, but the first must hold the whole header. */
+  async *#gather(stream: Readable): AsyncGenerator<Buffer> {
+    const chunks: Buffer[] = []
+    let start = 0
+    for await (const chunk of this.signal ? addAbortSignal(this.signal, stream) : stream) {
+      chunks.push(chunk)
+      this.bytes += chunk.length
+      if (this.bytes - start < PIECE_BYTES) continue
+      start = this.bytes
+      yield Buffer.concat(chunks.splice(0))
+    }
+    if (chunks.length > 0) yield Buffer.concat(chunks)
+  }
+
+  async *#decrypt(stored: AsyncGenerator<Buffer>): AsyncGenerator<Buffer> {
+    const first = await stored.next()
+    if (first.done) return
+    const head = first.value.subarray(0, HEAD_BYTES)
+    if (this.kind === 'ledgers' && readEncryptionMark(head) !== null) throw otherKindError(this.path, this.kind)
+    const all = (async function* () {
+      yield first.value
+      yield* stored
+    })()
+    yield* this.kind === 'backup' && isEncrypted(head) ? decrypt(this.path, all, this.identities) : all
+  }
+
+  /** Yields what lies between the first line and the last frame, and ends only if that frame has the right digest. */
+  async *#check(stored: AsyncGenerator<Buffer>): AsyncGenerator<Buffer> {
+    const hasher = createHasher()
+    let isFirst = true
+    let last: Buffer = Buffer.alloc(0)
+    try {
+      for await (const whole of this.#decrypt(stored)) {
+        this.signal?.throwIfAborted()
+        const start = isFirst ? checkFirstLine(whole, this.path, this.kind) : 0
+        isFirst = false
+        hasher.update(whole.subarray(0, start))
+        const piece = whole.subarray(start)
+        // The size is known only at the end, so the bytes that may be the last frame are held back.
+        const parts = piece.length < END_BYTES ? [Buffer.concat([last, piece])] : [last, piece]
+        const final = parts.pop() as Buffer
+        last = final.subarray(-END_BYTES)
+        for (const bytes of [...parts, final.subarray(0, -END_BYTES)]) {
+          hasher.update(bytes)
+          yield bytes
+        }
+      }
+      if (isFirst) checkFirstLine(last, this.path, this.kind)
+      const digest = hasher.digest()
+      if (this.#digest?.equals(digest) === false) throw this.damaged('it was changed while it was read')
+      if (last.length < END_BYTES || last.readUInt8() !== END || last.readUInt32BE(1) !== HASH_BYTES)
+        throw this.damaged('its end is missing, so it was not copied or written completely')
+      if (!digest.equals(last.subarray(FRAME_HEAD_BYTES)))
+        throw this.damaged('its bytes were altered since it was written')
+      this.#digest = digest
+    } catch (error) {
+      this.#failure = this.signal?.reason ?? toArchiveError(error, `${this.path} cannot be read`)
+      throw this.#failure
+    }
   }
 }
 
 /** Tells a backup from an export by its first bytes. */
-export async function isBackupFile(path: string): Promise<boolean> {
-  const head = await withOpen(openRegular(path), (file) => readRange(file, 0, HEAD_BYTES)).catch(() => null)
+export async function isBackupFile(source: string | FileHandle): Promise<boolean> {
+  const readHead = (file: FileHandle) => readRange(file, 0, HEAD_BYTES)
+  const reading = typeof source === 'string' ? withOpen(openRegular(source), readHead) : readHead(source)
+  const head = await reading.catch(() => null)
   return head !== null && (isEncrypted(head) || FIRST_LINE.exec(head.toString('latin1'))?.[1] === 'backup')
 }
 
@@ -352,68 +361,28 @@ function checkFirstLine(head: Buffer, path: string, kind: ArchiveKind): number {
   return line.length
 }
 
-/** The content must end with the digest of all preceding bytes. Its size is known only at its end. */
-async function checkWhole(
-  content: Content,
-  path: string,
-  kind: ArchiveKind,
-  signal: AbortSignal | undefined
-): Promise<Outline> {
-  const hasher = createHasher()
-  let firstLineBytes: number | undefined
-  let last: Buffer = Buffer.alloc(0)
-  let end = 0
-  for await (const piece of content()) {
-    signal?.throwIfAborted()
-    firstLineBytes ??= checkFirstLine(piece, path, kind)
-    const unhashed = piece.length < END_BYTES ? [Buffer.concat([last, piece])] : [last, piece]
-    const final = unhashed.pop() as Buffer
-    for (const bytes of [...unhashed, final.subarray(0, -END_BYTES)]) {
-      hasher.update(bytes)
-      end += bytes.length
-    }
-    last = final.subarray(-END_BYTES)
-  }
-  firstLineBytes ??= checkFirstLine(last, path, kind)
-  if (end < firstLineBytes || last.readUInt8() !== END || last.readUInt32BE(1) !== HASH_BYTES)
-    throw new ArchiveError(
-      'damaged',
-      `${path} is damaged: its end is missing, so it was not copied or written completely.`
-    )
-  const digest = Buffer.from(last.subarray(FRAME_HEAD_BYTES))
-  if (!hasher.digest().equals(digest)) {
-    throw new ArchiveError('damaged', `${path} is damaged: its bytes were altered since it was written.`)
-  }
-  return { end, firstLineBytes, digest }
-}
-
-/** Cuts pieces of any size into the lengths that a reader asks for, up to `end`. */
+/** Cuts pieces of any size into the lengths that a reader asks for. */
 class PieceReader {
-  at = 0
-  /** Has all pieces that were begun, as far as they lie before the end. */
-  readonly hasher = createHasher()
   #piece: Buffer = Buffer.alloc(0)
 
-  constructor(
-    private readonly pieces: AsyncIterator<Buffer>,
-    private readonly end: number
-  ) {}
+  constructor(private readonly pieces: AsyncIterator<Buffer>) {}
+
+  async hasMore(): Promise<boolean> {
+    while (this.#piece.length === 0) {
+      const next = await this.pieces.next()
+      if (next.done) return false
+      this.#piece = next.value
+    }
+    return true
+  }
 
   /** Returns a copy of exactly `length` bytes, or null if fewer are left. */
   async take(length: number): Promise<Buffer | null> {
-    if (length > this.end - this.at) return null
     const bytes = Buffer.allocUnsafe(length)
-    let done = 0
-    while (done < length) {
-      if (this.#piece.length === 0) {
-        const next = await this.pieces.next()
-        if (next.done) return null
-        this.#piece = next.value
-        this.hasher.update(this.#piece.subarray(0, this.end - this.at))
-      }
+    for (let done = 0; done < length; ) {
+      if (this.#piece.length === 0 && !(await this.hasMore())) return null
       const taken = this.#piece.copy(bytes, done)
       this.#piece = this.#piece.subarray(taken)
-      this.at += taken
       done += taken
     }
     return bytes

@@ -2,6 +2,7 @@
 import { resolve } from 'node:path'
 import { contractPaths, isScratchPath, loadConfig, removeAbandonedScratch } from '../../engine/config/index.js'
 import type { BackupResult } from '../admin-api/index.js'
+import type { ArchiveTarget } from './archive.js'
 import { toArchiveError } from './errors.js'
 import { requireMounted } from './mounts.js'
 import { checkBackupFolder } from './place.js'
@@ -17,26 +18,25 @@ export interface BackupOrder extends BackupOptions {
 }
 
 /** @throws ArchiveError; ReserveError */
-export async function backUp(parts: BackupParts, path: string, order: BackupOrder): Promise<BackupResult> {
+export async function backUp(parts: BackupParts, path: ArchiveTarget, order: BackupOrder): Promise<BackupResult> {
   const { dir } = parts
   const { keep, signal } = order
-  const write = (file: string) => writeBackup(parts, file, order)
+  const write = (file: ArchiveTarget) => writeBackup(parts, file, order)
   await removeAbandonedScratch(dir)
-  // A command's temporary file protects nobody, so it is not recorded.
-  if (isScratchPath(path)) return await write(path)
+  // Only the command knows whether a stream or a temporary file has become a backup, so neither is recorded here.
+  if (typeof path !== 'string' || isScratchPath(path)) return await write(path)
   const run = async (): Promise<BackupResult> => {
     if (keep === undefined) return await write(path)
     // The rotation makes the folder, and even an empty one would change the state.
     if (order.keys !== false) await checkBackupFolder(dir, path)
     const { publicKey } = (await loadConfig(dir, { checkFiles: false, needsKey: false })).keys
     const rotation = { folder: resolve(path), nodeDir: dir, keep, publicKey, signal }
-    const isEncrypted = (order.recipients ?? []).length > 0
     const ofDisk = await requireMounted(rotation.folder, dir).catch((error: unknown) => {
       throw toArchiveError(error, `backups cannot be kept in ${rotation.folder}`)
     })
     const made = await rotateBackups(rotation, {
       write,
-      isEncrypted,
+      isNamedLater: (order.recipients ?? []).length > 0,
       awaitedBefore: parts.ledgers.older.incompleteBefore,
       holdsKeys: order.keys !== false,
       prunes: order.prune !== false,

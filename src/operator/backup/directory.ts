@@ -3,15 +3,18 @@
  * directory and open its stores.
  */
 
+import { type FileHandle, open, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { addAbortSignal, Readable } from 'node:stream'
 import { hasLedgers } from '../../base/system/directory-owner.js'
 import { withOpen } from '../../base/util/files.js'
-import { loadConfig } from '../../engine/config/index.js'
+import { contractPaths, loadConfig } from '../../engine/config/index.js'
 import type { LedgerStore } from '../../engine/ledger/index.js'
 import type { BackupResult } from '../admin-api/index.js'
-import { ArchiveReader, isBackupFile } from './archive.js'
+import { ArchiveReader, type ArchiveSource, type ArchiveTarget, isBackupFile, nameOf } from './archive.js'
 import { type BackupOrder, backUp } from './back-up.js'
 import { BACKUP_FRAMES, readJson } from './entries.js'
-import { ArchiveError } from './errors.js'
+import { ArchiveError, toArchiveError } from './errors.js'
 import { importOlder } from './import-older.js'
 import {
   type ExportOptions,
@@ -29,8 +32,12 @@ import { withStateStore, withStoppedLedgers } from './stores.js'
  *
  * @throws DirectoryError when it runs; ArchiveError; LedgerStoreError
  */
-export async function exportDirectory(dir: string, path: string, options: ExportOptions = {}): Promise<ExportResult> {
-  return await withChain(dir, (store) => exportLedgers(store, path, { ...options, nodeDir: dir }))
+export async function exportDirectory(
+  dir: string,
+  target: ArchiveTarget,
+  options: ExportOptions = {}
+): Promise<ExportResult> {
+  return await withChain(dir, (store) => exportLedgers(store, target, { ...options, nodeDir: dir }))
 }
 
 /**
@@ -40,17 +47,19 @@ export async function exportDirectory(dir: string, path: string, options: Export
  */
 export async function importDirectory(
   dir: string,
-  path: string,
+  given: ArchiveSource,
   { identities, ...options }: LedgerProgress & { identities?: string[] } = {}
 ): Promise<ImportReport> {
   // An invalid hp.cfg must not prevent an import. The node prunes any surplus once it runs.
   const history = (await loadConfig(dir, { checkFiles: false, needsKey: false }).catch(() => null))?.history
-  const takesBackup = (await hasLedgers(dir)) && (await isBackupFile(path))
-  return await withStoppedLedgers(dir, async (store) => {
+  const path = nameOf(given)
+  const hadLedgers = await hasLedgers(dir)
+  const take = async (store: LedgerStore, source: SavedSource) => {
+    const takesBackup = hadLedgers && (await isBackupFile(typeof source === 'string' ? source : source.content))
     if (!takesBackup || store.getGenesis() === null || store.tip().seq === 0)
-      return await importLedgers(store, path, { ...options, history })
+      return await importLedgers(store, source, { ...options, history })
     const { backupId } = store.older.pending
-    const older = await withOpen(ArchiveReader.open(path, 'backup', options.signal, identities), async (archive) => {
+    const older = await withOpen(ArchiveReader.open(source, 'backup', options.signal, identities), async (archive) => {
       const frames = archive.frames(backupFrameBytes)
       const manifest = await new FrameQueue(frames).take(BACKUP_FRAMES.manifest)
       if (manifest === null) throw archive.damaged('its description is missing')
@@ -62,6 +71,32 @@ export async function importDirectory(
     })
     const { networkId, seq } = store.tipLink().header
     return { networkId, ...older, tip: seq }
+  }
+  return await withStoppedLedgers(dir, (store) => withSaved(dir, given, options.signal, (saved) => take(store, saved)))
+}
+
+type SavedSource = string | { name: string; content: FileHandle }
+
+/**
+ * An import changes the store as it goes, so it must first verify all of a stream. The copy lies on the store's disk,
+ * and has no name, so that a kill leaves no key behind.
+ */
+async function withSaved<T>(
+  dir: string,
+  source: ArchiveSource,
+  signal: AbortSignal | undefined,
+  use: (saved: SavedSource) => Promise<T>
+): Promise<T> {
+  if (typeof source === 'string') return await use(source)
+  const { name, content } = source
+  if (!(content instanceof Readable)) return await use({ name, content })
+  const path = join(contractPaths(dir).hist, 'import.tmp')
+  return await withOpen(open(path, 'w+', 0o600), async (file) => {
+    await rm(path)
+    await writeFile(file, signal ? addAbortSignal(signal, content) : content).catch((error: unknown) => {
+      throw signal?.reason ?? toArchiveError(error, `${name} cannot be saved in ${dir}`)
+    })
+    return await use({ name, content: file })
   })
 }
 
@@ -70,14 +105,18 @@ export async function importDirectory(
  *
  * @throws DirectoryError when it runs; ArchiveError; LedgerStoreError; StateError
  */
-export async function backupDirectory(dir: string, path: string, options: BackupOrder = {}): Promise<BackupResult> {
+export async function backupDirectory(
+  dir: string,
+  target: ArchiveTarget,
+  options: BackupOrder = {}
+): Promise<BackupResult> {
   return await withChain(dir, (ledgers) =>
     withStateStore(dir, async (state) => {
       // A crash can lose the last commit of the state, so recover it first. A restored node would otherwise execute
       // that ledger again, perhaps with another result.
       const agreed = (await ledgers.header(ledgers.tip().seq))?.result.stateRoot
       if (agreed !== undefined && agreed === state.preservedRoot) await state.recover(agreed)
-      return await backUp({ dir, ledgers, state }, path, options)
+      return await backUp({ dir, ledgers, state }, target, options)
     })
   )
 }

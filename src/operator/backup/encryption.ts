@@ -36,8 +36,6 @@ export interface Cipher {
   /** Returns what has been encrypted since the last call. That lags behind by a few chunks at most. */
   update(bytes: Uint8Array): Promise<Buffer>
   final(): Promise<Buffer>
-  /** The size of the file for so many bytes of content. */
-  sizeOf(bytes: number): number
 }
 
 export async function createCipher({ recipients, holdsKeys }: Encryption): Promise<Cipher> {
@@ -61,8 +59,7 @@ export async function createCipher({ recipients, holdsKeys }: Encryption): Promi
       await input.close()
       await drained
       return Buffer.concat(ready.splice(0))
-    },
-    sizeOf: (bytes) => output.size(bytes)
+    }
   }
 }
 

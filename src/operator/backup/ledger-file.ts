@@ -15,7 +15,15 @@ import {
   type Recovery
 } from '../../engine/ledger/index.js'
 import { inRuns } from '../../engine/ledger/runs.js'
-import { ArchiveReader, type ArchiveWriter, type Written, writeArchive } from './archive.js'
+import {
+  ArchiveReader,
+  type ArchiveSource,
+  type ArchiveTarget,
+  type ArchiveWriter,
+  nameOf,
+  type Written,
+  writeArchive
+} from './archive.js'
 import { ArchiveError } from './errors.js'
 import { type ImportOptions, importOlder } from './import-older.js'
 import {
@@ -45,13 +53,13 @@ export interface ExportResult extends Written, LedgerRange {
 }
 
 /**
- * Writes ledgers and their proofs into a new file. The store may stay in use meanwhile.
+ * Writes ledgers and their proofs into a new file or a stream. The store may stay in use meanwhile.
  *
  * @throws ArchiveError 'exists', 'missing' or 'io'; LedgerStoreError 'damaged'
  */
 export async function exportLedgers(
   store: LedgerStore,
-  path: string,
+  target: ArchiveTarget,
   options: ExportOptions = {}
 ): Promise<ExportResult> {
   const unpin = await store.pin()
@@ -69,7 +77,7 @@ export async function exportLedgers(
         `a file holds ledgers without a gap, and ${describeRanges(ranges)} are kept here`
       )
     const write = (archive: ArchiveWriter) => writeLedgerFrames(archive, range, { first, last }, options)
-    const { result: _, ...written } = await writeArchive(path, 'ledgers', write, { nodeDir: options.nodeDir })
+    const { result: _, ...written } = await writeArchive(target, 'ledgers', write, { nodeDir: options.nodeDir })
     const awaited = options.from === undefined && store.older.awaited !== null && { awaitedBefore: store.first() }
     return { ...written, first, last, ...awaited, ...(apart.length > 0 && { apart }) }
   } finally {
@@ -102,17 +110,17 @@ export interface ReadOptions extends LedgerProgress {
  *
  * @throws ArchiveError 'io', 'no-archive', 'newer-version', 'damaged' or 'not-proven'
  */
-export async function verifyExport(path: string, options: ReadOptions = {}): Promise<ExportReport> {
-  return await readExportedLedgers(path, options, () => {})
+export async function verifyExport(source: ArchiveSource, options: ReadOptions = {}): Promise<ExportReport> {
+  return await readExportedLedgers(source, options, () => {})
 }
 
 /** Like `verifyExport`, and hands each ledger to `take`. What it got counts only once the whole file has verified. */
 export async function readExportedLedgers(
-  path: string,
+  source: ArchiveSource,
   options: ReadOptions,
   take: (read: ReadLedger, genesis: Genesis) => void
 ): Promise<ExportReport> {
-  return await readExport(path, options, async (frames, archive) => {
+  return await readExport(source, options, async (frames, archive) => {
     let outputs = 0
     for await (const _ of frames.start());
     for await (const read of frames.ledgers()) {
@@ -131,16 +139,17 @@ export async function readExportedLedgers(
 }
 
 async function readExport<T>(
-  path: string,
+  source: ArchiveSource,
   { signal, recoveries }: ReadOptions,
   read: (frames: LedgerFrames, archive: ArchiveReader) => Promise<T>
 ): Promise<T> {
-  const archive = await ArchiveReader.open(path, 'ledgers', signal)
+  const archive = await ArchiveReader.open(source, 'ledgers', signal)
   const queue = new FrameQueue(archive.frames(ledgerFrameBytes))
   try {
     const result = await read(await LedgerFrames.open(archive, queue, recoveries), archive)
     const left = await queue.peek()
     if (left !== null) throw archive.damaged(`a part of type ${left.type} is out of order`)
+    await archive.checkRest()
     return result
   } finally {
     await queue.close()
@@ -165,18 +174,20 @@ export interface ImportReport extends LedgerRange {
  * verified first, and each ledger again as it is written. A crash leaves a valid, shorter chain, which the next import
  * continues.
  *
+ * @param source is read several times, so it must not be a stream
  * @throws ArchiveError as `verifyExport`, also 'other-network' and 'no-fit'
  */
 export async function importLedgers(
   store: LedgerStore,
-  path: string,
+  source: ArchiveSource,
   options: ImportOptions = {}
 ): Promise<ImportReport> {
+  const path = nameOf(source)
   const reading = { signal: options.signal, recoveries: store.recoveries }
-  await verifyExport(path, reading)
-  const report = await readExport(path, reading, (frames) => importFrames(store, frames, path, options))
+  await verifyExport(source, reading)
+  const report = await readExport(source, reading, (frames) => importFrames(store, frames, path, options))
   if (report.first >= store.first()) return report
-  const older = await withOpen(ArchiveReader.open(path, 'ledgers', options.signal), (archive) =>
+  const older = await withOpen(ArchiveReader.open(source, 'ledgers', options.signal), (archive) =>
     importOlder(store, archive.frames(ledgerFrameBytes), path, options)
   )
   return { ...older, ...report, added: report.added + older.added, filled: report.filled + older.filled }

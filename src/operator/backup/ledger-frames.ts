@@ -260,9 +260,9 @@ export class LedgerFrames {
     this.#previous = { header: base.header, hash: base.hash }
   }
 
-  /** The share of the file's bytes that the ledgers read so far take. */
+  /** The share of the file's bytes that the ledgers read so far take. A stream has no known size, and gives 0. */
   get share(): number {
-    return this.#ledgerBytes / this.#archive.bytes
+    return this.#archive.isStream ? 0 : this.#ledgerBytes / this.#archive.bytes
   }
 
   /** Yields the ledgers in order. Call `start` first. */

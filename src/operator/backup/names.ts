@@ -40,8 +40,8 @@ export function isMoreComplete(name: string, made: string): boolean {
   return firstOf(name) < firstOf(made)
 }
 
-/** An encrypted backup has this name until its checksum is known. */
-export const draftName = (stem: string): string => `${stem}.hpb.age.part`
+/** A backup has this name until all that its own name must say is known. */
+export const draftName = (stem: string): string => `${stem}.hpb.new.part`
 
 export const encryptedName = (stem: string, sha256: string, holdsKeys: boolean): string =>
   `${stem}.${sha256.slice(0, CHECKSUM_LENGTH)}${holdsKeys ? '' : '.no-keys'}.hpb.age`

@@ -18,6 +18,7 @@ import { syncFolder, syncUpwards } from '../../base/util/durable-file.js'
 import { makeDirs, removeAll, statOrNull } from '../../base/util/files.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import {
+  ConfigError,
   contractPaths,
   ensureContractDirs,
   isContractDir,
@@ -30,7 +31,7 @@ import { PENDING } from '../../engine/ledger/older.js'
 import { RESTORED_META } from '../../engine/ledger/restored.js'
 import { StateError } from '../../engine/state/index.js'
 import { describeAwaited } from '../admin-api/history-words.js'
-import { ArchiveReader } from './archive.js'
+import { ArchiveReader, type ArchiveSource } from './archive.js'
 import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import { importFrames } from './ledger-file.js'
@@ -91,25 +92,35 @@ export interface RestoreReport {
  * @throws ArchiveError 'exists' if `dir` has content or is a mount point; 'no-archive', 'key', 'damaged', 'not-proven' or 'io'
  * @throws ConfigError for an invalid hp.cfg
  */
-export async function restoreBackup(path: string, dir: string, options: RestoreOptions = {}): Promise<RestoreReport> {
+export async function restoreBackup(
+  source: ArchiveSource,
+  dir: string,
+  options: RestoreOptions = {}
+): Promise<RestoreReport> {
   const place = await findPlace(resolve(dir))
   await checkPlace(place)
-  const archive = await ArchiveReader.open(path, 'backup', options.signal, options.identities)
+  const archive = await ArchiveReader.open(source, 'backup', options.signal, options.identities)
   const frames = new FrameQueue(archive.frames(backupFrameBytes))
   const draft = `${place}.${randomBytes(6).toString('hex')}.part`
   try {
+    // Nothing is created for a stream that is no backup.
+    await frames.peek()
     await makeDirs(dirname(draft))
     await mkdir(draft)
     return await inDraftFolder(draft, async () => {
       await mkdir(contractPaths(draft).cfg)
       await ensureContractDirs(draft)
       const report = await new Restore(archive, frames, draft, options).run()
+      await archive.checkRest()
       options.signal?.throwIfAborted()
       await putInPlace(draft, place)
       return { ...report, dir: place }
     })
   } catch (error) {
     await removeAll(draft)
+    // Only the digest at its end tells a stream that was damaged on its way from a backup that was written wrongly.
+    const isOfContent = error instanceof ArchiveError && ['damaged', 'not-proven'].includes(error.code)
+    if (isOfContent || error instanceof ConfigError) await archive.checkRest()
     throw toArchiveError(error, `${place} cannot be restored`)
   } finally {
     await frames.close()

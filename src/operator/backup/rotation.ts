@@ -48,9 +48,10 @@ export interface Rotation {
   signal?: AbortSignal | undefined
 }
 
-interface NewBackup {
+export interface NewBackup {
   write(path: string): Promise<BackupResult>
-  isEncrypted: boolean
+  /** True if only `write` finds out the checksum or `awaitedBefore`, which it then sets. */
+  isNamedLater: boolean
   holdsKeys: boolean
   /** The node has yet to fetch the ledgers before this one. */
   awaitedBefore?: number | undefined
@@ -103,17 +104,19 @@ async function addBackup(
   await makeDirs(folder, 0o700)
   await syncUpwards(folder)
   await remove(await list(folder, (name) => isUnfinished(name, publicKey, uid)))
-  const stem = `${await findFreeStem(rotation)}${markOf(backup.awaitedBefore)}`
+  const free = await findFreeStem(rotation)
+  const stem = () => `${free}${markOf(backup.awaitedBefore)}`
   const before = sortByAge(await listBackups(rotation), basename(backup.latest ?? ''))
-  let path = join(folder, backup.isEncrypted ? draftName(stem) : `${stem}.hpb`)
+  let path = join(folder, backup.isNamedLater ? draftName(free) : `${stem()}.hpb`)
   let wasShort = false
   const result = await backup.write(path).catch(async (error: unknown) => {
-    if (!(error instanceof ReserveError) || !(await makeRoom(rotation, before, stem, error.neededBytes))) throw error
+    if (!(error instanceof ReserveError) || !(await makeRoom(rotation, before, stem(), error.neededBytes))) throw error
     wasShort = true
     return await backup.write(path)
   })
-  if (result.sha256 !== undefined) {
-    path = join(folder, encryptedName(stem, result.sha256, backup.holdsKeys))
+  if (backup.isNamedLater) {
+    const { sha256 } = result
+    path = join(folder, sha256 === undefined ? `${stem()}.hpb` : encryptedName(stem(), sha256, backup.holdsKeys))
     await rename(result.path, path)
     await syncDir(folder)
   }

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { hasLedgers } from '../../base/system/directory-owner.js'
 import { requireSpare, temporaryUse } from '../../base/system/disk-reserve.js'
 import { hashState } from '../../engine/state/index.js'
-import { ArchiveReader } from './archive.js'
+import { ArchiveReader, type ArchiveSource } from './archive.js'
 import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
 import { ArchiveError } from './errors.js'
 import { FrameQueue, ledgerFrameBytes } from './ledger-frames.js'
@@ -35,12 +35,12 @@ function frameBytes(type: number): number | undefined {
  * @throws ArchiveError; ReserveError
  */
 export async function extractState(
-  path: string,
+  source: ArchiveSource,
   folder: string,
   signal?: AbortSignal,
   identities?: string[]
 ): Promise<StoredState> {
-  const archive = await ArchiveReader.open(path, 'backup', signal, identities)
+  const archive = await ArchiveReader.open(source, 'backup', signal, identities)
   const frames = new FrameQueue(archive.frames(frameBytes))
   try {
     const manifest = await frames.take(BACKUP_FRAMES.manifest)
@@ -58,6 +58,7 @@ export async function extractState(
         await writer.write(entry)
       } else while ((await frames.take(BACKUP_FRAMES.piece)) !== null) signal?.throwIfAborted()
     }
+    await archive.checkRest()
     const { root } = await hashState(stateDir)
     if (root !== stateRoot) throw archive.damaged(`its state has root ${root}, and not the one that it names`)
     return { stateDir, seq: Math.max(0, (seq as number) - 1), hasLaterResult: false }

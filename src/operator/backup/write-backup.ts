@@ -31,7 +31,7 @@ import { type PinnedState, StateError, type StateStore } from '../../engine/stat
 import { checkLinkTarget } from '../../engine/state/tree/tree.js'
 import { describeAwaited } from '../admin-api/history-words.js'
 import type { BackupResult } from '../admin-api/index.js'
-import { type ArchiveWriter, VERSIONS, writeArchive } from './archive.js'
+import { type ArchiveTarget, type ArchiveWriter, VERSIONS, writeArchive } from './archive.js'
 import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import { findLastSound, type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
@@ -88,17 +88,18 @@ export interface Manifest {
 
 /**
  * Writes hp.cfg, the contract's programs, the last agreed state, the private files, the ledgers, the approvals and the
- * guests into one new file, readable by its owner alone.
+ * guests into a stream, or into one new file that only its owner can read.
  *
  * @throws ArchiveError 'exists', 'io', 'missing'
  */
 export async function writeBackup(
   parts: BackupParts,
-  path: string,
+  target: ArchiveTarget,
   options: BackupOptions = {}
 ): Promise<BackupResult> {
   const { ledgers, state } = parts
-  const ofPlace = options.keys === false ? [] : await checkBackupFolder(parts.dir, dirname(path))
+  const ofPlace =
+    options.keys === false || typeof target !== 'string' ? [] : await checkBackupFolder(parts.dir, dirname(target))
   const unpin = await ledgers.pin()
   let pinned: PinnedState | undefined
   try {
@@ -108,7 +109,7 @@ export async function writeBackup(
     await awaitCommit(parts, hasWork(tip) ? tip.seq + 1 : tip.seq, options)
     pinned = await state.pin()
     if (pinned === undefined) throw new ArchiveError('missing', NO_AGREED_STATE)
-    const result = await writePinned(parts, path, options, pinned, tip.seq, webhooks)
+    const result = await writePinned(parts, target, options, pinned, tip.seq, webhooks)
     return { ...result, notes: [...(result.sha256 ? [] : ofPlace), ...result.notes] }
   } catch (error) {
     if (!(error instanceof StateError)) throw error
@@ -144,7 +145,7 @@ async function awaitCommit({ ledgers, state }: BackupParts, seq: number, options
 /** @param closed the last ledger when the backup was asked for */
 async function writePinned(
   { dir, ledgers, state }: BackupParts,
-  path: string,
+  target: ArchiveTarget,
   options: BackupOptions,
   pinned: PinnedState,
   closed: number,
@@ -212,7 +213,7 @@ async function writePinned(
   const version = privateEntries > 0 ? VERSIONS.privateFiles : VERSIONS.plain
   const { recipients = [] } = options
   const encryption = recipients.length > 0 ? { recipients, holdsKeys: keys } : undefined
-  const { sha256, ...written } = await writeArchive(path, 'backup', write, { nodeDir: dir, version, encryption })
+  const { sha256, ...written } = await writeArchive(target, 'backup', write, { nodeDir: dir, version, encryption })
   const place = { seq, timeMs, hasOpenInputs: hasWork(header), tip: last }
   return {
     path: written.path,

@@ -8,6 +8,7 @@ import { contractPaths } from '../../engine/config/index.js'
 import type { LedgerStore } from '../../engine/ledger/index.js'
 import { IntegrationStore } from '../../users/integrations/store.js'
 import { REQUESTS_LISTED, type RequestRow, type RequestSearch, type RequestsFound } from '../admin-api/request-list.js'
+import type { ArchiveSource } from '../backup/archive.js'
 import { type ReadOptions, readExportedLedgers } from '../backup/ledger-file.js'
 import type { ExecutedLedger } from './rows.js'
 
@@ -68,7 +69,7 @@ export async function searchRequests(store: LedgerStore, dir: string, search: Re
 }
 
 /** Verifies the whole file before it returns anything. A file holds no logs. @throws ArchiveError */
-export async function searchExportedRequests(path: string, search: RequestSearch, options: ReadOptions) {
+export async function searchExportedRequests(source: ArchiveSource, search: RequestSearch, options: ReadOptions) {
   const { from, count = REQUESTS_LISTED.usual } = search
   const { rowsOf } = await loadRows()
   let found: RequestRow[] = []
@@ -79,7 +80,7 @@ export async function searchExportedRequests(path: string, search: RequestSearch
     if (found.length > 2 * count) found = found.slice(-count - 1)
   }
   let last: { ledger: Ledger; config: ExecutedLedger['config'] } | undefined
-  const report = await readExportedLedgers(path, options, ({ ledger, outputsBefore }, { config }) => {
+  const report = await readExportedLedgers(source, options, ({ ledger, outputsBefore }, { config }) => {
     if (last !== undefined) add({ ...last, next: ledger.header, outputs: outputsBefore })
     last = { ledger, config }
   })

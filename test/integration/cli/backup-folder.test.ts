@@ -5,6 +5,7 @@ import { readdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
+import type { Send } from '../../../src/base/util/send.js'
 import { rotateAsRoot } from '../../../src/cli/sudo/backup-folder.js'
 import { createContractDir } from '../../../src/engine/config/index.js'
 import type { BackupResult } from '../../../src/operator/admin-api/index.js'
@@ -23,12 +24,12 @@ vi.mock('../../../src/base/system/credentials.js', async (original) => ({
 async function setUp() {
   const [dir, folder, keys] = [join(await makeTempDir(), 'node'), await makeTempDir(), createKeyPair()]
   await createContractDir(dir, { keys })
-  const backUp = async (uid: number, keep: number, bytes = 4) => {
+  const backUp = async (uid: number, keep: number, bytes = 4, awaitedBefore?: number) => {
     owner.uid = uid
-    const write = async (path: string): Promise<BackupResult> => {
-      await writeFile(path, 'data')
+    const write = async (send: Send): Promise<BackupResult> => {
+      await send(Buffer.from('data'))
       const sha256 = createHash('sha256').update('data').digest('hex')
-      return { path, bytes, sha256, notes: [] as string[] } as BackupResult
+      return { path: '-', bytes, sha256, awaitedBefore, notes: [] as string[] } as BackupResult
     }
     return basename((await rotateAsRoot(dir, { folder, keep, holdsKeys: true, write })).path)
   }
@@ -48,6 +49,13 @@ it('deletes no backup of another user, although hp.cfg names the same key', asyn
 it('frees no space for a size that the node only claims', async () => {
   const { folder, backUp } = await setUp()
   const names = [await backUp(1001, 14), await backUp(1001, 14, 2 ** 52)]
+  expect((await readdir(folder)).sort()).toEqual(names)
+})
+
+it('marks a backup that turns out to lack old ledgers, and keeps the one that has them', async () => {
+  const { folder, backUp } = await setUp()
+  const names = [await backUp(1001, 1), await backUp(1001, 1, 4, 500)]
+  expect(names[1]).toContain('-from-500.')
   expect((await readdir(folder)).sort()).toEqual(names)
 })
 

@@ -6,7 +6,6 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { temporaryUse, whileSpare } from '../../../../src/base/system/disk-reserve.js'
 import { measureDisk } from '../../../../src/base/system/disk-room.js'
 import { DirectoryCopy } from '../../../../src/cli/debug/replay/copy.js'
-import { STDIO, withInputFile } from '../../../../src/cli/named-file.js'
 import { contractPaths, expireLocalBackups, loadConfig, newScratchPath } from '../../../../src/engine/config/index.js'
 import {
   type BackupParts,
@@ -198,17 +197,6 @@ it('refuses an export, a backup, a query and a dry run before they touch the res
   const copy = new DirectoryCopy(await loadConfig(node.dir), disk, new AbortController().signal)
   await expect(copy.restore(node.state.stateDir, node.state.committedRoot)).rejects.toThrow(NO_ROOM)
   expect(mostUsed).toBeLessThanOrEqual(room)
-})
-
-it('takes a backup from the standard input within the reserve for a restore, but not for a query', async () => {
-  const { path, bytes } = await backUp(node, join(root, 'backup'), {})
-  room = 0
-  const measure = (isForNode: boolean) => {
-    vi.spyOn(process, 'stdin', 'get').mockReturnValue(fs.createReadStream(path) as never)
-    return withInputFile(STDIO, async (copy) => fs.statSync(copy).size, { isForNode })
-  }
-  expect(await measure(true)).toBe(bytes)
-  await expect(measure(false)).rejects.toThrow(NO_ROOM)
 })
 
 /** Gives `folders` a device of their own, with less free than a reserve. */
