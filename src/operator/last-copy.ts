@@ -2,6 +2,9 @@
  * Warns before the removal of a validator that has history which no remaining validator has. What a validator does not
  * report counts against the removal: the leaving one may have it, and a remaining one may lack it.
  * The removal is refused if a remaining validator is still fetching that history.
+ *
+ * The same holds for a backup in which a quick restore has left ledgers, because no node can check it: the leaving
+ * validator's may have all that its node awaits, and a remaining validator's counts only once it is imported.
  */
 
 import type { PublicKey } from '../base/model/index.js'
@@ -65,13 +68,12 @@ export async function judgeLastCopies(
     (peer, index) => answers[index] ?? (network.peer(peer).fullHistory ? assume(1) : [])
   )
   const mayHaveAll = network.peer(key).fullHistory || ledgers.history === 'full'
-  const held = leaving ?? assume(mayHaveAll ? 1 : ledgers.first())
+  const held = leaving === null ? assume(mayHaveAll ? 1 : ledgers.first()) : withBackup(leaving)
   const keepsAll = leaving === null ? mayHaveAll : !leaving.isPruning
   // A copy that will be pruned does not replace one that is kept for good.
   const lasting = remaining.filter(({ isPruning }) => !keepsAll || !isPruning)
   const found = findLastCopies(held, lasting, await findSettled(node))
   const parts = [...describe('ledgers', found.ledgers), ...describe('answers and events of ledgers', found.outputs)]
-  const hasLastBackup = leaving?.hasBackup === true && !remaining.some(({ hasBackup }) => hasBackup)
   const needsLeaving = (peer: PublicKey, index: number): boolean => {
     const answer = answers[index] ?? null
     if (answer === null) return leaving !== null && found.ledgers.length > 0 && !isBeforeBackfill(network, peer, answer)
@@ -79,7 +81,7 @@ export async function judgeLastCopies(
     if (awaitedFrom === 0) return false
     const next = (answer.ledgers.at(-1)?.first ?? tip) - 1
     const isStranded = next >= awaitedFrom && !remaining.some((other) => holds(other, next))
-    if (isStranded && (leaving === null || hasLastBackup)) return true
+    if (isStranded && leaving === null) return true
     return [...found.ledgers, ...found.outputs].some(({ last }) => last >= awaitedFrom)
   }
   const fetcher = staying.find(needsLeaving)
@@ -88,7 +90,7 @@ export async function judgeLastCopies(
   const holding =
     leaving === null
       ? 'may have the last copy: start that node, unless it is gone for good'
-      : `has the last copy${hasLastBackup ? ' in a backup: give that to `hp-p2p ledger import`, and' : ':'} ${STILL_FETCHING}`
+      : `has the last copy${held.hasBackup ? ', perhaps in a backup: give that to `hp-p2p ledger import`, and' : ':'} ${STILL_FETCHING}`
   const refusal =
     fetcher === undefined
       ? null
@@ -97,6 +99,7 @@ export async function judgeLastCopies(
   const othersPrune = lasting.length < remaining.length
   const steps = [
     'Keep its directory, or a `hp-p2p ledger export` of it',
+    ...(held.hasBackup ? ['Keep the backup from which it was restored'] : []),
     ...(othersPrune ? ['A validator deletes old ledgers unless its hp.cfg has "history": "full"'] : []),
     ...(found.outputs.length > 0 ? ['Let it run until `hp-p2p status` on the others shows no missing history'] : []),
     ...(found.ledgers.length > 0 && refusal === null
@@ -106,9 +109,17 @@ export async function judgeLastCopies(
       ? [`The removal shuts it out, until you run \`hp-p2p peers admit <dir> ${key}\``]
       : [])
   ]
-  const holder = `${abbreviate(key)} ${leaving === null ? 'may have' : 'has'} ${parts.join(', and ')}`
+  const holder = `${abbreviate(key)} ${leaving === null || held.hasBackup ? 'may have' : 'has'} ${parts.join(', and ')}`
   const note = `${LAST_COPY}: ${holder} that no remaining validator is known to ${othersPrune ? 'keep' : 'have'}. ${steps.join('. ')}`
   return { notes: [note], refusal }
+}
+
+function withBackup(holdings: Holdings): Holdings {
+  const { ledgers, hasBackup, awaitedFrom } = holdings
+  const newest = ledgers.at(-1)
+  if (!hasBackup || !awaitedFrom || newest === undefined) return holdings
+  const all = { first: Math.min(awaitedFrom, newest.first), last: newest.last }
+  return { ...holdings, ledgers: [...subtractRanges(ledgers, [all]), all], holes: [] }
 }
 
 /** A ledger can be checked only once the next one has agreed on its outputs. */

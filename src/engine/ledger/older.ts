@@ -4,10 +4,12 @@
  * or the history as complete.
  */
 
+import { dirname } from 'node:path'
 import * as v from 'valibot'
 import type { History } from '../../base/model/history.js'
 import type { LedgerHeader } from '../../base/model/index.js'
 import { durationMs, isDuration } from '../../base/util/duration.js'
+import { markIncomplete } from '../../base/util/storage-format.js'
 import { isDamage, orNull } from './errors.js'
 import type { KeptRange } from './ranges.js'
 import type { LedgerReader } from './reader.js'
@@ -85,10 +87,13 @@ export class OlderLedgers {
     return this.#stored?.state === 'awaited' ? this.wanted : null
   }
 
-  /** The oldest of the awaited ledgers that a quick restore has left in its backup. */
+  /** The oldest ledger that a quick restore has left in its backup, until all of them are here with their outputs. */
   get backupFrom(): number | undefined {
-    const from = this.#stored?.backupFrom
-    return from !== undefined && from < this.store.first() ? from : undefined
+    return this.#needsBackup(this.#stored) ? this.#stored?.backupFrom : undefined
+  }
+
+  #needsBackup(stored: Stored | null): boolean {
+    return stored?.backupFrom !== undefined && (stored.backupFrom < this.store.first() || stored.lacksOutputs === true)
   }
 
   get lacksOutputs(): boolean {
@@ -130,12 +135,14 @@ export class OlderLedgers {
 
   async #save(wish: Stored): Promise<void> {
     const { store } = this
-    const { history, from = 1, restoredFrom, lacksOutputs } = wish
+    const { history, from = 1, backupFrom, backupId, restoredFrom, lacksOutputs } = wish
     const base = await orNull(store.header(store.first() - 1))
     const isComplete = base !== null && (base.seq < from || !covers(history, store.tipLink().header, base))
     const next: Stored = isComplete
-      ? { history, state: 'none', ...(lacksOutputs && { lacksOutputs, restoredFrom }) }
+      ? { history, state: 'none', ...(lacksOutputs && { lacksOutputs, backupFrom, backupId, restoredFrom }) }
       : wish
+    // What has arrived is on disk already, so the mark may go first. After a crash, the record then leads here again.
+    if (backupFrom !== undefined) await markIncomplete(dirname(store.path), this.#needsBackup(next))
     const text = JSON.stringify(next)
     if (text !== JSON.stringify(this.#stored)) await store.putMeta(META, Buffer.from(text))
     this.#stored = next

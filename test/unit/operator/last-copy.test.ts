@@ -80,37 +80,26 @@ const ALL: Holdings = {
 const RECENT = { ...ALL, ledgers: [{ first: 80, last: TIP }] }
 const FETCHING = { ...RECENT, awaitedFrom: 1 }
 const RESTORED = { ...FETCHING, hasBackup: true }
+const WITHOUT_OUTPUTS = { ...ALL, holes: [{ first: 5, last: 9 }], awaitedFrom: 1 }
+const FROM_40 = { ...ALL, ledgers: [{ first: 40, last: TIP }] }
 
 it.each([
   ['the last holder of what another fetches', ALL, FETCHING, RECENT, true],
   ['the last holder of its outputs', ALL, FETCHING, { ...ALL, holes: [{ first: 5, last: 9 }] }, true],
   ['a silent validator that may be the last holder', null, FETCHING, RECENT, true],
   ['the last holder beside a silent validator', ALL, null, RECENT, true],
-  [
-    'the last holder of outputs that have not come',
-    ALL,
-    { ...ALL, holes: [{ first: 5, last: 9 }], awaitedFrom: 1 },
-    RECENT,
-    true
-  ],
-  [
-    'a silent validator that may have the outputs',
-    null,
-    { ...ALL, holes: [{ first: 5, last: 9 }], awaitedFrom: 1 },
-    RECENT,
-    true
-  ],
+  ['the last holder of outputs that have not come', ALL, WITHOUT_OUTPUTS, RECENT, true],
+  ['a silent validator that may have the outputs', null, WITHOUT_OUTPUTS, RECENT, true],
   ['the one whose backup has the last copy', RESTORED, FETCHING, FETCHING, true],
-  ['one of two with a backup', RESTORED, RESTORED, FETCHING, false],
+  ['one of two with a backup, since the other may have less', RESTORED, RESTORED, FETCHING, true],
+  ['the one whose backup has the oldest of the awaited ledgers', RESTORED, FETCHING, FROM_40, true],
+  ['the one whose backup has the outputs', { ...WITHOUT_OUTPUTS, hasBackup: true }, WITHOUT_OUTPUTS, RECENT, true],
+  ['the one with a backup beside a silent validator', RESTORED, null, RECENT, true],
+  ['the one with a backup of what nobody fetches', RESTORED, RECENT, RECENT, false],
+  ['one with a backup of no more than another has', { ...RESTORED, awaitedFrom: 40 }, FETCHING, FROM_40, false],
   ['one with a backup beside a holder', RESTORED, FETCHING, ALL, false],
   ['one of two silent validators', null, null, RECENT, false],
-  [
-    'a silent validator of a network without its first ledgers',
-    null,
-    { ...RECENT, awaitedFrom: 40 },
-    { ...ALL, ledgers: [{ first: 40, last: TIP }] },
-    false
-  ],
+  ['a silent validator of a network without its first ledgers', null, { ...RECENT, awaitedFrom: 40 }, FROM_40, false],
   ['one of two holders', ALL, FETCHING, ALL, false],
   ['a silent validator beside a holder', null, FETCHING, ALL, false],
   ['the last holder of what nobody fetches', ALL, RECENT, RECENT, false],

@@ -141,7 +141,7 @@ export class LedgerBackfill {
     this.#paces = []
     this.#failingSinceMs ??= performance.now()
     // An observer that has them gets some time to connect.
-    if (this.failingMs < ARCHIVE_PATIENCE_MS || older.awaited === null || older.backupFrom !== undefined) return
+    if (this.failingMs < ARCHIVE_PATIENCE_MS || older.awaited === null || (older.backupFrom ?? Infinity) <= next) return
     const others = (await ledgers.configAt(ledgers.tip().seq + 1))?.unl.filter((key) => key !== network.publicKey)
     const answers = await Promise.all(others?.map((peer) => fetchHoldings(network, peer, signal)) ?? [null])
     if (answers.some((holdings) => holdings !== null && (holdings.hasBackup || holds(holdings, next)))) return

@@ -1,3 +1,5 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ClassicLevel } from 'classic-level'
 import { expect, it, vi } from 'vitest'
@@ -104,6 +106,25 @@ it('awaits older ledgers after a raise of the history, but not after an upgrade'
     firsts.push(store.older.awaited?.first)
   }
   expect(firsts).toEqual([undefined, undefined, undefined, undefined, 51, 51, 1])
+})
+
+it('shuts out release 0.9 only while a restored backup has ledgers or outputs that the store lacks', async () => {
+  const whole = await recentStore(STEPS, 0)
+  let store = await recentStore(STEPS, 90)
+  // That release reads the leading number.
+  const formatFor09 = async () => Number.parseInt(await readFile(join(store.path, '..', 'format'), 'utf8'), 10)
+  await store.markFormat()
+  await grow(store, whole, 10)
+  expect(await formatFor09()).toBe(6)
+  await store.older.expect('full', { backupFrom: 1, backupId: 'restored' })
+  await store.older.noteOutputs(true)
+  await grow(store, whole, 80)
+  await store.close()
+  store = await openAt(store.path)
+  await store.markFormat()
+  expect([await formatFor09(), store.older.pending.backupId]).toEqual([7, 'restored'])
+  await store.older.noteOutputs(false)
+  expect(await formatFor09()).toBe(6)
 })
 
 it('keeps its first ledger while a reader has pinned it', async () => {
