@@ -44,15 +44,3 @@ export async function mayStartQuickly(network: Network, peer: PublicKey, wanted:
     throw error
   }
 }
-
-/**
- * Returns the oldest ledger that the peer has or awaits, and whether the peer is itself still fetching ledgers, and so
- * offers fewer than the network has. That is null if the peer does not answer.
- */
-export async function askForOlder(network: Network, peer: PublicKey, signal: AbortSignal) {
-  const holdings = await fetchHoldings(network, peer, signal)
-  if (holdings === null) return { from: 1, isFetching: isBeforeBackfill(network, peer, null) ? false : null }
-  const { first = 1 } = holdings.ledgers.at(-1) ?? {}
-  const from = holdings.awaitedFrom || first
-  return { from, isFetching: from < first, ...(holdings.isPruning && { pruningPeer: peer }) }
-}

@@ -1,6 +1,6 @@
 /**
  * Both sides of the `holdings` request, in which a node says which ledgers and outputs it has. Nothing proves the answer.
- * It only spares the backfill futile requests, and feeds the checks before a validator is removed.
+ * It only tells the backfill what to await and whom to ask, and feeds the checks before a validator is removed.
  */
 
 import { CodecError, decodeCanonical } from '../../../base/codec/index.js'
@@ -84,6 +84,18 @@ export async function fetchHoldings(
     else if (!(error instanceof RequestError)) throw error
     return null
   }
+}
+
+/**
+ * Returns the oldest ledger that the peer has or awaits, and whether the peer is itself still fetching ledgers, and so
+ * offers fewer than the network has. That is null if the peer does not answer.
+ */
+export async function askForOlder(network: Network, peer: PublicKey, signal: AbortSignal) {
+  const holdings = await fetchHoldings(network, peer, signal)
+  if (holdings === null) return { from: 1, isFetching: isBeforeBackfill(network, peer, null) ? false : null }
+  const { first = 1 } = holdings.ledgers.at(-1) ?? {}
+  const from = holdings.awaitedFrom || first
+  return { from, isFetching: from < first, ...(holdings.isPruning && { pruningPeer: peer }) }
 }
 
 function isAscending(ranges: KeptRange[]): boolean {

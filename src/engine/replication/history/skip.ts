@@ -2,6 +2,8 @@
  * The last resort of the catch-up, for a node that was away so long that all peers have pruned its next ledger. The
  * node continues from a later ledger, which is proven through the config changes as in a join, and keeps the ledgers
  * that it has. The caller then restarts the node, which copies the state from peers.
+ *
+ * A peer that is still fetching its own history looks like one that has pruned it. The gap is then left to the backfill.
  */
 
 import type { Logger } from 'pino'
@@ -13,6 +15,7 @@ import { decodeLinkRecord, describeRanges, KEPT_MIN, type LedgerStore, LedgerSto
 import type { Chain } from '../driver/chain.js'
 import { Fetch } from '../fetch/fetch.js'
 import type { Turn } from '../fetch/race.js'
+import { askForOlder } from './holdings.js'
 import { type FetchedStart, fetchStart, wantedFor } from './start-records.js'
 
 /** A node with full history searches this long for the next ledger before it accepts a gap. */
@@ -51,9 +54,14 @@ export async function skipLostLedgers(peers: readonly PublicKey[], options: Skip
     return start === null || decodeLinkRecord(start.base).header.seq < seq + KEPT_MIN ? null : start
   }
   const skipTo = async (start: FetchedStart, peer: PublicKey): Promise<boolean> => {
+    const { isFetching, ...offer } = await askForOlder(network, peer, signal)
     if (ledgers.tip().seq !== seq) return false
+    const from = ledgers.older.wanted?.first ?? Math.max(offer.from, seq + 1)
     try {
       await ledgers.skipTo(start)
+      // The store has moved, so the node must restart even if this write fails.
+      if (isFetching !== false)
+        await ledgers.older.expect(history, { ...offer, from }).catch((error) => log.error(error))
       return true
     } catch (error) {
       if (signal.aborted) return false
@@ -70,7 +78,8 @@ export async function skipLostLedgers(peers: readonly PublicKey[], options: Skip
     const limit = history === 'full' ? '' : ', as far as `history` covers them'
     const kept =
       earlier.length === 0 ? '' : `. It keeps its ledgers ${describeRanges(earlier)} for \`hp-p2p ledger\`${limit}`
-    return `the ledgers from ${seq + 1} on are kept by no peer: the node resumes from ledger ${ledgers.tip().seq}${kept}`
+    const fate = ledgers.older.awaited === null ? 'are kept by no peer' : 'are left to the backfill'
+    return `the ledgers from ${seq + 1} on ${fate}: the node resumes from ledger ${ledgers.tip().seq}${kept}`
   }
   if (fetch.failure !== null && !signal.aborted) warn(fetch.failure.source, fetch.failure.error)
   return null

@@ -1,8 +1,9 @@
 import fs from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { encodeOutputList } from '../../../../src/base/codec/index.js'
+import { encodeLedgerRecord, encodeOutputList } from '../../../../src/base/codec/index.js'
 import * as pb from '../../../../src/base/codec/pb/sync.js'
+import type { Certificate, Ledger } from '../../../../src/base/model/index.js'
 import { reserveOf } from '../../../../src/base/system/disk-reserve.js'
 import {
   type KeptLedgers,
@@ -16,10 +17,21 @@ import * as runs from '../../../../src/engine/replication/fetch/history-runs.js'
 import { serve } from '../../../../src/engine/replication/fetch/services.js'
 import { Backfill } from '../../../../src/engine/replication/history/backfill.js'
 import { holdingsOf, serveHoldings } from '../../../../src/engine/replication/history/holdings.js'
+import { skipLostLedgers } from '../../../../src/engine/replication/history/skip.js'
+import { serveStart } from '../../../../src/governance/join/join-services.js'
 import { type Network, RequestError } from '../../../../src/network/index.js'
 import { examineOutputs } from '../../../../src/operator/diagnosis/history.js'
-import { GENESIS, log } from '../../../unit/engine/ledger/chain.js'
-import { makeChangingChain } from '../../../unit/engine/ledger/changing-chain.js'
+import {
+  certify,
+  GENESIS,
+  input,
+  log,
+  makeConfig,
+  makeLedger,
+  SIGNERS,
+  USERS
+} from '../../../unit/engine/ledger/chain.js'
+import { appendAll, makeChangingChain } from '../../../unit/engine/ledger/changing-chain.js'
 import { outputsOf, textsOf } from '../../../unit/engine/replication/execution-rig.js'
 import { recentStore } from '../ledger/recent-store.js'
 import { sparseChain } from '../ledger/sparse-store.js'
@@ -106,7 +118,7 @@ async function startNode(store: LedgerStore, peers: Record<string, Services> = {
   onTestFinished(() => backfill.stop())
   await until(() => backfill.holes.unchecked === 0)
   const untilMissing = (count: number) => until(() => (backfill.status.missing?.count ?? 0) === count)
-  return { backfill, backlog, services, peers, asked, reported, awaitedAtStart, untilMissing }
+  return { network, backfill, backlog, services, peers, asked, reported, awaitedAtStart, untilMissing }
 }
 
 const startPeer = async (held: number[]) => (await startNode((await open(held)).ledgers)).services
@@ -236,30 +248,77 @@ it('does not claim to hold damaged outputs, and replaces them', async () => {
 })
 
 const STEPS = makeChangingChain(300, [])
+/** The first ledger of the start that a peer with 300 ledgers offers. */
+const NEXT = STEPS[236]!
 const startHolder = async (base = 0) => (await startNode(await recentStore(STEPS, base))).services
 
-it('fetches older ledgers with their outputs in runs, past a peer that serves false ones', async () => {
-  const honest = await startHolder()
+const CHANGING = makeChangingChain(100, [25, 60])
+
+/** Each changes the honest run of ledgers 1 to 90. */
+const LIES: Record<string, (run: pb.HistoryRun) => void> = {
+  body: (run) => rewrite(run, 40, { inputs: [input(USERS[0] as string, 'lie')] }),
+  certificate: (run) => rewrite(run, 40, {}, { ...CHANGING[39]!.certificate, round: 7 }),
+  'certified ledger': (run) => {
+    const twin = makeLedger(CHANGING[88]!.ledger)
+    rewrite(run, 90, twin, certify(twin, SIGNERS))
+  },
+  output: (run) => void Object.assign(run.ledgers[40]!, { outputs: encodeOutputList(outputsOf('lie')) }),
+  milestone: (run) => rewrite(run, 60, { config: makeConfig(SIGNERS.slice(0, 1)) }),
+  'milestone, which lacks its config': (run) => rewrite(run, 60, { config: null })
+}
+
+function rewrite(run: pb.HistoryRun, seq: number, change: Partial<Ledger>, certificate?: Certificate): void {
+  const step = CHANGING[seq - 1]!
+  const record = encodeLedgerRecord({ ...step.ledger, ...change }, certificate ?? step.certificate, step.config.unl)
+  Object.assign(run.ledgers[seq - 1]!, { record })
+}
+
+it.each(Object.keys(LIES))('fetches older ledgers in runs, past a peer that serves a false %s', async (lie) => {
+  const honest = (await startNode(await recentStore(CHANGING, 0))).services
   const history: Services[string] = async (...request) => {
-    const run = Buffer.from(await honest.history!(...request))
-    run.write('X', run.indexOf('input of'))
-    return run
+    const run = pb.HistoryRun.decode(await honest.history!(...request))
+    LIES[lie]!(run)
+    return pb.HistoryRun.encode(run)
   }
-  const ledgers = await recentStore(STEPS, 290)
+  const ledgers = await recentStore(CHANGING, 90)
   const node = await startNode(ledgers, { liar: { history } })
   await until(() => node.backfill.status.older?.obstacle !== null)
-  expect([ledgers.first(), node.backfill.awaited]).toEqual([291, 290])
-  expect(examineOutputs(node.backfill.status)[0]?.found).toContain('290 old ledgers cannot be fetched: no peer')
+  expect([ledgers.first(), node.backfill.awaited]).toEqual([91, 90])
+  expect(examineOutputs(node.backfill.status)[0]?.found).toContain('90 old ledgers cannot be fetched: no peer')
   node.peers.honest = honest
   await until(() => node.backfill.awaited === 0)
   expect(await verifyKept(ledgers)).toMatchObject({ ok: true, firstSeq: 1, outputsMissing: 0 })
   expect([new Set(node.reported), node.asked]).toEqual([new Set(['liar']), []])
 })
 
+it.each([
+  ['fetches the gap later if it skips to a peer that still awaits it', 1, { first: 21, last: 236 }],
+  ['awaits nothing if it skips to a peer that has pruned the gap', 201, null]
+])('%s', async (_, from, awaited) => {
+  const [ledgers, theirs] = [await recentStore(STEPS.slice(0, 20), 0), await recentStore(STEPS, 200)]
+  await theirs.older.expect('full', { from })
+  const peer = await startNode(theirs)
+  const { network, peers } = await startNode(ledgers, { peer: peer.services })
+  network.requestStream = async function* (_peer, name, body) {
+    yield* name === 'start'
+      ? serveStart(theirs, body)
+      : [encodeLedgerRecord(NEXT.ledger, NEXT.certificate, NEXT.config.unl)]
+  }
+  const options = { network, ledgers, history: 'full', chain: { isValidator: () => true }, log }
+  const said = await skipLostLedgers(['peer'], { ...options, signal: new AbortController().signal } as never)
+  expect(said).toContain(awaited ? 'left to the backfill' : 'kept by no peer')
+  expect(ledgers.older.awaited).toEqual(awaited)
+  if (awaited === null) return
+  await appendAll(ledgers, STEPS.slice(236))
+  await startNode(ledgers, { ...peers, holder: await startHolder() })
+  await until(() => ledgers.older.incompleteBefore === undefined)
+  expect(await verifyKept(ledgers)).toMatchObject({ ok: true, firstSeq: 1, outputsMissing: 0 })
+})
+
 it('never claims the outputs that have not come with their ledgers, and fetches them from another peer', async () => {
   const { ledgers } = await open()
   await ledgers.prune(90)
-  await ledgers.older.expect('full')
+  await ledgers.older.expect('full', { backupFrom: 1 })
   const partial = await startPeer(BUSY.slice(10))
   const node = await startNode(ledgers)
   node.peers.partial = partial
@@ -270,9 +329,11 @@ it('never claims the outputs that have not come with their ledgers, and fetches 
     return node.backfill.status.missing?.count === 10
   })
   await pass(5000)
-  expect([ledgers.older.incompleteBefore, holdingsOf(ledgers, node.backfill.holes).awaitedFrom]).toEqual([1, 1])
+  expect(ledgers.older.incompleteBefore).toBe(1)
+  expect(holdingsOf(ledgers, node.backfill.holes)).toMatchObject({ awaitedFrom: 1, hasBackup: true })
   node.peers.late = await startPeer(BUSY)
   await until(() => ledgers.older.incompleteBefore === undefined)
+  expect(holdingsOf(ledgers, node.backfill.holes)).not.toHaveProperty('hasBackup')
   await expectWhole(ledgers)
 })
 

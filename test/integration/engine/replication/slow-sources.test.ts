@@ -10,7 +10,7 @@ import {
   outputsRootOf
 } from '../../../../src/base/codec/index.js'
 import { ContractPiece, ContractRequest } from '../../../../src/base/codec/pb/join.js'
-import { LedgersRequest, StateChunks, StateRequest } from '../../../../src/base/codec/pb/sync.js'
+import { Holdings, LedgersRequest, StateChunks, StateRequest } from '../../../../src/base/codec/pb/sync.js'
 import { blake3Hex } from '../../../../src/base/crypto/index.js'
 import { decodeLinkRecord, type LedgerStore, type TrustChain } from '../../../../src/engine/ledger/index.js'
 import { encodeLinkRecord } from '../../../../src/engine/ledger/link-record.js'
@@ -184,8 +184,10 @@ describe.each(SLOW)('a first source that %s', (_, slow) => {
 
   it('does not hold up a skip of lost ledgers', async () => {
     const peers = new SlowSources(sources, startAt(500))
-    const ledgers = { tip: () => ({ seq: 1 }), skipTo: vi.fn(), earlier: () => [] }
-    const options = { network: peers.network, ledgers, history: 500, chain: { isValidator: () => true }, log, signal }
+    const ledgers = { tip: () => ({ seq: 1 }), skipTo: vi.fn(), earlier: () => [], older: { awaited: null } }
+    const holdings = Holdings.encode({ ledgers: [], holes: [], checkedUntil: 0, isPruning: true })
+    const network = { ...peers.network, request: async () => holdings }
+    const options = { network, ledgers, history: 500, chain: { isValidator: () => true }, log, signal }
     expect((await peers.time(skipLostLedgers(peers.names, options as unknown as SkipOptions))).ms).toBe(520)
     expect(ledgers.skipTo).toHaveBeenCalledOnce()
   })
