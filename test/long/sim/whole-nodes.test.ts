@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { importBundled } from '../../sim/bundle.js'
 import type { WholeMark } from '../../sim/whole/marks.js'
 import { QUIET } from '../../sim/whole/mutant-profiles.js'
@@ -71,5 +72,26 @@ describe('whole nodes on simulated machines', () => {
       if (reached.has('began anew with a mended ledger')) return
     }
     expect.fail('no seed restarts a validator for a repaired ledger')
+  })
+
+  describe('a backfill under power cuts', () => {
+    const SHORT_RUNS = { file: 'engine/ledger/runs.ts', from: 'RUN = { ledgers: 256,', to: 'RUN = { ledgers: 4,' }
+    const override = {
+      ...{ ...QUIET, history: 1, raisesHistory: true, inputEveryMs: 500, downMs: 100, powerShare: 1 },
+      ...{ firstWire: WIRE.newest, deployEveryMs: 0, faultMs: 120_000, faultLedgers: 400 }
+    }
+
+    test.each([1, 2])('loses no run, and is completed, seed %i', { timeout: 600_000 }, async (seed) => {
+      const { violation, marks: reached } = await simulateWhole(await loadProgram([SHORT_RUNS]), seed, { override })
+      expect(violation).toBeNull()
+      expect(reached).toContain('power cut during a backfill')
+    })
+
+    test('is found out if it does not sync', { timeout: 600_000 }, async () => {
+      const from = 'value: encodeSeq(first) }], { sync: true })'
+      const unsynced = { file: 'engine/ledger/store.ts', from, to: from.replace('true', 'false') }
+      const { violation } = await simulateWhole(await loadProgram([SHORT_RUNS, unsynced]), 1, { override })
+      expect(violation).toMatchObject({ kind: 'not-durable', message: expect.stringContaining('has lost ledgers') })
+    })
   })
 })

@@ -42,7 +42,8 @@ export class Healing {
     // Who has lost its journal is silent for a while: the others must be a quorum. A change of the UNL may still be on its way.
     const mayBeSilent = faults.lost.size > 0
     // The wire version rises only while all validators are there.
-    if (random.chance(0.6) || mayBeSilent || profile.changeEveryMs > 0 || profile.firstWire < WIRE.newest) {
+    const needsAll = profile.changeEveryMs > 0 || profile.firstWire < WIRE.newest || profile.raisesHistory === true
+    if (random.chance(0.6) || mayBeSilent || needsAll) {
       return { healed: [...nodes], isQuorumAlone: false }
     }
     const chosen = random.shuffle(validators).slice(0, quorum)

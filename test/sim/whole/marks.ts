@@ -77,4 +77,5 @@ export const WHOLE_MARKS = [
   'healed with a quorum alone'
 ] as const
 
-export type WholeMark = (typeof WHOLE_MARKS)[number]
+/** No seed draws the faults of the last one. */
+export type WholeMark = (typeof WHOLE_MARKS)[number] | 'power cut during a backfill'

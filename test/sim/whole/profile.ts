@@ -28,6 +28,8 @@ export interface WholeProfile extends LinkFaults, RolloutProfile, BatchProfile, 
   minRoundtimeMs: number
   /** Ledgers that a node keeps; 0 for all. */
   history: number
+  /** See raises.ts. No seed draws this. */
+  raisesHistory?: boolean
   partitionEveryMs: number
   crashEveryMs: number
   /** Probability of a crash at a call to the disk. */

@@ -57,7 +57,7 @@ export class WholeNode {
   isWatched = false
   readonly #program: Program
   readonly hub: Hub
-  readonly #config: NodeConfig
+  #config: NodeConfig
   readonly events: NodeEvents
   #process: SimProcess | null = null
 
@@ -88,6 +88,11 @@ export class WholeNode {
   }
   get name(): string {
     return `n${this.index}`
+  }
+
+  /** Takes effect at the next start. */
+  keepAll(): void {
+    this.#config = { ...this.#config, history: 'full' }
   }
 
   start(): void {

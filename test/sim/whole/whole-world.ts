@@ -29,6 +29,7 @@ import { Operators } from './operators.js'
 import { drawWholeProfile, fitWhole, type WholeProfile } from './profile.js'
 import { loadProgram, type Program } from './program.js'
 import { keyPairOf, SimSigner, useRealSignatures } from './quick-keys.js'
+import { Raises } from './raises.js'
 import { describeGroups } from './retry-checks.js'
 import { drawRollout, rolloutRandom } from './rollout-profile.js'
 import { followPromises } from './running.js'
@@ -110,6 +111,7 @@ class WholeWorld implements Stage {
   readonly #operators: Operators
   readonly #updates: Updates
   readonly #deploys: Deploys
+  readonly #raises: Raises
 
   constructor(program: Program, clean: Program, seed: number, { keepLines = false, override = {} }: WholeOptions) {
     this.#seed = seed
@@ -185,6 +187,7 @@ class WholeWorld implements Stage {
         if (name === 'proposals') this.marks.add('proposals fetched')
         if (name === 'outputs') this.marks.add('outputs fetched')
         if (name === 'program') this.marks.add('program fetched')
+        if (name === 'history') this.#raises.onRequest(this.#nodeOf(from))
         if (name === 'taken') this.marks.add('taken batches fetched')
         if (name === 'forward') this.marks.add('input forwarded by an observer')
       }
@@ -202,6 +205,7 @@ class WholeWorld implements Stage {
     this.#updates = new Updates(this, rolloutRandom(seed, 'updates'))
     this.#deploys = new Deploys(this, rolloutRandom(seed, 'deploys'), program)
     this.#faults = new Faults(this)
+    this.#raises = new Raises(this, this.#faults)
     this.#conducts = new Conducts(this, seed, this.#faults, this.#operators.patches)
     this.#crowd = new Crowd(this, users)
     this.#batches = new BatchUsers(this, rolloutRandom(seed, 'batches'), users)
@@ -231,7 +235,7 @@ class WholeWorld implements Stage {
   }
 
   get openRollout(): string | null {
-    return this.#updates.open ?? this.#deploys.open ?? this.#batches.open ?? this.badRequests.open
+    return this.#updates.open ?? this.#deploys.open ?? this.#batches.open ?? this.badRequests.open ?? this.#raises.open
   }
 
   isLiar(node: WholeNode): boolean {
@@ -291,6 +295,7 @@ class WholeWorld implements Stage {
     this.#operators.begin()
     this.#updates.begin()
     this.#deploys.begin()
+    this.#raises.begin()
     this.every(COUNT_EVERY_MS, () => this.#countAll())
     await this.#runUntil(faultMs, () => this.checks.newest >= faultLedgers || this.#load?.isOver === true)
     if (this.#load?.isOver === false && this.profile.faultMs >= LOAD_MAX_MS)
@@ -377,6 +382,7 @@ class WholeWorld implements Stage {
     this.note(`${of.name} is up at ledger ${seq}`)
     this.#operators.tell(of)
     this.#batches.onUp(of)
+    this.#raises.onUp(of)
     if (seq === 0 || this.checks.chain.has(seq)) return
     // It was killed when this ledger was on its disk and before it could say so.
     void node.ledgers.get(seq).then((stored) => {
