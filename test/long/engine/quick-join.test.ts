@@ -1,6 +1,7 @@
 /** A lone validator with a long history is replaced by one that votes first. Each test goes on from the one before. */
 import { mkdtemp, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { makeFixture } from '../../../scripts/bench/aged/fixture.js'
 import { RARE } from '../../../scripts/bench/aged/history.js'
@@ -9,10 +10,12 @@ import { HotPocketClient } from '../../../src/client/node.js'
 import { SHORT_HISTORY } from '../../../src/governance/join/quick-start.js'
 import { NO_ROOM_FOR_HISTORY } from '../../helpers/held-backfill.js'
 import { MAIN, type NodeProcess } from '../../helpers/node-process.js'
+import { HOST } from '../../helpers/ports.js'
 import { quickDir } from '../../helpers/quick-dir.js'
 import { waitUntil } from '../../helpers/wait.js'
 
-const PATIENCE_MS = 240_000
+const PATIENCE_MS = 600_000
+const INVITATION_MS = 30_000
 vi.setConfig({ testTimeout: PATIENCE_MS, hookTimeout: PATIENCE_MS })
 
 let scene: Scene
@@ -44,10 +47,23 @@ it('starts from the genesis with an explicit --history full', async () => {
   expect(await json('ledger', 'verify', 'archive')).toMatchObject({ firstSeq: 1, checked: 0 })
 })
 
-it('becomes a validator without the old ledgers, and says everywhere that they are still to come', async () => {
-  await scene.joinInvited('new')
+it('admits a node that has taken its invitation in time, and is ready only after the expiry', async () => {
+  const address = `${HOST}:${scene.node.ports.peerport}`
+  const invitation = await scene.hp('invite', 'node', '--address', address, '--expires', `${INVITATION_MS / 1000}s`)
+  await Promise.all([scene.hp('join', 'new', invitation.trim(), '--no-start'), delay(INVITATION_MS)])
   successor = await scene.launch('new', NO_ROOM_FOR_HISTORY)
-  const status = await successor.waitFor('admission', ({ role }) => role === 'validator', PATIENCE_MS)
+  await successor.waitFor(
+    'admission',
+    ({ role }) => {
+      expect(successor.tail()).not.toContain('invitation has expired')
+      return role === 'validator'
+    },
+    PATIENCE_MS
+  )
+})
+
+it('votes without the old ledgers, and says everywhere that they are still to come', async () => {
+  const status = await successor.waitFor('its status', () => true, PATIENCE_MS)
   expect(status.outputsAwaited).toBeGreaterThan(4000)
   await scene.request()
   expect(await scene.hp('ledger', 'verify', 'new')).toMatch(/Missing here: the ledgers before \d+/)
