@@ -1,7 +1,8 @@
 /**
  * The variant `succession`: a network with a long past loses all of its validators, one after another, as "Replace a
  * validator" of docs/operation.md says. The seed chooses their order, and kills newcomers while they fetch. Their
- * backfill is held until they vote, so that kills and the removal of the old validator fall into it.
+ * backfill is held until they vote. After a long past, the run fails unless each has voted without the old ledgers, and
+ * was then killed with only a part of them.
  */
 
 import { execFile } from 'node:child_process'
@@ -12,6 +13,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { OBSERVER_HISTORY } from '../../../src/cli/commands/join.js'
 import { contractPaths } from '../../../src/engine/config/index.js'
+import { SHORT_HISTORY } from '../../../src/governance/join/quick-start.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { NO_ROOM_FOR_HISTORY } from '../../helpers/held-backfill.js'
 import { NodeProcess } from '../../helpers/node-process.js'
@@ -103,18 +105,35 @@ class Succession {
       this.#count('kill', node)
     }
     await node.waitFor('its admission', ({ role, sync }) => role === 'validator' && sync === 'synced', PATIENCE_MS)
-    const { outputsAwaited } = await node.waitFor('its status', () => true, PATIENCE_MS)
-    node.nodeFlags = []
-    for (const left of [Infinity, this.#random.between(Math.floor(outputsAwaited / 2), outputsAwaited)]) {
-      const status = await node.waitFor('some history', (now) => now.outputsAwaited <= left, PATIENCE_MS)
-      await node.kill()
-      await node.start()
-      this.#count(status.outputsAwaited > 0 ? 'kill during the backfill' : 'kill', node)
-    }
+    await this.#killDuringBackfill(node)
     await node.waitFor('its return', ({ sync }) => sync === 'synced', PATIENCE_MS)
     this.#validators.push(node)
     this.#count('join', node)
     return node
+  }
+
+  async #killDuringBackfill(node: NodeProcess): Promise<void> {
+    const { outputsAwaited } = await node.waitFor('its status', () => true, PATIENCE_MS)
+    node.nodeFlags = []
+    const atVote = await this.#killAndCountAwaited(node)
+    const left = this.#random.between(Math.floor(0.5 * outputsAwaited), Math.floor(0.8 * outputsAwaited))
+    await node.waitFor('some history', (now) => now.outputsAwaited <= left, PATIENCE_MS)
+    const atKill = await this.#killAndCountAwaited(node)
+    const isMidway = 0 < atKill && atKill < atVote
+    this.#count(atVote > 0 ? 'kill before the backfill' : 'kill', node)
+    this.#count(isMidway ? 'kill during the backfill' : 'kill', node)
+    const words = `${atVote} old ledgers were awaited at the first vote, and ${atKill} at the next kill`
+    this.timeline.tell(words)
+    // Another build may be of a release without a backfill.
+    if (this.build === OWN_BUILD && this.witness.lastSeq > SHORT_HISTORY && !isMidway) throw new Error(words)
+  }
+
+  /** Restarts the node, and returns how many ledgers its store awaited in between. */
+  async #killAndCountAwaited(node: NodeProcess): Promise<number> {
+    await node.kill()
+    const { awaitedBefore = 1 } = JSON.parse(await this.#command('ledger', 'verify', node.dir, '--json'))
+    await node.start()
+    return awaitedBefore - 1
   }
 
   /** An operator whom the node does not warn stops the old one at once. Older releases cannot warn. */
