@@ -40,6 +40,7 @@ import {
   type WithReceipt
 } from './signed/request.js'
 import { Sends } from './signed/sends.js'
+import { learnId } from './verified/proof-options.js'
 import { VerifiedReads } from './verified/reads.js'
 import { resolveTrust } from './verified/trusted-nodes.js'
 import type { Ending } from './waiting.js'
@@ -374,7 +375,10 @@ export class HotPocketClient {
       if (notice.notice === 'condition') return void this.#line.conditions.take(notice)
       if (this.#sends.isOutdated(notice)) return
       reads.takeNotice(notice)
-      if (calls.takeNotice(notice)) this.#line.raise(calls)
+      if (calls.takeNotice(notice)) {
+        learnId(this.#options, calls.offer?.fullNetworkId)
+        this.#line.raise(calls)
+      }
       this.#requests.takeNotice(notice, challenge)
       this.#emitter.emitNotice(this.#sends.rename(notice))
     }

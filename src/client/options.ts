@@ -71,6 +71,8 @@ export type Settings = Required<Omit<ClientOptions, 'keyPair' | 'signal' | Unset
   Pick<ClientOptions, Unset> & {
     /** `connectTimeoutMs` once all other URLs have failed, when the cause may be a slow link. */
     lastConnectTimeoutMs: number
+    /** A later id than `network`, from a trusted node. */
+    newerId?: string
   }
 
 const CLIENT_DEFAULTS: Settings = {

@@ -13,8 +13,19 @@ const FAULTS: Record<string, [string, string, string][]> = {
     ['any signature counts', "signature !== '' && isSignedBy", "signature !== '' || false && isSignedBy"],
     ['one signer fewer is enough', 'signers.length < needed', 'signers.length < needed - 1'],
     ['the full id is ignored', 'trusted.named)', 'null)'],
+    ['a lone key proves a read', 'options.refusesLoneKey', 'false'],
     ['known validators are ignored', 'options.validators !== undefined', 'false'],
     ['an abandoned branch counts', 'recovery === null || seq > recovery.seq', 'false']
+  ],
+  'client/receipts/verify.ts': [['a lone key proves an answer', 'options.refusesLoneKey', 'false']],
+  'client/receipts/trust.ts': [
+    ['only the last signers count', 'groups.sort((a, b) => a.length - b.length)[0]', 'groups.at(-1)']
+  ],
+  'client/signed/proven-clock.ts': [['a lone key proves the time', 'network, isUntrusted)', 'network, false)']],
+  'client/verified/proof-options.ts': [
+    ["a trusted node's id is not used", 'newerId ?? network', 'network'],
+    ['an older id is taken', '> (own.named?.since ?? -1)', '> -1'],
+    ["another network's id is taken", ' && next.bare === own?.bare', ' && own']
   ],
   'client/verified/confirmer.ts': [
     ['questions have no nonce', 'bytesToHex(randomBytes(16))', "''"],
@@ -42,12 +53,23 @@ const FAULTS: Record<string, [string, string, string][]> = {
     ['a new connection hides the lack of proofs', 'this.#unproven === undefined', 'true'],
     ['a subscription begins without proof', 'this.#cursor !== null || this.#hasBegun', 'true']
   ],
+  'client/reading.ts': [
+    ['blame for a read is believed', 'checksBlame && host.otherNodes > 0', 'false'],
+    ['second opinions are unbounded', 'if (this.#blamed.size > 0)', 'if (false)'],
+    ['one node gives all second opinions', 'this.#checks++', '0'],
+    ['a timeout hides the lack of a proof', '(unproven ?? error)', 'error']
+  ],
   'client/connector.ts': [
     ['a close code is believed', 'if (calls.isUntrusted) this.#lose', 'if (false) this.#lose'],
     ['a handshake is believed', '? withoutClaims(error, url)', '? error'],
     ['the client never returns', 'this.#startProbes()', '']
   ],
   'client/client.ts': [
+    [
+      "an untrusted node's id is taken",
+      'reads.confirmer.start()',
+      'reads.confirmer.start(); learnId(this.#options, calls.offer?.fullNetworkId)'
+    ],
     [
       'outputs are believed',
       'void calls.takeReply(new Uint8Array(data))',
@@ -65,6 +87,7 @@ const FAULTS: Record<string, [string, string, string][]> = {
     ['limits are believed', 'calls.isUntrusted && this.#leavesBadTerms', 'false && this.#leavesBadTerms'],
     ['a slow clock is believed', '!isLate && ', ''],
     ['a fast clock is believed', 'Math.min(terms.nodeMs, maker.clock.nowMs(terms.network))', 'terms.nodeMs'],
+    ["a trusted node's slow clock lasts", 'Math.max(this.#believed?.nodeMs ?? 0, ', '(this.#believed?.nodeMs ?? '],
     ['any rate is believed', ' || isStalling', '']
   ],
   'client/signed/in-doubt-batches.ts': [['a withheld request is forgotten', '!batch.mayBeWithheld(error)', 'true']],

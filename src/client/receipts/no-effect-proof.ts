@@ -12,7 +12,7 @@ import { malformed, ReceiptError } from './error.js'
 import { isSignedBy, proveValidators } from './ledgers.js'
 import { type Config, taggedHash } from './messages.js'
 import { fromBase64, parseNoEffectProof } from './parse.js'
-import { findWeakestSigners } from './trust.js'
+import { findWeakestSigners, refuseLoneKey } from './trust.js'
 import { checkSigners, recoveryOption, type VerifyOptions } from './verify.js'
 
 /** @throws ReceiptError unless an honest validator must be among the signers */
@@ -79,7 +79,8 @@ export function checkSignedByValidators(
   const needed = needsQuorum ? quorum : Math.max(0, safeFaults(unl.length, quorum)) + 1
   if (signers.length < needed)
     throw new ReceiptError('unsigned', `${signers.length} validators have signed it, but ${needed} are needed`)
-  findWeakestSigners([...steps, { seq: Number.POSITIVE_INFINITY, signers }], trusted.named)
+  const weakest = findWeakestSigners([...steps, { seq: Number.POSITIVE_INFINITY, signers }], trusted.named)
+  if (options.refusesLoneKey) refuseLoneKey(weakest)
   if (options.validators !== undefined)
     checkSigners(signers, new Set(options.validators.map((key) => key.toLowerCase())))
   return signers.map((key) => unl.indexOf(key))

@@ -26,6 +26,13 @@ export function findWeakestSigners(steps: Step[], named: NamedValidators | null)
   return [...(groups.sort((a, b) => a.length - b.length)[0] ?? [])]
 }
 
+/** @throws ReceiptError if a single key could have made the proof */
+export function refuseLoneKey(weakestSigners: PublicKey[]): void {
+  if (weakestSigners.length !== 1) return
+  const remedy = 'use the full id that `hp-p2p status` shows now, or trust the node of a network with one validator'
+  throw new ReceiptError('other_validators', `with this network id, one validator alone could forge it: ${remedy}`)
+}
+
 const isRecovery = ({ signers }: Step): boolean => signers.length === 0
 
 /** Trust begins at the last step for which the named validators, or a later recovery, vouch. */

@@ -13,7 +13,7 @@ import { ReceiptError } from './error.js'
 import { type ProvenLedger, proveLedger } from './ledgers.js'
 import { taggedHash } from './messages.js'
 import { type ParsedReceipt, parseReceipt } from './parse.js'
-import { findWeakestSigners } from './trust.js'
+import { findWeakestSigners, refuseLoneKey } from './trust.js'
 
 export { ReceiptError, type ReceiptErrorCode } from './error.js'
 
@@ -36,6 +36,8 @@ export interface VerifyOptions {
   validators?: readonly string[] | undefined
   /** Accepts only the receipt of one request: the one at `index` of the batch `content`, which `user` signed. */
   expect?: { user: string; content: Uint8Array; index: number } | undefined
+  /** @internal Refuses a proof that a single key could have made. */
+  refusesLoneKey?: boolean
 }
 
 /** What a receipt proves: in this ledger of this network, the user's signed request ran and got this answer. */
@@ -104,6 +106,7 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
   if (passed !== undefined)
     throw new ReceiptError('abandoned', `its ledger was abandoned by the recovery at ledger ${passed.seq}`)
   const weakest = findWeakestSigners([...ledger.steps, { seq: seq + 1, signers: ledger.signers }], trustedId.named)
+  if (options.refusesLoneKey) refuseLoneKey(weakest)
   const vouching = trusted === undefined ? [] : checkSigners(ledger.signers, new Set(trusted))
   if (options.expect !== undefined && !isExpected(parsed, options.expect))
     throw new ReceiptError('other_request', 'it is the receipt of another request')

@@ -19,8 +19,9 @@ import { HotPocketClientError, isUncertain, withTicket } from '../errors.js'
 import type { KeyPair } from '../keys.js'
 import type { Settings } from '../options.js'
 import { checkNoEffectProof } from '../receipts/no-effect-proof.js'
-import { verifyReceipt } from '../receipts/verify.js'
+import { type VerifyOptions, verifyReceipt } from '../receipts/verify.js'
 import { describeBadProof } from '../verified/confirmer.js'
+import { type ProofSettings, proofOptionsOf } from '../verified/proof-options.js'
 import { type Answers, asHearsay, decodeAnswers, type NoAnswers, type Reply, readRefusal } from './outcome.js'
 import { ProvenClock } from './proven-clock.js'
 import { Terms } from './terms.js'
@@ -157,7 +158,7 @@ export class SignedBatch {
     private readonly user: string,
     content: Uint8Array,
     private readonly facts: BatchFacts,
-    private readonly settings: Pick<Settings, 'network' | 'recoveries' | 'validators' | 'trust'>
+    private readonly settings: Pick<Settings, 'network' | 'trust'> & ProofSettings
   ) {
     const key = facts.isForeign ? hexToBytes(user) : []
     this.#call = new Uint8Array(BATCH_AT + content.length + key.length)
@@ -194,6 +195,14 @@ export class SignedBatch {
   /** True if only an untrusted node has failed to tell the outcome, and it could still submit the batch. */
   mayBeWithheld(error: HotPocketClientError): boolean {
     return isUncertain(error) && this.settings.trust?.includes(error.url ?? '') === false && this.lifeLeftMs > 0
+  }
+
+  get #isAtUntrustedNode(): boolean {
+    return this.#needsProof && this.settings.trust !== undefined
+  }
+
+  get #proofOptions(): VerifyOptions {
+    return proofOptionsOf(this.settings, this.settings.network ?? this.facts.networkId, this.#isAtUntrustedNode)
   }
 
   #describe(error: unknown): string {
@@ -246,12 +255,11 @@ export class SignedBatch {
 
   /** A client that knows its network believes "no effect" only from the validators. */
   #verifyNoEffect(reply: NoAnswers): NoAnswers {
-    const { network, recoveries, validators } = this.settings
-    if (network === undefined || !this.#needsProof || reply.status !== 'not_executed') return reply
+    if (this.settings.network === undefined || !this.#needsProof || reply.status !== 'not_executed') return reply
     try {
       if (reply.verdict === undefined)
         throw new Error('it has no signatures of validators, who may be away or not updated')
-      checkNoEffectProof(reply.verdict, { user: this.user, content: this.content }, { network, recoveries, validators })
+      checkNoEffectProof(reply.verdict, { user: this.user, content: this.content }, this.#proofOptions)
       return reply
     } catch (error) {
       const reason = `it says that the request had no effect (${reply.reason}), but does not prove that: ${this.#describe(error)}`
@@ -278,19 +286,14 @@ export class SignedBatch {
 
   #verify({ seq, answers, proof, noProof }: Answers): Executed[] | NoAnswers {
     if (!this.facts.wantsReceipts && !this.#needsProof) return answers.map((answer) => ({ answer, seq }))
-    const isHearsay = this.#needsProof && this.settings.trust !== undefined
+    const isHearsay = this.#isAtUntrustedNode
     if (proof === null)
       return { status: 'unknown', code: 'no_receipt', reason: noProof ?? 'it sent no receipt', seq, isHearsay }
     const { user, content } = this
-    const { recoveries, validators } = this.settings
+    const { recoveries } = this.settings
     try {
       return buildReceipts({ user, content, answers, proof }).map((receipt, index) => {
-        const { recovery } = verifyReceipt(receipt, {
-          network: this.settings.network ?? this.facts.networkId,
-          recoveries,
-          validators,
-          expect: { user, content, index }
-        })
+        const { recovery } = verifyReceipt(receipt, { ...this.#proofOptions, expect: { user, content, index } })
         // The client knew its recoveries before it signed, so only a branch that they gave up can do without them.
         if (recovery === null && recoveries?.length) throw new Error('its ledger was abandoned by a recovery')
         return { answer: answers[index] ?? null, seq: receipt.ledger.seq, receipt }

@@ -11,6 +11,7 @@ import { parseJson } from '../../base/util/json.js'
 import { type Calls, REFUSAL_BOUNDS } from '../calls/calls.js'
 import type { Settings } from '../options.js'
 import { checkTimeProof } from '../receipts/no-effect-proof.js'
+import { type ProofSettings, proofOptionsOf } from '../verified/proof-options.js'
 
 const TIME_CALL = 3
 
@@ -32,7 +33,7 @@ export class ProvenClock {
   /** For each connection, the question that is under way, or the monotonic time of its end. */
   readonly #asked = new WeakMap<Calls, Promise<void> | number>()
 
-  constructor(private readonly settings: Pick<Settings, 'sign' | 'network' | 'recoveries' | 'validators'>) {}
+  constructor(private readonly settings: Pick<Settings, 'sign' | 'network'> & ProofSettings) {}
 
   /** The time from which a batch of this network may count its life. A proof says nothing about another network. */
   nowMs(networkId: string): number {
@@ -59,15 +60,15 @@ export class ProvenClock {
     if (typeof last !== 'number') return last
     if (!calls.serves('time') || performance.now() - last < CLOCK_LIMITS.pauseMs) return null
     const question = askTime(calls)
-      .then((proof) => this.#take(proof, network))
+      .then((proof) => this.#take(proof, network, calls))
       .finally(() => this.#asked.set(calls, performance.now()))
     this.#asked.set(calls, question)
     return question
   }
 
-  #take(proof: Uint8Array, network: string): void {
-    const { recoveries, validators } = this.settings
-    const timeMs = checkTimeProof(parseJson(decodeText(proof), REFUSAL_BOUNDS), { network, recoveries, validators })
+  #take(proof: Uint8Array, network: string, { isUntrusted }: Calls): void {
+    const options = proofOptionsOf(this.settings, network, isUntrusted)
+    const timeMs = checkTimeProof(parseJson(decodeText(proof), REFUSAL_BOUNDS), options)
     const networkId = bareIdOf(network)
     // An old proof is true too, but must not take the place of a newer one, or end the wait for other nodes.
     if (timeMs <= this.nowMs(networkId)) throw new Error('the proof is out of date')

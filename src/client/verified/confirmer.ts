@@ -29,12 +29,13 @@ import { malformed, ReceiptError } from '../receipts/error.js'
 import { taggedHash } from '../receipts/messages.js'
 import { checkSignedByValidators } from '../receipts/no-effect-proof.js'
 import { type Ending, Waiters } from '../waiting.js'
+import { type ProofSettings, proofOptionsOf } from './proof-options.js'
 
 /** A connection may have 256 calls open, which requests and subscriptions need too. */
 const QUESTIONS_MAX = 64
 
 type Asked = Omit<QuestionHead, 'user' | 'nonce'>
-export type ConfirmerSettings = Pick<Settings, 'keyTools' | 'recoveries' | 'validators'> & { network: string }
+export type ConfirmerSettings = Pick<Settings, 'keyTools'> & ProofSettings & { network: string }
 
 export interface Confirmed {
   bytes: Uint8Array
@@ -158,7 +159,7 @@ function verifyAnswer(reply: Uint8Array, question: string, settings: ConfirmerSe
     cursor,
     answer: bytesToHex(taggedHash(ANSWER_DOMAIN, bytes))
   }
-  const signers = checkSignedByValidators(proof, settings, (config, index) =>
+  const signers = checkSignedByValidators(proof, proofOptionsOf(settings, settings.network, true), (config, index) =>
     statementBytes({ ...facts, config, staleMs: staleMs[index] ?? 0 })
   )
   return { bytes, cursor, seq, staleMs: Math.max(0, ...signers.map((index) => staleMs[index] ?? 0)) }

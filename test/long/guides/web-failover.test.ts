@@ -12,7 +12,7 @@ const STALE = 'may be out of date'
 it("the template's page fails over, shows no false price, and returns", OPTIONS, async () => {
   const { base, followTo, type, path } = await startReader()
   const link = linkIn(await followTo(/North$/, /^npm test/))
-  await type(`hp-p2p dev --nodes 1 --base-port ${base}`, 'The page is at')
+  await type(`hp-p2p dev --nodes 2 --base-port ${base}`, 'The page is at')
   await waitForServed(base, 'Notices')
   const { fullNetworkId: network } = await adminRequest(path('.devnet/node1'), '/v1/id')
   const faults: string[] = []

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket } from 'ws'
+import { openBatch } from '../../../src/base/codec/index.js'
 import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
 import { taggedHash } from '../../../src/base/crypto/index.js'
 import {
@@ -10,12 +11,14 @@ import {
   statementBytes
 } from '../../../src/base/model/confirmation.js'
 import { formatNetworkId, prefixOf } from '../../../src/base/model/network-id.js'
+import { CLOCK_ID, signedBytesOf } from '../../../src/base/model/no-effect-proof.js'
 import type { ClientOptions, HotPocketClient, SubscribeOptions } from '../../../src/client/node.js'
+import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
 import { encodeNotice } from '../../../src/users/websocket/protocol.js'
 import { SIGNERS } from '../engine/ledger/chain.js'
 import { type Cheat, Site } from '../users/confirm/rig.js'
 import { configOf, PaperNetwork } from '../users/requests/rig.js'
-import { BUSY, connect } from './paper-nodes.js'
+import { BUSY, type Carry, connect } from './paper-nodes.js'
 
 const LIE = 'pay EUR 900'
 const DEAD_URL = 'ws://127.0.0.1:1'
@@ -57,6 +60,11 @@ const claiming = (marker: string, fields: object) => (url: string) => {
 async function visit(conduct: Parameters<Site['open']>[1] = {}, options: ClientOptions = {}, site = new Site()) {
   const node = await site.open(0, conduct)
   return { site, node, client: await connect([node], { network: site.network.id, trust: [], ...options }) }
+}
+
+function idOf({ network }: Site, since: number, signers: typeof SIGNERS): string {
+  const prefixes = signers.map(({ publicKey }) => prefixOf(publicKey))
+  return formatNetworkId(network.id, { since, needed: Math.min(2, signers.length), prefixes })
 }
 
 /** Returns a list that grows by all that the application learns. */
@@ -163,25 +171,30 @@ describe('a read at an untrusted node', () => {
   })
 
   it('follows a change of validators, and refuses a proof that hides it', async () => {
-    const network = new PaperNetwork(configOf(SIGNERS.slice(0, 1)))
+    const network = new PaperNetwork(configOf(SIGNERS.slice(0, 2)))
+    const founders = network.config.unl
     network.close({ config: configOf(SIGNERS.slice(0, 4)) })
-    const { client, node } = await visit({}, {}, new Site(network))
+    const site = new Site(network)
+    const { client, node } = await visit({}, {}, site)
     expect(await client.read('price')).toBe('price at 1')
-    const founder = network.config.unl.indexOf(SIGNERS[0]!.publicKey)
-    node.conduct.confirm = editing(({ proof }) =>
-      Object.assign(proof, { milestones: [], signatures: [proof.signatures[founder]] })
-    )
+    node.conduct.confirm = editing(({ cursor, proof }, question, answer) => {
+      const bytes = statementBytes({
+        network: network.id,
+        config: network.config,
+        question,
+        cursor,
+        answer,
+        staleMs: 0
+      })
+      const sign = (key: string) => Buffer.from(site.at(site.keys.indexOf(key)).signer.sign(bytes)).toString('base64')
+      Object.assign(proof, { milestones: [], signatures: founders.map(sign) })
+    })
     expect(await codeOf(client.read('price'))).toBe('unproven')
   })
 
-  it('refuses a founder alone, if the id names later validators', async () => {
-    const site = new Site(new PaperNetwork(configOf(SIGNERS.slice(0, 1))))
-    const prefixes = SIGNERS.slice(0, 4).map(({ publicKey }) => prefixOf(publicKey))
-    const { client } = await visit(
-      {},
-      { network: formatNetworkId(site.network.id, { since: 1, needed: 2, prefixes }) },
-      site
-    )
+  it('refuses the founders, if the id names later validators', async () => {
+    const site = new Site(new PaperNetwork(configOf(SIGNERS.slice(0, 2))))
+    const { client } = await visit({}, { network: idOf(site, 1, SIGNERS.slice(1, 5)) }, site)
     expect(await codeOf(client.read('price'))).toBe('unproven')
   })
 
@@ -419,6 +432,96 @@ describe('an untrusted node', () => {
   it('is named in no link', async () => {
     expect(await codeOf((await visit()).client.link('file'))).toBe('unproven')
     expect(await (await visit({}, { trust: [DEAD_URL] })).client.link('file')).toMatch('http://127.0.0.1:1/v1/read?')
+  })
+})
+
+describe("a network's only founder", () => {
+  const [FOUNDER, FIRMS] = [SIGNERS.slice(0, 1), SIGNERS.slice(0, 4)]
+  const LONE = expect.stringContaining('one validator alone could forge it: use the full id')
+  /** This is all that the founder needs to show once others have joined. */
+  const startAlone = () => new Site(new PaperNetwork(configOf(FOUNDER)))
+
+  async function signAlone({ network }: Site, claim: { id: string; expiryMs: number }) {
+    const signature = FOUNDER[0]!.sign(signedBytesOf(network.id, { ...claim, recoveredAt: 0 }))
+    const lineage = await new LedgerProofs(network).proveValidators(network.config)
+    return { ...lineage, signatures: [Buffer.from(signature).toString('base64')] }
+  }
+
+  it.for(['a bare id', 'the id of its time'])('proves no read or answer with %s', async (kind) => {
+    const site = startAlone()
+    const network = kind === 'a bare id' ? site.network.id : idOf(site, 0, FOUNDER)
+    const { client } = await visit({}, { network }, site)
+    await expect(client.read('price')).rejects.toMatchObject({ code: 'unproven', message: LONE })
+    await expect(client.request('a')).rejects.toMatchObject({ ticket: expect.any(String), message: LONE })
+    expect(client.seenSeq).toBe(0)
+  })
+
+  it('cannot rule out a request', async () => {
+    const site = startAlone()
+    const carry: Carry = async ({ user, content, signature }) => {
+      const claim = { id: openBatch(user, content, signature).id, expiryMs: decodeRequestBatch(content).expiryMs }
+      return { status: 'not_executed', code: 'expired', reason: '', verdict: await signAlone(site, claim) }
+    }
+    const { client } = await visit({ carry }, {}, site)
+    await expect(client.request('a')).rejects.toMatchObject({ code: 'unknown_outcome', message: LONE })
+  })
+
+  it("cannot lengthen a request's life with a proof of the time", async () => {
+    const site = startAlone()
+    const timeMs = Date.now() + 3_600_000
+    const prove = vi.fn(async () => ({ timeMs, verdict: await signAlone(site, { id: CLOCK_ID, expiryMs: timeMs }) }))
+    const node = await site.paper.start(undefined, { timeMs }, prove)
+    await codeOf((await connect([node], { network: site.network.id, trust: [] })).request('a'))
+    expect(prove).toHaveBeenCalled()
+    expect(decodeRequestBatch(node.got[0]!.content).expiryMs).toBeLessThan(timeMs)
+  })
+
+  it('proves nothing with validators of its own choice', async () => {
+    const network = new PaperNetwork(configOf(FOUNDER))
+    network.close({ config: configOf(FIRMS) })
+    const { client } = await visit({}, {}, new Site(network))
+    await expect(client.read('price')).rejects.toMatchObject({ code: 'unproven', message: LONE })
+  })
+
+  it('is believed by a client that names its key, trusts its node, or has no `trust`', async () => {
+    const site = startAlone()
+    const node = await site.open()
+    for (const options of [{ trust: [], validators: site.keys }, { trust: [node.url] }, {}]) {
+      const client = await connect([node], { network: site.network.id, ...options })
+      expect(await client.read('price')).toBe('price at 1')
+      expect(await client.request('a', { receipt: true })).toHaveProperty('answer', 'A')
+    }
+  })
+
+  it.for([
+    ['is newer', 'price at 1'],
+    ['is older', 'price at 1'],
+    ['is of another network', 'unproven'],
+    ['comes from an untrusted node', 'unproven']
+  ])('leaves a failover to the id that the first node tells, which %s: %s', async ([kind, result]) => {
+    const network = new PaperNetwork(configOf(FOUNDER))
+    network.close({ config: configOf(FIRMS) })
+    const site = new Site(network)
+    const [old, current] = [idOf(site, 0, FOUNDER), idOf(site, 1, FIRMS)]
+    const foreign = current.replace(network.id, 'f'.repeat(64))
+    site.at(0).toldId = kind === 'is older' ? old : kind === 'is of another network' ? foreign : current
+    const [own, other] = [await site.open(0), await site.open(1)]
+    const trust = kind === 'comes from an untrusted node' ? [] : [own.url]
+    let home: WebSocket | undefined
+    const openWebSocket = (url: string) => {
+      if (home !== undefined) return new WebSocket(url === own.url ? DEAD_URL : url)
+      home = new WebSocket(url)
+      return home
+    }
+    const given = kind === 'is older' ? current : network.id
+    const client = await connect([own, other], { network: given, trust, openWebSocket })
+    await codeOf(client.read('price'))
+    home?.terminate()
+    await expect.poll(() => client.url, WAIT).toBe(other.url)
+    const message = result === 'unproven' ? LONE : undefined
+    expect(await client.read('price').catch(({ code, message }) => [code, message])).toEqual(
+      message ? [result, message] : result
+    )
   })
 })
 

@@ -26,7 +26,7 @@ export async function connect(): Promise<Connection> {
   const network = given.id ?? info.network
   const ownNode = new URL('.', location.href).href.replace(/^http/, 'ws')
   // With the network's id, the client signs every request, and resends it to another node if this one goes down.
-  // There it shows only what validators have signed.
+  // There it shows only what validators have signed, and the own node tells it who they are now.
   const options = { network, keyPair, trust: [ownNode], maxDelayMs: 3000 }
   const client = await HotPocketClient.connect([ownNode, ...given.nodes], options)
   return { client, keyPair, network, now: () => (info.timeMs + performance.now() - loadedMs) / 1000 }

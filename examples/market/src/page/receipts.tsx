@@ -53,7 +53,7 @@ function Checked({ receipt, network }: { receipt: unknown; network: string }) {
     }
   }, [receipt, network])
   if (typeof proven === 'string') return <li role="alert">Not valid: {proven}</li>
-  const { seq, signers, validators } = proven
+  const { seq, signers, validators, restsOn } = proven
   return (
     <li>
       <span>
@@ -61,6 +61,7 @@ function Checked({ receipt, network }: { receipt: unknown; network: string }) {
         <small class="good">
           ✓ Verified · ledger {seq} · {signers.length} of {validators.length} signed
         </small>
+        {restsOn.length === 1 && <small>With this network id, one validator alone could have forged it.</small>}
       </span>
       <button type="button" class="plain" onClick={() => download(receipt, seq)}>
         Download

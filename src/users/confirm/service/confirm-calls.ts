@@ -18,6 +18,7 @@ import { BoundedMap } from '../../../base/util/collections/index.js'
 import { toAbortSignal } from '../../../base/util/light-signal.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { quorumOf, safeFaults } from '../../../consensus/quorum.js'
+import type { ConfigDates } from '../../../engine/ledger/config-dates.js'
 import type { PeerChoice } from '../../../engine/replication/fetch/peer-choice.js'
 import { KeyedSemaphore, Semaphore } from '../../../network/requests/semaphore.js'
 import { LedgerProofs, type ProofLedgers } from '../../requests/service/ledger-proofs.js'
@@ -34,6 +35,7 @@ const DEMOTED_MS = 10_000
 const CHARGED_BYTES = 1024 * 1024
 
 export interface ConfirmCallsOptions extends AnswerSignerOptions, Pick<PeerChannelsOptions, 'network'> {
+  chain: AnswerSignerOptions['chain'] & { dates: Pick<ConfigDates, 'fullIdOf'> }
   ledgers: ProofLedgers
   peers: Pick<PeerChoice, 'validators' | 'roundTripMs'>
 }
@@ -58,6 +60,11 @@ export class ConfirmCalls implements CallService {
     this.#signer = new AnswerSigner(options)
     this.#proofs = new LedgerProofs(options.ledgers)
     this.channels = new PeerChannels(options, this.#signer)
+  }
+
+  /** A client that trusts this node verifies other nodes with this id. */
+  describe(): { fullNetworkId: string } {
+    return { fullNetworkId: this.#options.chain.dates.fullIdOf(this.#options.networkId) }
   }
 
   serve(call: Call, body: Buffer): void {

@@ -32,6 +32,8 @@ export class Validator {
   handler: RequestHandler | undefined
   isBehind = false
   readCount = 0
+  /** The full id that it tells its users. */
+  toldId = ''
   contract = (text: string, seq: number): string | Promise<string> => `${text} at ${seq}`
 
   constructor(
@@ -60,7 +62,11 @@ export class Validator {
     this.calls = new ConfirmCalls({
       networkId: network.id,
       signer,
-      chain: { agreed: network.config, isValidator: (key) => network.config.unl.includes(key) },
+      chain: {
+        agreed: network.config,
+        isValidator: (key) => network.config.unl.includes(key),
+        dates: { fullIdOf: () => this.toldId }
+      },
       ledgers: network,
       reads: this.reads,
       events: { hub, isBehind: () => this.isBehind },
@@ -136,6 +142,7 @@ export class Site {
       {
         kind: calls.kind,
         name: calls.name,
+        describe: () => calls.describe(),
         serve: (call, body) =>
           void (conduct.confirm ? conduct.confirm(call, Buffer.from(body), askFor(call)) : calls.serve(call, body))
       }
