@@ -10,10 +10,15 @@ export const CONFIRM_LIMITS = {
   inlineBytes: 16 * KIB,
   /** One message between peers. It ends with the entry that passes `bytes`. */
   batch: { entries: 256, bytes: 64 * KIB },
-  /** The questions for which a gateway gathers signatures at once. Further ones wait. */
-  gathering: { all: 512, ofAddress: 128 },
+  /**
+   * The questions for which a gateway gathers signatures at once. Further ones must wait at the gateway: in long queues at
+   * the validators, they would be answered at different ledgers, and so be asked again and again.
+   */
+  gathering: 128,
+  /** The questions of one address that wait for a ledger or for a place. Further ones are not even checked yet. */
+  openOfAddress: 128,
   /** The questions and answers that a gateway holds, and the least that a question counts. */
-  heldBytes: { all: 256 * MIB, ofAddress: 64 * MIB, least: 4 * KIB },
+  heldBytes: { all: 256 * MIB, least: 4 * KIB },
   /** What a validator works on at once for one other validator, or for all observers together. */
   signing: { queries: 1024, bytes: 16 * MIB },
   /** An observer may always have this much, so that others cannot shut it out. */
@@ -28,6 +33,11 @@ export const CONFIRM_LIMITS = {
   totalMs: 20_000,
   /** After this time, a gateway asks all validators, and not only the nearest. */
   hedgeMs: 500,
+  /**
+   * A question that took longer has made all validators work, and shows that they are overloaded. It keeps its place for
+   * `factor` times the excess, which slows only an address that uses all its places.
+   */
+  rest: { factor: 3, maxMs: 5000 },
   rounds: 8,
   holdMs: 2000,
   /** A gateway may end a range of events before the ledgers of this last period, which it may not have yet. */

@@ -2,7 +2,7 @@
  * A validator's side of the call `confirm`: it answers a question from its own agreed state, and signs the answer.
  *
  * Any peer may ask, on behalf of any stranger. Signing therefore takes at most half of this node's time, or a quarter
- * while its own users wait, and gateways take turns. All observers count as one gateway, because keys cost nothing.
+ * while requests wait, and the gateways' origins take turns. All observers count as one gateway, because keys cost nothing.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
@@ -61,7 +61,7 @@ export class AnswerSigner {
     this.#line = new JobLine((tookMs) => sleep(tookMs * (users.isBusy ? 3 : 1)))
   }
 
-  /** Runs CPU work within a gateway's share of time. */
+  /** Runs CPU work within an origin's share of time. */
   pace<Result>(work: () => Result, address = OBSERVERS): Promise<Result> {
     return this.#line.run(address, async () => work())
   }
@@ -87,11 +87,8 @@ export class AnswerSigner {
     count(1)
     const deadline = new AbortController()
     const timer = setTimeout(() => deadline.abort(), totalMs).unref()
-    const asker: Asker = {
-      address,
-      signal: deadline.signal,
-      pace: (work) => this.pace(work, address)
-    }
+    const origin = `${address}/${query.origin % CONFIRM_LIMITS.origins}`
+    const asker: Asker = { address: origin, signal: deadline.signal, pace: (work) => this.pace(work, origin) }
     try {
       const reply = await this.#sign({ ...query, holdMs: Math.min(query.holdMs, holdMs) }, asker)
       return typeof reply === 'string' ? refusalOf(query.id, reply) : reply
@@ -137,10 +134,9 @@ export class AnswerSigner {
 
   async #read({ user, message, after }: ReadQuestion, query: ConfirmQuery, asker: Asker): Promise<Answer> {
     const { reads, signal } = this.#options
-    const origin = asker.address === OBSERVERS ? OBSERVERS : `${asker.address}/${query.origin % CONFIRM_LIMITS.origins}`
     // A gateway can replay a read, and must not use up the user's own quota or standing at this node.
-    const payer = `${origin}/${user}`
-    reads.arrived(payer, origin)
+    const payer = `${asker.address}/${user}`
+    reads.arrived(payer, asker.address)
     // Cancelling a read ends its program, so a read that the gateway no longer needs runs on.
     const { outputs, seq } = await reads.readWithSeq(user, message, signal, after, payer, query)
     const bytes = Buffer.concat(outputs.flatMap((output) => [LINE_END, output]).slice(1))

@@ -3,8 +3,6 @@
  * as a gateway: it passes the question to validators, and returns the answer with their signatures.
  * See protocols/verified-reads.md.
  */
-import { randomBytes } from 'node:crypto'
-import { blake3 } from '../../../base/crypto/index.js'
 import {
   CONFIRM_CALL,
   CONFIRM_REFUSALS,
@@ -20,11 +18,12 @@ import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { quorumOf, safeFaults } from '../../../consensus/quorum.js'
 import type { ConfigDates } from '../../../engine/ledger/config-dates.js'
 import type { PeerChoice } from '../../../engine/replication/fetch/peer-choice.js'
-import { KeyedSemaphore, Semaphore } from '../../../network/requests/semaphore.js'
+import { KeyedSemaphore } from '../../../network/requests/semaphore.js'
 import { LedgerProofs, type ProofLedgers } from '../../requests/service/ledger-proofs.js'
 import type { Call, CallService } from '../../websocket/calls.js'
 import { CONFIRM_LIMITS } from '../limits.js'
 import { openQuestion, type Question } from '../question.js'
+import { Shares } from '../shares.js'
 import { AnswerSigner, type AnswerSignerOptions } from './answer-signer.js'
 import { Gathering } from './gathering.js'
 import { PeerChannels, type PeerChannelsOptions } from './peer-channels.js'
@@ -40,6 +39,17 @@ export interface ConfirmCallsOptions extends AnswerSignerOptions, Pick<PeerChann
   peers: Pick<PeerChoice, 'validators' | 'roundTripMs'>
 }
 
+/** Delays the release of a place that has been held for long. */
+function withRest(release: () => void): () => void {
+  const { hedgeMs, rest } = CONFIRM_LIMITS
+  const dueMs = performance.now() + hedgeMs
+  return () => {
+    const restMs = Math.min(rest.factor * (performance.now() - dueMs), rest.maxMs)
+    if (restMs > 0) setTimeout(release, restMs).unref()
+    else release()
+  }
+}
+
 export class ConfirmCalls implements CallService {
   readonly kind = CONFIRM_CALL
   readonly name = 'confirm'
@@ -47,13 +57,13 @@ export class ConfirmCalls implements CallService {
   readonly #options: ConfirmCallsOptions
   readonly #signer: AnswerSigner
   readonly #proofs: LedgerProofs
-  readonly #slots = new Semaphore(CONFIRM_LIMITS.gathering.all)
-  readonly #slotsOf = new KeyedSemaphore<string>(CONFIRM_LIMITS.gathering.ofAddress)
-  readonly #heldBytesOf = new Map<string, number>()
-  #heldBytes = 0
+  readonly #slots = new Shares(CONFIRM_LIMITS.gathering)
+  readonly #slotsOf = new KeyedSemaphore<string>(CONFIRM_LIMITS.openOfAddress)
+  readonly #bytes = new Shares(CONFIRM_LIMITS.heldBytes.all)
   readonly #demotedUntilMs = new BoundedMap<PublicKey, number>(256)
-  /** Keeps the users' addresses from the validators. */
-  readonly #salt = randomBytes(16).toString('hex')
+  /** The number under which the validators know each address. */
+  readonly #origins = new BoundedMap<string, number>(65_536)
+  #lastOrigin = 0
 
   constructor(options: ConfirmCallsOptions) {
     this.#options = options
@@ -78,35 +88,44 @@ export class ConfirmCalls implements CallService {
     )
   }
 
-  /** Runs a call within the limits on memory and concurrency, of which one address gets a quarter. */
+  /** Runs a call within the limits on memory and concurrency. */
   async #admit(call: Call, body: Uint8Array): Promise<Uint8Array[] | ConfirmRefusal> {
-    const { all, ofAddress, least } = CONFIRM_LIMITS.heldBytes
     const address = addressGroupOf(call.link.address)
     const releases: (() => void)[] = []
     const reserve = (bytes: number): boolean => {
-      if (this.#heldBytes + bytes > all || (this.#heldBytesOf.get(address) ?? 0) + bytes > ofAddress) return false
-      this.#countBytes(address, bytes)
-      releases.push(() => this.#countBytes(address, -bytes))
-      return true
+      const release = this.#bytes.tryTake(address, bytes)
+      if (release !== null) releases.push(release)
+      return release !== null
     }
-    if (!reserve(Math.max(least, body.length))) return 'busy'
+    if (!reserve(Math.max(CONFIRM_LIMITS.heldBytes.least, body.length))) return 'busy'
     try {
       const signal = toAbortSignal(call.signal)
       releases.push(await this.#slotsOf.take(address, signal))
       const question = await this.#open(call, body)
       if (typeof question === 'string') return question
-      releases.push(await this.#slots.take(signal))
+      releases.push(withRest(await this.#slots.take(address, signal)))
       return await this.#confirm(call, { body, hash: question.hash, address }, reserve)
     } finally {
       for (const release of releases) release()
     }
   }
 
-  #countBytes(address: string, change: number): void {
-    const bytes = (this.#heldBytesOf.get(address) ?? 0) + change
-    this.#heldBytes += change
-    if (bytes === 0) this.#heldBytesOf.delete(address)
-    else this.#heldBytesOf.set(address, bytes)
+  /**
+   * A validator holds back the reads of an origin whose reads are slow. So a new address gets the origin with the fewest
+   * open questions, and keeps it, or it could spoil one after another.
+   */
+  #originOf(address: string): number {
+    return this.#origins.touch(address, () => {
+      const loads = Array<number>(CONFIRM_LIMITS.origins).fill(0)
+      for (const [other, count] of this.#slots.held) {
+        const origin = this.#origins.get(other)
+        if (origin !== undefined) loads[origin] = (loads[origin] ?? 0) + count
+      }
+      const least = Math.min(...loads)
+      const next = loads.indexOf(least, this.#lastOrigin + 1)
+      this.#lastOrigin = next < 0 ? loads.indexOf(least) : next
+      return this.#lastOrigin
+    })
   }
 
   async #open({ user }: Call, body: Uint8Array): Promise<Question | ConfirmRefusal> {
@@ -133,8 +152,7 @@ export class ConfirmCalls implements CallService {
     const quorum = quorumOf(config.unl.length, config.threshold)
     const needed = body[0] === WANTS_QUORUM ? quorum : safeFaults(config.unl.length, quorum) + 1
     const headSeq = (): number => Math.max(0, events.hub.log.head.seq)
-    const origin = (blake3(Buffer.from(this.#salt + address))[0] ?? 0) % CONFIRM_LIMITS.origins
-    const hints = { origin, target: headSeq(), holdMs: CONFIRM_LIMITS.holdMs, gapEnd: 0 }
+    const hints = { origin: this.#originOf(address), target: headSeq(), holdMs: CONFIRM_LIMITS.holdMs, gapEnd: 0 }
     const result = await new Gathering({
       subject: { network: networkId, config, question: hash },
       query: { id: 0, ...asked, ...hints, hashOnly: true },

@@ -8,6 +8,7 @@
 import { ConfirmBatch, type ConfirmQuery, type ConfirmReply } from '../../../base/codec/pb/confirm.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { Changes } from '../../../base/util/collections/changes.js'
+import { FairQueue } from '../../../base/util/collections/fair-queue.js'
 import type { Chain } from '../../../engine/replication/driver/chain.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import { CONFIRM_LIMITS } from '../limits.js'
@@ -28,7 +29,8 @@ type Entry = ConfirmQuery | ConfirmReply
 
 interface Channel {
   peer: PublicKey
-  unsent: Entry[]
+  /** The origins take turns, so that one's large answers do not hold up the others. */
+  unsent: FairQueue<number, Entry>
   /** All observers share one count. */
   backlog: { bytes: number }
   waiting: Map<number, (reply: ConfirmReply) => void>
@@ -82,14 +84,14 @@ export class PeerChannels {
         resolve(reply)
       }
       channel.waiting.set(id, settle)
-      this.#send(channel, { ...query, id })
+      this.#send(channel, { ...query, id }, query)
     })
   }
 
   #open(peer: PublicKey, kind: number): Channel {
     const channel: Channel = {
       peer,
-      unsent: [],
+      unsent: new FairQueue(),
       backlog: this.options.chain.isValidator(peer) ? { bytes: 0 } : this.#observersBacklog,
       waiting: new Map(),
       isJoined: false,
@@ -108,7 +110,8 @@ export class PeerChannels {
     this.#channels.delete(channel.peer)
     clearTimeout(channel.idle)
     channel.ending.abort()
-    for (const entry of channel.unsent.splice(0)) channel.backlog.bytes -= sizeOf(entry)
+    for (const entry of channel.unsent) channel.backlog.bytes -= sizeOf(entry)
+    channel.unsent.clear()
     for (const [id, settle] of channel.waiting) settle(refusalOf(id, CHANNEL_LOST))
   }
 
@@ -137,36 +140,37 @@ export class PeerChannels {
       // A view would keep the whole message alive while the query waits.
       query.question = new Uint8Array(query.question)
       query.signature = new Uint8Array(query.signature.subarray(0, 64))
-      void this.signer.answer(query, channel.peer).then((reply) => this.#send(channel, reply))
+      void this.signer.answer(query, channel.peer).then((reply) => this.#send(channel, reply, query))
     }
   }
 
   /** Closes the channel that holds the most of a full backlog. */
   #shed({ backlog }: Channel): void {
     const sharing = [...this.#channels.values()].filter((channel) => channel.backlog === backlog)
-    const sizes = sharing.map(({ unsent }) => unsent.reduce((sum, entry) => sum + sizeOf(entry), 0))
+    const sizes = sharing.map(({ unsent }) => [...unsent].reduce((sum, entry) => sum + sizeOf(entry), 0))
     this.#close(sharing[sizes.indexOf(Math.max(...sizes))] as Channel)
   }
 
-  #send(channel: Channel, entry: Entry): void {
+  #send(channel: Channel, entry: Entry, { origin }: ConfirmQuery): void {
     if (channel.backlog.bytes > CONFIRM_LIMITS.unsentBytes) this.#shed(channel)
     if (channel.ending.signal.aborted) return
     channel.backlog.bytes += sizeOf(entry)
+    channel.unsent.push(origin % CONFIRM_LIMITS.origins, entry)
     // The entries of one turn of the event loop share a message.
-    if (channel.unsent.push(entry) === 1) setImmediate(() => channel.changes.notify())
+    if (channel.unsent.size === 1) setImmediate(() => channel.changes.notify())
   }
 
   async *#batches({ unsent, backlog, changes, ending }: Channel): AsyncGenerator<Uint8Array> {
     while (!ending.signal.aborted) {
       const batch: ConfirmBatch = { queries: [], replies: [] }
       let bytes = 0
-      for (const entry of unsent.slice(0, CONFIRM_LIMITS.batch.entries)) {
+      for (let left = Math.min(unsent.size, CONFIRM_LIMITS.batch.entries); left > 0; left--) {
+        const entry = unsent.shift() as Entry
         if (isQuery(entry)) batch.queries.push(entry)
         else batch.replies.push(entry)
         bytes += sizeOf(entry)
         if (bytes >= CONFIRM_LIMITS.batch.bytes) break
       }
-      unsent.splice(0, batch.queries.length + batch.replies.length)
       backlog.bytes -= bytes
       if (bytes > 0) yield ConfirmBatch.encode(batch)
       else await changes.next(performance.now() + IDLE_MS, ending.signal)

@@ -2,10 +2,12 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ConfirmQuery } from '../../../../src/base/codec/pb/confirm.js'
 import { createKeyPair, taggedHash } from '../../../../src/base/crypto/index.js'
 import { ANSWER_DOMAIN, statementBytes } from '../../../../src/base/model/confirmation.js'
+import { LightSignal } from '../../../../src/base/util/light-signal.js'
 import type { ClientOptions } from '../../../../src/client/node.js'
 import { CONFIRM_LIMITS } from '../../../../src/users/confirm/limits.js'
-import { refusalOf } from '../../../../src/users/confirm/service/answer-signer.js'
+import { AnswerSigner, refusalOf } from '../../../../src/users/confirm/service/answer-signer.js'
 import { Gathering } from '../../../../src/users/confirm/service/gathering.js'
+import { Shares } from '../../../../src/users/confirm/shares.js'
 import { ReadError } from '../../../../src/users/index.js'
 import { connect, silence } from '../../client/paper-nodes.js'
 import { SIGNERS } from '../../engine/ledger/chain.js'
@@ -117,6 +119,115 @@ describe('a gateway', () => {
   })
 })
 
+describe('a gateway that strangers at four addresses flood', () => {
+  /** Asks for events after a ledger, and resolves with the refusal, or with '' for an answer. */
+  function askFrom(site: Site, address: string, after: number, padding = 0): Promise<string> {
+    const head = JSON.stringify({ user: USER.publicKey, after, topics: ['news'] })
+    return new Promise((resolve) => {
+      const link = { address, count: () => {} }
+      const call = { link, user: USER.publicKey, signal: new LightSignal(), answer: () => resolve(''), refuse: resolve }
+      site.at(0).calls.serve(call as never, Buffer.from(`${'\0'.repeat(65)}${head}\n${' '.repeat(padding)}`))
+    })
+  }
+  const ADDRESSES = [1, 2, 3, 4].map((last) => `192.0.2.${last}`)
+
+  /** The other validators answer no question about ledger 1 until `resume` is called. */
+  function stall(site: Site) {
+    const { channels } = site.at(0).calls
+    const ask = channels.ask.bind(channels)
+    const origins = { slow: new Set<number>(), quick: new Set<number>() }
+    let resume = (): void => {}
+    const resumed = new Promise<void>((resolve) => (resume = resolve))
+    channels.ask = async (key, query) => {
+      const isSlow = Buffer.from(query.question).includes('"after":1')
+      origins[isSlow ? 'slow' : 'quick'].add(query.origin)
+      if (isSlow) await resumed
+      return ask(key, query)
+    }
+    return { origins, resume }
+  }
+
+  /** Lets only the test move the gateway's clock. */
+  function stopTime(): void {
+    vi.useFakeTimers({ toFake: ['performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+  }
+
+  it('serves other addresses meanwhile, under other origins, and the strangers in the end', {
+    timeout: 120_000
+  }, async () => {
+    stopTime()
+    const site = new Site()
+    const { origins, resume } = stall(site)
+    const flood = ADDRESSES.flatMap((address) =>
+      Array.from({ length: CONFIRM_LIMITS.openOfAddress }, () => askFrom(site, address, 1))
+    )
+    const honest = Array.from({ length: 2 * CONFIRM_LIMITS.origins }, (_, last) =>
+      askFrom(site, `198.51.100.${last}`, 0)
+    )
+    expect(new Set(await Promise.all(honest))).toEqual(new Set(['']))
+    expect([origins.slow.size, [...origins.quick].filter((origin) => origins.slow.has(origin))]).toEqual([4, []])
+    resume()
+    expect(new Set(await Promise.all(flood))).toEqual(new Set(['']))
+  })
+
+  it('lets an address rest whose questions have kept the validators busy', { timeout: 120_000 }, async () => {
+    stopTime()
+    const site = new Site()
+    const { origins, resume } = stall(site)
+    const flood = Array.from({ length: CONFIRM_LIMITS.gathering / 4 }, () => askFrom(site, '192.0.2.1', 1))
+    await askFrom(site, '198.51.100.1', 0)
+    vi.advanceTimersByTime(CONFIRM_LIMITS.totalMs / 2)
+    resume()
+    await Promise.all(flood)
+    origins.quick.clear()
+    const next = askFrom(site, '192.0.2.1', 0)
+    await new Promise(setImmediate)
+    expect([origins.quick.size, await next]).toEqual([0, ''])
+  })
+
+  it("sends no origin's queries behind another's large ones", async () => {
+    const site = new Site()
+    const { channels } = site.at(0).calls
+    const ask = (origin: number) => channels.ask(site.keys[1]!, { ...QUERY, question: Buffer.alloc(100_000), origin })
+    const arrivals = vi.spyOn(AnswerSigner.prototype, 'answer')
+    onTestFinished(() => arrivals.mockRestore())
+    await Promise.all([0, 0, 0, 1].map(ask))
+    expect(arrivals.mock.calls.map(([{ origin }]) => origin)).toEqual([0, 1, 0, 0])
+  })
+
+  it('keeps memory for other addresses', async () => {
+    const site = new Site()
+    const { heldBytes, questionBytes } = CONFIRM_LIMITS
+    // Each of these holds exactly half of the largest question, while it waits for a ledger.
+    const padding = questionBytes / 2 - 66 - JSON.stringify({ user: USER.publicKey, after: 2, topics: ['news'] }).length
+    const count = heldBytes.all / ADDRESSES.length / (questionBytes / 2)
+    const flood = ADDRESSES.flatMap((address) =>
+      Array.from({ length: count }, () => askFrom(site, address, 2, padding))
+    )
+    expect(await askFrom(site, '198.51.100.1', 0)).toBe('')
+    expect(await flood.at(-1)).toBe('busy')
+  })
+})
+
+describe('shares', () => {
+  it('pass what is freed to an address that holds little, and forget a waiter who has left', async () => {
+    const shares = new Shares(8)
+    const { signal } = new AbortController()
+    const leaving = new AbortController()
+    const [first] = [shares.tryTake('a', 1), shares.tryTake('a', 1), shares.tryTake('b', 1), shares.tryTake('c', 1)]
+    shares.tryTake('d', 1)
+    void shares.take('a', signal)
+    const left = shares.take('e', leaving.signal)
+    const stayed = shares.take('f', signal)
+    leaving.abort()
+    await expect(left).rejects.toThrow('aborted')
+    first?.()
+    await stayed
+    expect(Object.fromEntries(shares.held)).toEqual({ a: 1, b: 1, c: 1, d: 1, f: 1 })
+  })
+})
+
 describe('ranges of events', () => {
   const numbered = (count: number) => [
     '',
@@ -189,6 +300,14 @@ describe('a validator', () => {
       expect([(await askPeer(site, head)).refusal, site.at(1).readCount]).toEqual(['bad_request', 0])
     }
   )
+
+  it("serves a gateway's origins in turn", async () => {
+    const site = new Site()
+    const order: number[] = []
+    const ask = (origin: number) => askPeer(site, { topics: ['news'] }, { origin }).then(() => order.push(origin))
+    await Promise.all([...Array<number>(200).fill(0), 1].map(ask))
+    expect(order.indexOf(1)).toBeLessThan(3)
+  })
 
   it("bounds one gateway's queries", async () => {
     const site = new Site()
