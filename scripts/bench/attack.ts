@@ -52,7 +52,7 @@ const [connections, seconds, crowdUsers, rate, rounds] = [asked, wanted, crowdSi
 const counts = [connections, crowdUsers, rate, rounds - 1, Number(values.warm)]
 if (!counts.every((value) => Number.isInteger(value) && value >= 0) || !(seconds > 0)) {
   console.error(
-    'usage: npm run bench attack -- [--connections 1000] [--seconds 4] [--users 0] [--rate 0 (pubmaxcpm)] [--rounds 2] [--warm 40] [--on users|peers|all] [--only REGEXP] [--out FILE]'
+    'usage: npm run bench attack -- [--connections 1000] [--seconds 4] [--users 0] [--rate 0 (pubmaxcpm)] [--rounds 2] [--warm 40] [--on users|peers|all|requests|reads] [--only REGEXP] [--out FILE]'
   )
   process.exit(2)
 }

@@ -5,6 +5,7 @@ import { listAttacks } from '../../test/helpers/attacks.js'
 import type { Pace } from '../../test/helpers/hostile-user.js'
 import { askOrdinarily } from '../../test/helpers/user-attacks.js'
 import { keepBusy } from './bystander.js'
+import { FLOODS } from './floods.js'
 
 /** Time for the first thing to be done. */
 const BEGIN_MS = 10_000
@@ -40,7 +41,7 @@ async function begin(command: AttackerCommand): Promise<Attacking> {
     if (askers > 0) await askOrdinarily(target, askers)
     return { run: keepBusy(load), startMs: performance.now() }
   }
-  const attack = listAttacks(connections, crowdUsers).find((each) => each.name === name)
+  const attack = [...listAttacks(connections, crowdUsers), ...FLOODS].find((each) => each.name === name)
   if (attack === undefined) process.exit(2)
   const startMs = performance.now()
   const run = await attack.start(target)

@@ -3,7 +3,7 @@
  *
  * Measures what honest users wait while an attacker with new keys sends one bad request a second.
  */
-import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -13,7 +13,7 @@ import { WIRE } from '../../src/base/model/wire.js'
 import { RawUser } from '../../test/helpers/hostile-user.js'
 import { parseOptions } from '../options.js'
 import { quantile } from './measures.js'
-import { startNetwork } from './network.js'
+import { makeProject, startNetwork } from './network.js'
 
 const USAGE = 'usage: npm run bench attack -- --on requests [--seconds 30] [--budget 2000] [--only REGEXP]'
 const ATTACKER = '127.0.0.66'
@@ -35,14 +35,6 @@ const [seconds, budget] = [Number(values.seconds), Number(values.budget)]
 if (!(seconds > 0 && Number.isInteger(budget))) {
   console.error(USAGE)
   process.exit(2)
-}
-
-async function makeProject(dir: string): Promise<void> {
-  await mkdir(join(dir, 'bin'))
-  await copyFile(new URL('../../test/fixtures/budget/contract.mjs', import.meta.url), join(dir, 'bin/contract.mjs'))
-  await copyFile(new URL('../../dist/sdk/contract.js', import.meta.url), join(dir, 'bin/hp-contract.mjs'))
-  const description = { binary: 'node', binargs: ['bin/contract.mjs'], resident: true, budget }
-  await writeFile(join(dir, 'contract.json'), JSON.stringify(description))
 }
 
 /** The time of one request, or null if it is not answered. Each comes from a new key, as a visitor's does. */
@@ -92,7 +84,7 @@ async function play(scene: string, project: string): Promise<string[]> {
 
 const project = await mkdtemp(join(tmpdir(), 'hp-p2p-bench-'))
 try {
-  await makeProject(project)
+  await makeProject(project, new URL('../../test/fixtures/budget/contract.mjs', import.meta.url), { budget })
   const head = ['bad request', 'honest answered', 'within three budgets', 'p50', 'p95', 'longest']
   const table = new Table({ head, style: { head: [], border: [] } })
   for (const scene of SCENES.filter((name) => new RegExp(values.only).test(name)))

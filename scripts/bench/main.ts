@@ -4,8 +4,11 @@ import { refuse } from '../options.js'
 const BENCHES: Record<string, () => Promise<unknown>> = {
   aged: () => import('./aged/index.js'),
   ahead: () => import('./ahead.js'),
-  attack: () =>
-    /--on[ =]requests\b/.test(process.argv.join(' ')) ? import('./bad-requests.js') : import('./attack.js'),
+  attack: () => {
+    const on = /--on[ =](\w+)/.exec(process.argv.join(' '))?.[1]
+    if (on === 'reads') return import('./attack-reads.js')
+    return on === 'requests' ? import('./bad-requests.js') : import('./attack.js')
+  },
   bank: () => import('./bank/index.js'),
   drift: () => import('./bank/drift.js'),
   events: () => import('./events.js'),

@@ -1,4 +1,4 @@
-import { cp, mkdtemp, rm } from 'node:fs/promises'
+import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -30,6 +30,14 @@ async function copyWriter(dir: string): Promise<string> {
   await cp(fileURLToPath(new URL('writer', import.meta.url)), folder, { recursive: true })
   await cp(fileURLToPath(new URL('../../examples/echo/echo.c', import.meta.url)), join(folder, 'echo.c'))
   return folder
+}
+
+/** Makes `dir` the project of a resident Node.js program. `settings` go into its contract.json. */
+export async function makeProject(dir: string, program: URL, settings: object = {}): Promise<void> {
+  await cp(program, join(dir, 'bin/contract.mjs'))
+  await cp(new URL('../../dist/sdk/contract.js', import.meta.url), join(dir, 'bin/hp-contract.mjs'))
+  const description = { binary: 'node', binargs: ['bin/contract.mjs'], resident: true, ...settings }
+  await writeFile(join(dir, 'contract.json'), JSON.stringify(description))
 }
 
 /**
