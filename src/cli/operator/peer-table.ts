@@ -85,9 +85,9 @@ function columnsOf(names: NodeNames, address: (peer: PeerRow) => string): Column
   ]
 }
 
-/** Everything that is known of each peer, and nothing below the table: scripts take each line for a peer. */
+/** Scripts take each line for a peer, and its second word for the key. So claimed names and explanations are left out. */
 export function formatWidePeers(peers: PeerRow[], names: NodeNames): string {
-  const columns = columnsOf(withClaims(peers, names), (peer) => text(peer.address))
+  const columns = columnsOf(names, (peer) => text(peer.address))
   return formatTable(peers, columns)
 }
 
