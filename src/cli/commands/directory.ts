@@ -22,6 +22,7 @@ import {
   createContractDir,
   loadConfig
 } from '../../engine/config/index.js'
+import { saveDefaultName } from '../../engine/config/names.js'
 import { hasSecretName } from '../../governance/programs/left-out.js'
 import { byPath } from '../../governance/programs/manifest.js'
 import { readDevkitFolder } from '../devnet/devkit.js'
@@ -31,7 +32,7 @@ import { identify } from '../operator/identity.js'
 import { untilSignal } from '../operator/long-task.js'
 import { adviseOnEntry, adviseOnKey, loadRekey, readAgreed } from '../operator/new-key.js'
 import { loadNode } from '../operator/node-api.js'
-import { chooseName, describeOwnName, nameOption } from '../operator/node-names.js'
+import { describeOwnName, nameOption } from '../operator/node-names.js'
 import { warnIfExposed } from '../operator/open-network.js'
 import { findContract, findImportsBehind } from '../operator/own-program.js'
 import { warnIfUnsignedRefused } from '../operator/signed-only.js'
@@ -165,7 +166,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   )
   const [program, ...brought] = files
   const extra = {
-    ...chooseName(options.name),
+    ...(options.name !== undefined && { name: options.name }),
     ...(options.exectimeout !== undefined && { exectimeout: options.exectimeout }),
     ...(options.history !== undefined && { history: options.history }),
     ...(options.unsignedinputs && { unsignedinputs: options.unsignedinputs, wireversion: WIRE.newest }),
@@ -193,6 +194,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     if (options.hotpocket === undefined) await createContractDir(dir, { ...options, ...contract, extra: keys })
     else await withReadableFolder(options.hotpocket, (folder) => createForHotPocket(dir, folder, options, keys))
   }
+  await saveDefaultName(dir)
   const ready = await loadConfig(dir).catch(() => null)
   const config = ready ?? (await loadConfig(dir, { checkFiles: false }))
   const { binary } = config.contract

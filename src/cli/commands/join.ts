@@ -11,13 +11,14 @@ import { describeSpan, durationMs, isBareM, spellOutM } from '../../base/util/du
 import { formatBytes, formatCount } from '../../base/util/format.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { LOG_LEVELS, loadConfig, type NodeConfig } from '../../engine/config/index.js'
+import { saveDefaultName } from '../../engine/config/names.js'
 import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.js'
 import { CliError, EXIT } from '../errors.js'
 import { describeSupport } from '../operator/approvals.js'
 import { readHistory } from '../operator/history-option.js'
 import { type Invitation, isInvitation, networkIdIn, parseInvitation } from '../operator/invitation-line.js'
 import { loadNode } from '../operator/node-api.js'
-import { chooseName, describeOwnName, nameOption } from '../operator/node-names.js'
+import { describeOwnName, nameOption } from '../operator/node-names.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { tryAddresses } from '../operator/try-addresses.js'
 import { addPortOptions, nodeAddress, type PortOptions, readNetworkId } from '../options.js'
@@ -152,9 +153,9 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
     if (aborting.signal.aborted && URGENT_SIGNALS.includes(name)) exitNow(EXIT.failed)
     aborting.abort(new CliError('stopped: nothing was left behind'))
   }, NODE_STOP_SIGNALS)
-  const { peerport, tcpport, pubport, hpport } = options
-  const ports = { peerport, tcpport, pubport, hpport }
-  const chosen = Object.fromEntries(Object.entries(ports).filter(([, port]) => port !== undefined))
+  const { peerport, tcpport, pubport, hpport, name } = options
+  const keys = { peerport, tcpport, pubport, hpport, name }
+  const chosen = Object.fromEntries(Object.entries(keys).filter(([, value]) => value !== undefined))
   const joined = await joinAny(addresses, {
     dir,
     invitation,
@@ -163,7 +164,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
     history,
     isFromGenesis: options.history === 'full',
     takesPeersHistory: invitation !== undefined && options.history === undefined,
-    config: { ...chosen, ...chooseName(options.name) },
+    config: chosen,
     decide: (settings) => decideOnNeeds(settings, options),
     willStart: options.start,
     log: createLogger(options.loglevel ?? 'error', process.stderr),
@@ -174,6 +175,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
       throw error.code === 'unreachable' ? new CliError(error.message, EXIT.notReachable) : error
     })
     .finally(release)
+  await saveDefaultName(dir)
   for (const warning of joined.warnings) printNote(`warning: ${printable(warning)}`)
   // Until the node has caught up, its ledgers may name former validators, whose id nobody should pin.
   const fullId = network === joined.networkId ? null : network

@@ -9,6 +9,7 @@ import { PACKAGE_DIR } from '../../base/util/package.js'
 import { decodeSavedText } from '../../base/util/saved-text.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { readRecoveries } from '../../engine/config/index.js'
+import { saveDefaultName } from '../../engine/config/names.js'
 import type { Access } from '../../governance/join/first-hop.js'
 import { withDeadline } from '../../network/wire/deadline.js'
 import type { JoinOptions } from '../../node/index.js'
@@ -16,7 +17,6 @@ import { addressesOf, OBSERVER_HISTORY } from '../commands/join.js'
 import { CliError } from '../errors.js'
 import { findInvitation, networkIdIn } from '../operator/invitation-line.js'
 import { loadNode } from '../operator/node-api.js'
-import { chooseName } from '../operator/node-names.js'
 import type { RecoveryOption } from '../operator/recovery-option.js'
 import { nodeAddress } from '../options.js'
 import { decideOnNeeds, type GrantOptions } from '../project/grants.js'
@@ -70,12 +70,13 @@ async function joinByAny(ways: Way[], dir: string, key: NodeKey, options: Source
         recoveries: options.recovery,
         history: options.history ?? way.history,
         takesPeersHistory: options.history === undefined,
-        config: chooseName(),
+        config: {},
         decide: (settings) => decideOnNeeds(settings, options),
         log: createLogger('error', process.stderr),
         signal: new AbortController().signal,
         onStep: (step) => printNote(printable(step))
       })
+      await saveDefaultName(dir)
       for (const warning of warnings) printNote(`warning: ${printable(warning)}`)
       return
     } catch (error) {

@@ -3,10 +3,8 @@
  * command. The name that a peer announces is only a claim: it is shown beside its key, and never resolved.
  */
 
-import { hostname } from 'node:os'
 import { InvalidArgumentError, Option } from 'commander'
 import type { PublicKey } from '../../base/model/index.js'
-import { isNodeName } from '../../base/model/node-name.js'
 import { abbreviate } from '../../base/util/format.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { writeConfig } from '../../engine/config/create.js'
@@ -59,14 +57,8 @@ export const nameOption = (): Option =>
     }
   )
 
-/** Returns the setting for a new hp.cfg. A host's name that breaks the rule, such as a container's id, gives none. */
-export function chooseName(given?: string, host = hostname()): { name?: string } {
-  const name = given ?? host.replace(/\..*/, '').slice(0, 16)
-  return isNodeName(name) ? { name } : {}
-}
-
 export const describeOwnName = (name: string | undefined): string =>
-  `${name === undefined ? 'none' : `${name}, which peers see`} ("name" in cfg/hp.cfg)`
+  `${name === undefined ? 'none' : `${name}, which peers see`} ("name" in cfg/hp.cfg changes it)`
 
 /** Returns the whole key, followed by its name if it has one. */
 export function withName(key: PublicKey, names: NodeNames): string {

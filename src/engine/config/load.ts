@@ -24,6 +24,7 @@ import { ConfigProblems } from './errors.js'
 import { withFirstPatch } from './first-patch.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, INT32_MAX, type RawConfig } from './keys.js'
 import { readMemoryBytes } from './machine-memory.js'
+import { readDefaultName } from './names.js'
 import { contractPaths } from './paths.js'
 import { hasIpv6 } from './ports.js'
 import { checkConfigShape } from './read.js'
@@ -286,6 +287,7 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
   const totalBytes = readMemoryBytes()
   const memory = shareMemory(raw, 'contractmemory' in given, totalBytes)
   const concurrentreads = 'concurrentreads' in given ? raw.concurrentreads : fitReads(raw, totalBytes)
+  const name = 'name' in given ? raw.name : await readDefaultName(dir)
   const paths = contractPaths(dir)
   const problems = new ConfigProblems(overridden)
   const { report } = problems
@@ -296,7 +298,7 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
     ...findUnknown(variables)
   ]
   if (memory.warning !== null) warnings.push(memory.warning)
-  const config = normalise({ ...raw, contractmemory: memory.memoryBytes, concurrentreads }, paths.dir, warnings)
+  const config = normalise({ ...raw, name, contractmemory: memory.memoryBytes, concurrentreads }, paths.dir, warnings)
   // A small machine lacks memory, and not address space. Node.js 24 would not even start within its share.
   if (memory.memoryBytes < raw.contractmemory) config.contract.limits.dataBytes = raw.contractmemory
   if (keyFile !== undefined) config.keyFile = keyFile

@@ -1,7 +1,10 @@
 /** The node's own name, and the operator's names for others. Commands read the latter from the file, without a restart. */
 
+import { readFile, writeFile } from 'node:fs/promises'
+import { hostname } from 'node:os'
 import type { PublicKey } from '../../base/model/index.js'
-import { KEY_START, NODE_NAME } from '../../base/model/node-name.js'
+import { isNodeName, KEY_START, NODE_NAME } from '../../base/model/node-name.js'
+import { contractPaths } from './paths.js'
 import { isJsonObject, type KeySpec, showValue, WrongValue } from './specs.js'
 
 export type NodeNames = Record<PublicKey, string>
@@ -45,6 +48,17 @@ export const nameKey: KeySpec<string> = {
   read: (value) => (value === '' ? '' : readName(value)),
   json: { type: 'string', pattern: `^$|${NODE_NAME.source}` },
   fallback: '',
-  doc: 'The name that this node announces to its peers: a letter, and up to 15 more letters, digits or `._-`.',
+  doc: 'The name that this node announces to its peers: a letter, and up to 15 more letters, digits or `._-`. Without this key, a node from `new` or `join` announces the name that its host had then.',
   scope: 'node'
+}
+
+/** Names a new node after its host. Release 0.9 refuses `name` in hp.cfg, so a default there would prevent a rollback. */
+export async function saveDefaultName(dir: string, host = hostname()): Promise<void> {
+  await writeFile(contractPaths(dir).defaultName, host.replace(/\..*/, '').slice(0, 16))
+}
+
+/** A host's name that breaks the rule, such as a container's id, gives none. A node can do without a name. */
+export async function readDefaultName(dir: string): Promise<string> {
+  const name = await readFile(contractPaths(dir).defaultName, 'utf8').catch(() => '')
+  return isNodeName(name) ? name : ''
 }

@@ -1,10 +1,10 @@
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterAll, expect, it } from 'vitest'
-import { chooseName } from '../../../src/cli/operator/node-names.js'
 import { formatPeers } from '../../../src/cli/operator/peer-table.js'
 import { createContractDir, loadConfig } from '../../../src/engine/config/index.js'
+import { saveDefaultName } from '../../../src/engine/config/names.js'
 import { createAdminServer, type PeerRow, type PendingChangeView } from '../../../src/operator/admin-api/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { quickDir } from '../../helpers/quick-dir.js'
@@ -68,9 +68,10 @@ afterAll(async () => {
   await rm(base, { recursive: true })
 })
 
-it('peers --wide prints one line for each peer, as scripts expect, and the remedies apart', async () => {
+it('peers --wide prints one line for each peer with its key as the second word, as scripts expect, and the remedies apart', async () => {
   const { stdout, stderr } = await callCli(['peers', dir, '--wide'])
-  expect(stdout.trimEnd().split('\n').slice(1)).toEqual([expect.stringContaining(ONE), expect.stringContaining(TWO)])
+  const rows = stdout.trimEnd().split('\n').slice(1)
+  expect(rows.map((row) => row.split(/ +/)[1])).toEqual([ONE, TWO])
   expect(stderr).toContain('-> start it')
 })
 
@@ -106,8 +107,13 @@ it.each([
   [undefined, 'f3a9c1d2e4b5', undefined],
   ['', 'paris', undefined],
   ['rome', 'paris', 'rome']
-])('with --name %j on %s, a new node is named %s', (given, host, name) => {
-  expect(chooseName(given, host).name).toBe(name)
+])('with --name %j on %s, a new node is named %s', async (given, host, name) => {
+  const made = join(await mkdtemp(join(base, 'new-')), 'node')
+  expect(await callCli(['new', made, ...(given === undefined ? [] : ['--name', given])])).toMatchObject({ code: 0 })
+  await saveDefaultName(made, host)
+  expect((await loadConfig(made, { checkFiles: false })).network.name).toBe(name)
+  // Release 0.9 refuses the key.
+  expect(JSON.parse(await readFile(join(made, 'cfg/hp.cfg'), 'utf8')).name).toBe(given)
 })
 
 it('a name is shown and accepted immediately, and can be removed', async () => {
