@@ -1,4 +1,4 @@
-/** Release 0.8 runs on all that this build has written, and this build on what 0.8 has added. docs/reference/compatibility.md has the limits. */
+/** Releases 0.9 and 0.8 run on what this build has written, and this build on what they add. docs/updating.md has the limits. */
 import { execFile } from 'node:child_process'
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -12,6 +12,8 @@ import { HotPocketClient } from '../../../src/client/node.js'
 import { contractPaths, loadConfig } from '../../../src/engine/config/index.js'
 import { BLOCK_LEDGERS } from '../../../src/engine/ledger/activity.js'
 import type { ClosedLedger } from '../../../src/engine/ledger/index.js'
+import { RECENT_LEDGERS } from '../../../src/engine/ledger/store.js'
+import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { withStoppedLedgers } from '../../../src/operator/backup/stores.js'
 import { forgetVotes } from '../../../src/operator/offline/forget-votes.js'
 import { Cluster, makeTempDir, onCleanup } from '../../helpers/cluster.js'
@@ -24,9 +26,14 @@ import { waitUntil } from '../../helpers/wait.js'
 import { startReceiver } from '../../helpers/webhook-receiver.js'
 import { certify } from '../../unit/engine/ledger/chain.js'
 
-/** Keeps the last two uploads, and announces each. */
+/** Keeps the last two uploads, and announces each. It also calls an API, and keeps the replies. */
 const CONTRACT = `import { serve } from './hp-contract.mjs'
 serve(({ text, file }, ledger) => {
+  if (text === 'mode') return process.env.MODE ?? 'none'
+  if (text === 'replies') return ledger.state.get('replies', []).join()
+  if (text === 'call') return ledger.emit('api', { path: 'charges' })
+  if (text.startsWith('reply '))
+    return ledger.state.set('replies', [...ledger.state.get('replies', []), JSON.parse(text.slice(6)).status])
   if (!file) return ledger.files.get(ledger.state.get(text))
   const ids = [...ledger.state.get('ids', []), file.id]
   if (ids.length > 2) ledger.files.delete(ids.shift())
@@ -43,31 +50,47 @@ const commandOf =
     (await promisify(execFile)(process.execPath, [main, ...words])).stdout
 
 const base = await makeTempDir()
-const RELEASE = OLD_RELEASES.find(({ name }) => name === 'release 0.8')!
-const OLD = buildRelease(RELEASE.commit, join(base, 'release'))
-const [today, old] = [commandOf(MAIN), commandOf(OLD)]
+const releaseOf = (version: string) => OLD_RELEASES.find(({ name }) => name === `release ${version}`)!
+const build = (version: string) => buildRelease(releaseOf(version).commit, join(base, version))
+const [V0_8, V0_9] = [build('0.8'), build('0.9')]
+const [today, by0_8, by0_9] = [commandOf(MAIN), commandOf(V0_8), commandOf(V0_9)]
+
+async function makeProject(): Promise<string> {
+  const project = join(await makeTempDir(), 'project')
+  await today('init', project, '--template', 'node')
+  await writeFile(join(project, 'bin/contract.mjs'), CONTRACT)
+  return project
+}
+
+async function editJson(path: string, changes: object) {
+  const value = { ...JSON.parse(await readFile(path, 'utf8')), ...changes }
+  await writeFile(path, JSON.stringify(value))
+  return value
+}
 
 /** Starts a closed network of 0.8. It keeps its wire version while any validator runs that release. */
 async function startNetwork(nodes: number): Promise<Cluster> {
-  const contract = join(await makeTempDir(), 'project')
-  await today('init', contract, '--template', 'node')
-  await writeFile(join(contract, 'bin/contract.mjs'), CONTRACT)
-  const config = { wireversion: RELEASE.wire, restrict: true, history: 'full', reads: 'on', upnp: 'off', mdns: false }
-  const cluster = await Cluster.create({ nodes, contract, config })
-  for (const node of cluster.nodes) node.main = OLD
+  const wireversion = releaseOf('0.8').wire
+  const config = { wireversion, restrict: true, history: 'full', reads: 'on', upnp: 'off', mdns: false }
+  const cluster = await Cluster.create({ nodes, contract: await makeProject(), config })
+  for (const node of cluster.nodes) node.main = V0_8
   await cluster.startAll()
   return cluster
 }
 
 /** Makes an observer's directory with this build. */
 async function joinThrough(validator: NodeProcess): Promise<NodeProcess> {
-  const dir = join(base, 'observer')
-  const invitation = (await old('invite', validator.dir, '--observer')).trim()
-  await today('join', dir, invitation, '--history', 'full', '--no-start', '--name', '')
+  const dir = join(await makeTempDir(), 'observer')
+  const invitation = (await commandOf(validator.main)('invite', validator.dir, '--observer')).trim()
+  await today('join', dir, invitation, '--history', 'full', '--no-start')
+  return await adopt(dir)
+}
+
+/** Keeps a new directory's node on the loopback, and leaves its other settings as they are. */
+async function adopt(dir: string): Promise<NodeProcess> {
   const ports = { pubport: await findFreePort(), peerport: await findFreePort(), tcpport: 0 }
-  const { config } = contractPaths(dir)
-  const settings = JSON.parse(await readFile(config, 'utf8'))
-  await writeFile(config, JSON.stringify({ ...settings, ...ports, ip: HOST, upnp: 'off', mdns: false, reads: 'on' }))
+  const own = { ...ports, ip: HOST, upnp: 'off', mdns: false, reads: 'on' }
+  const settings = await editJson(contractPaths(dir).config, own)
   const node = new NodeProcess(dir, settings.pubkey, `ws://${HOST}:${ports.pubport}`, ports)
   onCleanup(async () => void (await node.stop()))
   return node
@@ -92,7 +115,7 @@ class Office {
 
   async expectAll(run: typeof today): Promise<void> {
     const { names, node } = this
-    for (const name of names.slice(-2)) expect(await this.#fetch(`read?message=${name}`)).toBe(name.repeat(1000))
+    for (const name of names.slice(-2)) expect(await this.read(name)).toBe(name.repeat(1000))
     for (const [index, name] of names.entries()) expect(await this.#put(name, index)).toBe(this.#answers.get(name))
     const client = await HotPocketClient.connect([node.userUrl])
     onCleanup(() => client.close())
@@ -105,6 +128,14 @@ class Office {
     expect(events).toEqual(names)
     const listed = await run('requests', node.dir, '--search', 'filed as')
     expect(listed.match(/filed as \w+/g)?.sort()).toEqual([...this.#answers.values()].sort())
+  }
+
+  read(message: string): Promise<string> {
+    return this.#fetch(`read?message=${message}`)
+  }
+
+  async request(body: string): Promise<void> {
+    await this.#fetch('request', { method: 'POST', body })
   }
 
   #put(name: string, index: number): Promise<string> {
@@ -161,6 +192,90 @@ async function countIndexBlocks({ dir }: NodeProcess): Promise<number> {
   return keys.length
 }
 
+it('a network that this build has founded and used rolls back to 0.9, and upgrades again', async () => {
+  const [project, receiver, folder] = [await makeProject(), await startReceiver(), await makeTempDir()]
+  await today('new', join(folder, 'validator'), '--binary', project, '--closed')
+  const validator = await adopt(join(folder, 'validator'))
+  await start(validator, MAIN)
+  const observer = await joinThrough(validator)
+  await start(observer, MAIN)
+  const startBoth = async (main: string) => {
+    for (const node of [validator, observer]) await start(node, main)
+  }
+  const webhook = ['--webhook', receiver.url, '--topic', 'api', '--api', '--reply', '--max-attempts', '1']
+  const added = await today('integration', 'add', validator.dir, 'pay', ...webhook, '--json')
+  const office = new Office(validator, JSON.parse(added).token)
+  const call = async (status: number, replies: string) => {
+    receiver.respond = (response) => response.writeHead(status).end()
+    await office.request('call')
+    await waitUntil(`the replies ${replies}`, async () => (await office.read('replies')) === replies)
+  }
+  const deploy = async (env?: { MODE: string }) => {
+    await editJson(join(project, 'contract.json'), { env })
+    await today('deploy', validator.dir, project, '--wait')
+    await waitUntil('the new program', async () => (await office.read('mode')) === (env?.MODE ?? 'none'))
+  }
+  await office.upload('first')
+  await call(500, '500')
+  await deploy({ MODE: 'live' })
+  await office.upload('with-env')
+
+  // Release 0.9 does not run this program, and does no harm by trying.
+  await validator.stop()
+  validator.main = V0_9
+  await validator.start()
+  await validator.waitFor('its refusal', ({ conditions = [] }) =>
+    conditions.some(({ code }) => code === 'program-missing')
+  )
+  await start(validator, MAIN)
+  await deploy()
+  await office.upload('without-env')
+
+  // The observer's backup gets enough ledgers for a quick restore to leave the uploads out.
+  await waitUntil('the ledger that commits the last upload', async () => {
+    const { seq } = await validator.waitFor('its ledger', () => true)
+    return (await adminRequest(validator.dir, `/v1/ledgers?from=${seq}&count=1`))[0]?.inputs === 0
+  })
+  const last = (await validator.waitFor('its ledger', () => true)).seq + 2 * RECENT_LEDGERS
+  await validator.stop()
+  await appendIdleLedgers(validator.dir, last)
+  await start(validator, MAIN)
+  await office.upload('recent')
+  await observer.waitFor('those ledgers', ({ lastExecution }) => (lastExecution?.seq ?? 0) > last, 300_000)
+  await observer.stop()
+  const [whole, partial] = [join(folder, 'whole.hpb'), join(folder, 'partial.hpb')]
+  await today('backup', observer.dir, whole)
+  await rm(observer.dir, { recursive: true })
+  await today('restore', whole, observer.dir, '--quick')
+  await today('backup', observer.dir, partial)
+
+  await startBoth(V0_9)
+  await call(200, '500,200')
+  await office.upload('rolled-back')
+  await office.expectAll(by0_9)
+  const verify = async (dir: string) => JSON.parse(await by0_9('ledger', 'verify', dir, '--json'))
+  const halfFilled = await verify(observer.dir)
+  expect(halfFilled.ok).toBe(true)
+  expect(halfFilled.firstSeq).toBeGreaterThan(RECENT_LEDGERS)
+
+  // The backfill resumes, and 0.9 reads the ledgers that it has prepended.
+  await startBoth(MAIN)
+  await observer.waitFor('its history', ({ outputsAwaited }) => outputsAwaited === 0, 300_000)
+  expect(await today('integration', 'ls', validator.dir)).toContain('gives a call up')
+  await office.upload('upgraded')
+  await startBoth(V0_9)
+  await office.expectAll(by0_9)
+  expect(await verify(observer.dir)).toMatchObject({ ok: true, firstSeq: 1, outputsMissing: 0 })
+  expect(await by0_9('requests', observer.dir, '--search', 'with-env')).toContain('filed as')
+  expect(receiver.got).toHaveLength(2)
+  // `appendIdleLedgers` has set that journal aside.
+  expect([validator, observer].map(({ dir }) => listSetAside(contractPaths(dir).hist))).toEqual([['journal-1'], []])
+
+  for (const backup of [whole, partial]) await by0_9('restore', backup, `${backup}.restored`)
+  expect(await verify(`${whole}.restored`)).toMatchObject({ ok: true, firstSeq: 1 })
+  expect(await verify(`${partial}.restored`)).toMatchObject({ ok: true, firstSeq: halfFilled.firstSeq })
+}, 1_200_000)
+
 it('an observer rolls back to 0.8, and upgrades again, with its data, integrations and backups', async () => {
   const cluster = await startNetwork(1)
   const validator = cluster.node(0)
@@ -172,7 +287,7 @@ it('an observer rolls back to 0.8, and upgrades again, with its data, integratio
     await cluster.waitUntilSettled()
     await validator.stop()
     await appendIdleLedgers(validator.dir, count * BLOCK_LEDGERS + 1)
-    await start(validator, OLD)
+    await start(validator, V0_8)
     await node.waitFor('those ledgers', ({ seq, sync }) => seq > count * BLOCK_LEDGERS && sync === 'synced', 600_000)
   }
   const awaitDelivery = (name: string) => waitUntil(`the event ${name}`, () => receiver.values().includes(name))
@@ -193,15 +308,15 @@ it('an observer rolls back to 0.8, and upgrades again, with its data, integratio
 
   receiver.got.length = 0
   receiver.respond = (response) => response.end()
-  await start(node, OLD)
+  await start(node, V0_8)
   expect(await node.status()).toMatchObject({ isClosed: true, backup: { last: { seq: expect.any(Number) } } })
-  await office.expectAll(old)
-  office.token = JSON.parse(await old('integration', 'renew', dir, 'erp', '--json')).token
+  await office.expectAll(by0_8)
+  office.token = JSON.parse(await by0_8('integration', 'renew', dir, 'erp', '--json')).token
   await office.upload('rolled-back')
   await fillBlocks(2)
   await office.upload('unindexed')
   await awaitDelivery('unindexed')
-  await old('backup', dir, backups, '--keep', '1')
+  await by0_8('backup', dir, backups, '--keep', '1')
   expect(await readdir(backups)).toHaveLength(1)
   await node.stop()
   expect(await countIndexBlocks(node)).toBe(1)
@@ -220,12 +335,12 @@ it('an observer rolls back to 0.8, and upgrades again, with its data, integratio
   expect(listSetAside(contractPaths(dir).hist)).toEqual([])
   expect(node.warnings().filter(({ msg }) => /damage|repair|hp\.cfg/.test(msg))).toEqual([])
 
-  await old('ledger', 'verify', join(base, 'ledgers.hpl'))
+  await by0_8('ledger', 'verify', join(base, 'ledgers.hpl'))
   await rm(dir, { recursive: true })
-  await old('restore', path, dir)
-  await start(node, OLD)
+  await by0_8('restore', path, dir)
+  await start(node, V0_8)
   await office.upload('restored')
-  await office.expectAll(old)
+  await office.expectAll(by0_8)
   await awaitDelivery('restored')
 }, 1_200_000)
 
@@ -239,10 +354,10 @@ it('a validator rolls back unless it has an API webhook, and until the last vali
     JSON.parse(await today('integration', 'add', node.dir, 'pay', ...webhook, '--json')).token
   )
   await office.upload('first')
-  await expect(start(node, OLD)).rejects.toThrow('integrations.json cannot be read')
+  await expect(start(node, V0_8)).rejects.toThrow('integrations.json cannot be read')
   expect(await today('integration', 'ls', node.dir)).toContain('as API calls')
   await today('integration', 'edit', node.dir, 'pay', '--no-webhook', '--drop-waiting')
-  await start(node, OLD)
+  await start(node, V0_8)
   // No ledger closes without this validator's vote.
   await office.upload('rolled-back')
 
@@ -250,7 +365,7 @@ it('a validator rolls back unless it has an API webhook, and until the last vali
   await start(last, MAIN)
   await office.upload('upgraded')
   await waitUntil('the new wire version', async () => (await wireAt(node)) === WIRE.newest)
-  await expect(start(node, OLD)).rejects.toThrow(`the network is at wire version ${WIRE.newest}`)
+  await expect(start(node, V0_8)).rejects.toThrow(`the network is at wire version ${WIRE.newest}`)
   await start(node, MAIN)
   await office.upload('refused')
   await office.expectAll(today)
