@@ -152,10 +152,11 @@ describe('the metrics', () => {
       ...(readFileSync('cfg/monitoring/alerts.yml', 'utf8').match(/\b(hp_p2p_\w+|up(?=\{))(\{.*?\})?/g) ?? [])
     ]
     expect(queries.length).toBeGreaterThan(50)
+    // Only a condition that holds has a series. Failed requests from three addresses raise that of HpContractFails.
+    const callers = await Promise.all([2, 3, 4].map((host) => cluster.connect(0, { from: `127.0.0.${host}` })))
+    for (const caller of callers) caller.send('exit\n')
     for (const template of queries) {
       const query = template
-        // Only a condition that holds has a series, so this checks the labels' names.
-        .replace(/(?<=^hp_p2p_conditions\{).*/, (labels) => labels.replace(/(=~|!=)".*?"/g, '=~".+"'))
         .replaceAll('$instance', '.+')
         .replaceAll('$__rate_interval', '5m')
         .replace('$network', `${networkId}`)
@@ -170,6 +171,8 @@ describe('the metrics', () => {
       const { groups } = await api<{ groups: { rules: { health: string }[] }[] }>('rules')
       return groups[0]?.rules.every(({ health }) => health === 'ok')
     })
+    for (const caller of callers) await caller.ask('count\n').then(() => caller.close())
+    expect((await ask('metrics')).body).not.toContain('code="requests-fail",severity="warning"')
   })
 })
 

@@ -114,8 +114,10 @@ for (const release of RELEASES) {
       hookTimeout: 240_000,
       server: { deps: { external: ['/dist/sdk/'] } }
     }
-    // Today's own tests still demand all that the previous release's did.
-    if (settings.include.length === 0) return expect(release).toBe(RELEASES.at(-1))
+    // Today's own tests may still demand most or all of what the previous release's did.
+    const least = release === RELEASES.at(-1) ? { files: 0, passes: 1 } : { files: 3, passes: 6 }
+    expect(settings.include.length).toBeGreaterThanOrEqual(least.files)
+    if (settings.include.length === 0) return
     const files = (await runOldTests(await prepare(release), settings, leftOut)).testResults
     expect(files).toHaveLength(settings.include.length)
     expect(files.filter(({ message }) => message !== '')).toEqual([])
@@ -125,6 +127,6 @@ for (const release of RELEASES) {
     const excused = process.versions.node.startsWith('20.') ? [...leftOut, 'node.*ledger.db|ledger.db.*node'] : leftOut
     const skipped = tests.filter(({ status }) => status !== 'passed').map(({ fullName }) => fullName)
     expect(skipped.filter((title) => !excused.some((pattern) => title.match(pattern)))).toEqual([])
-    expect(tests.length).toBeGreaterThan(skipped.length)
+    expect(tests.length - skipped.length).toBeGreaterThanOrEqual(least.passes)
   })
 }
