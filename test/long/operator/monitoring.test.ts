@@ -26,7 +26,7 @@ const MARKUP = '<img src=x onerror=alert(1)>'
 const cluster = await Cluster.create({
   nodes: 2,
   contract: 'obedient.sh',
-  config: { contractid: '<u>shop</u>', reads: 'on', readtimeout: 60_000 }
+  config: { contractid: '<u>shop</u>', reads: 'on', readtimeout: 60_000, pubproxies: [HOST] }
 })
 const [watched, plain] = [cluster.node(0), cluster.node(1)]
 const adminport = await findFreePort()
@@ -153,7 +153,7 @@ describe('the metrics', () => {
     ]
     expect(queries.length).toBeGreaterThan(50)
     // Only a condition that holds has a series. Failed requests from three addresses raise that of HpContractFails.
-    const callers = await Promise.all([2, 3, 4].map((host) => cluster.connect(0, { from: `127.0.0.${host}` })))
+    const callers = await Promise.all([2, 3, 4].map((host) => cluster.connect(0, { from: `203.0.113.${host}` })))
     for (const caller of callers) caller.send('exit\n')
     for (const template of queries) {
       const query = template
