@@ -1,5 +1,5 @@
 /** The same contract on each of the libraries, and a stand-in for the node that serves it ledgers. */
-import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process'
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
@@ -10,8 +10,8 @@ import { onTestFinished } from 'vitest'
 import { encodeFrame, isFrame, splitFrames } from '../../src/base/codec/frames.js'
 import { PACKAGE_DIR } from '../../src/base/util/package.js'
 import { makeTempDir } from './cluster.js'
-import { IS_LONG } from './long.js'
 import { MISSING_LANGUAGES } from './projects.js'
+import { compilePythonLibrary, findPython } from './python.js'
 
 export const LIBRARIES = [
   { language: 'node', interpreter: ['node'], program: 'suite.mjs' },
@@ -27,22 +27,13 @@ const COPIES = {
   'templates/go/go.mod': 'go.mod'
 }
 
-let python: string | undefined
 let goProgram: Buffer | undefined
-
-/** On the PATH, python3 may be a version manager's script, which takes longer than the interpreter's start. */
-function findPython(): string {
-  python ??= execFileSync('python3', ['-c', 'import sys; print(sys.executable)'], { encoding: 'utf8' }).trim()
-  return python
-}
 
 /** Returns the folder of the programs. */
 export async function installLibrarySuite(): Promise<string> {
   const dir = await makeTempDir()
   for (const [from, to] of Object.entries(COPIES)) await cp(join(PACKAGE_DIR, from), join(dir, to), { recursive: true })
-  // Python would otherwise compile the library at each start. Real nodes, in the long tier, get no bytecode.
-  if (!IS_LONG && !MISSING_LANGUAGES.has('python'))
-    await promisify(execFile)(findPython(), ['-m', 'py_compile', join(dir, 'hp_contract.py')])
+  await compilePythonLibrary(join(dir, 'hp_contract.py'), dir)
   if (MISSING_LANGUAGES.has('go')) return dir
   if (goProgram === undefined) {
     await promisify(execFile)('go', ['build', '-buildvcs=false', '-o', 'suite'], { cwd: dir })

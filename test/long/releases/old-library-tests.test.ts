@@ -9,6 +9,7 @@ import { PACKAGE_DIR } from '../../../src/base/util/package.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { checkOut, hasCommit, OLD_RELEASES } from '../../helpers/old-release.js'
 import { runOldTests } from '../../helpers/old-tests.js'
+import { compilePythonLibrary, pathToPython } from '../../helpers/python.js'
 
 interface Release {
   edition: Edition
@@ -53,10 +54,23 @@ const RELEASES: Release[] = [
   ...OLD_RELEASES.slice(6).map(({ commit }): Release => ({ edition: '0.6', commit, wrong: {} }))
 ]
 
+process.env.PATH = pathToPython()
+
 const git = (...args: string[]): string => execFileSync('git', args, { cwd: PACKAGE_DIR, encoding: 'utf8' })
 
+/** Imports, comments, and the options with which a release skipped a test that this tier runs. */
+const NO_DEMAND =
+  /^(import (\{[^}]*\})?.*| *\/\/.*| *\/\*\*([^*]|\*(?!\/))*\*\/| *const when = .*ONLY_LONG|)\n|\.\.\.(when|NEEDS_REGISTRY), /gm
+
+/** Returns the code as it runs in this tier. The step `verdicts` of the release list plays as many seeds from FIRST_SEED on. */
+const normalize = (code: string): string =>
+  code
+    .replace(NO_DEMAND, '')
+    .replace(/IS_LONG \? (\d+) : \d+/g, '$1')
+    .replaceAll('FIRST_SEED + at', 'at + 1')
+
 /**
- * What each test file of a commit demands: its code without imports and comments, and the hashes of the files that it names.
+ * What each test file of a commit demands: its normalized code, and the hashes of the files that it names.
  * The shared contract of helpers/library-suite.ts does not count, because it gains commands with each new test.
  */
 function readDemands(commit: string): { file: string; demand: string }[] {
@@ -65,18 +79,32 @@ function readDemands(commit: string): { file: string; demand: string }[] {
       /^test\/(libraries\/|long\/(sdk\/)?sqlite-).*\.test\.ts$/gm
     ) ?? []
   return files.map((file) => {
-    const code = git('show', `${commit}:${file}`).replace(/^(import .*|\/\/.*|)\n/gm, '')
+    const code = normalize(git('show', `${commit}:${file}`))
     const named = code.match(/\b(fixtures|templates|docs)\/[\w.-]*/g) ?? []
     const paths = named.map((path) => path.replace(/^fixtures/, 'test/fixtures'))
     return { file, demand: paths.length > 0 ? code + git('ls-tree', commit, ...paths) : code }
   })
 }
 
+/** Only the node tells edition 0.4 from 0.5, and these tests do not run today's node. */
+const asLibrariesSee = (edition?: Edition) => (edition === '0.4' ? '0.5' : edition)
+
+it("today's libraries ask only whether an edition is 0.3, or before 0.6", async () => {
+  for (const name of ['contract.js', 'hp_contract.py', 'hp.go']) {
+    const library = await readFile(join(PACKAGE_DIR, 'dist/sdk', name), 'utf8')
+    const switches = library
+      .replaceAll('_', '')
+      .toLowerCase()
+      .match(/is[a-z]*edition\d+/g)
+    expect(new Set(switches), name).toEqual(new Set(['isedition03', 'isbeforeedition06']))
+  }
+})
+
 /** A file that is unchanged in a later release of the same edition, or in today's tests, runs only there. */
 function chooseFiles(release: Release): string[] {
   const today = { edition: EDITIONS.at(-1), commit: 'HEAD' }
   const later = [...RELEASES.slice(RELEASES.indexOf(release) + 1), today].filter(
-    ({ edition }) => edition === release.edition
+    ({ edition }) => asLibrariesSee(edition) === asLibrariesSee(release.edition)
   )
   const repeated = new Set(later.flatMap(({ commit }) => readDemands(commit)).map(({ demand }) => demand))
   return readDemands(release.commit).flatMap(({ file, demand }) =>
@@ -94,6 +122,7 @@ async function prepare({ edition, commit, wrong }: Release): Promise<string> {
     for (const folder of name.endsWith('.js') ? ['dist'] : ['dist', 'src'])
       await writeFile(join(dir, folder, 'sdk', name), library)
   }
+  await compilePythonLibrary(join(dir, 'dist/sdk/hp_contract.py'), join(dir, 'test/fixtures/sdk'))
   for (const [name, part] of Object.entries(wrong)) {
     const path = join(dir, `test/libraries/${name}.test.ts`)
     const lines = (await readFile(path, 'utf8')).split('\n')

@@ -17,7 +17,9 @@ const cluster = await Cluster.create({
   contract: 'switch.sh',
   config: { roundtime: 10_000, reads: 'on', readtimeout: 60_000 }
 })
-for (const { dir } of cluster.nodes) await cp(programs, join(dir, 'bin'), { recursive: true })
+// A user's project brings no bytecode of the library.
+const filter = (path: string) => !path.includes('__pycache__')
+for (const { dir } of cluster.nodes) await cp(programs, join(dir, 'bin'), { recursive: true, filter })
 await cluster.launchAll()
 // An input closes the first ledger, which would otherwise take a whole round time.
 await cluster
