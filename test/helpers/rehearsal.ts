@@ -2,7 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'vitest'
+import { CLOCK_MARGIN_MS } from '../../src/consensus/abstention.js'
 import { loadConfig, parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
+import { withStoppedLedgers } from '../../src/operator/backup/stores.js'
 import type { Cluster } from './cluster.js'
 import { expectNoDoubleVotes } from './double-votes.js'
 import { Section, type Words } from './manual.js'
@@ -11,8 +13,11 @@ import { findFreePort, HOST } from './ports.js'
 import { Talker } from './talker.js'
 
 const PAUSE_MS = 250
+const CALM_PAUSE_MS = 3000
 /** A validator that lost its journal is silent for a minute, and a starved node may need longer to catch up. */
 const RETURN_MS = 180_000
+/** So much of a shortened abstention is left, so that it usually ends in the running node. */
+const ABSTENTION_LEFT_MS = 5000
 
 /** Carries out operators' procedures on a network of obedient.sh, while a user of each node keeps sending. */
 export class Rehearsal {
@@ -98,6 +103,26 @@ export class Rehearsal {
     await node.start()
     await node.waitFor('an answer', () => true)
     return node
+  }
+
+  /**
+   * Restarts a validator that has lost its journal, with that loss dated back, and waits until all vote. Ledgers must have
+   * closed since the loss. test/long/engine/lost-journal.test.ts waits for the whole minute.
+   */
+  async shortenAbstention(node: NodeProcess, validators: number): Promise<void> {
+    // This restart is no part of a procedure, and a starved node would take minutes to catch up with busy users.
+    for (const talker of this.#talkers.values()) talker.pauseMs = CALM_PAUSE_MS
+    await node.stop()
+    await withStoppedLedgers(node.dir, async (ledgers) => {
+      const note = Buffer.from((await ledgers.getMeta('journal')) ?? []).toString()
+      const [, salt, lostMs] = /^(\w+) (\d+)$/.exec(note) ?? expect.fail(`the journal's note is "${note}"`)
+      // On a starved machine the abstention may be over, and the note then says 0.
+      const earlierMs = Math.min(Number(lostMs), Date.now() - CLOCK_MARGIN_MS + ABSTENTION_LEFT_MS)
+      await ledgers.putMeta('journal', Buffer.from(`${salt} ${earlierMs}`))
+    })
+    await this.run(node.dir)
+    await this.expectAllVote(validators)
+    for (const talker of this.#talkers.values()) talker.pauseMs = PAUSE_MS
   }
 
   expectRepeatedAnswers(node: NodeProcess): void {

@@ -43,12 +43,7 @@ describe('a validator without its journal', () => {
     expect((await checkOneChain(cluster.nodes)).state.get('notes')).toBe(notes)
   }
 
-  it('leaves the next ledgers to the others', async () => {
-    const { cluster } = await loseJournal()
-    await expectNotes(cluster, 'before\nmeanwhile\nhanded on\n')
-  })
-
-  it('votes again a minute after its journal was lost', async () => {
+  it('leaves the next ledgers to the others, and votes again a minute after the loss', async () => {
     const { cluster, user, own } = await loseJournal()
     // What is still handed on when the one who has it is killed, nobody may have in full.
     await own.close()

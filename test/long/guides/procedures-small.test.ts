@@ -163,6 +163,8 @@ describe("the manual's procedures under load, where every validator is needed", 
   })
 
   it('it is admitted once their silence would be over', async () => {
+    // Users would keep a core busy for the rest of that minute.
+    await net.expectAllVote(4)
     await net.underLoad(() => net.expectAllVote(4))
   })
 })

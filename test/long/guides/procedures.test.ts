@@ -75,7 +75,7 @@ describe("the manual's procedures under load, with four validators", { timeout: 
       await rename(join(c.dir, 'hist', 'ledgers'), `${c.dir}-ledgers`)
       await net.run(c.dir)
       await expectSilent(c)
-      await net.expectAllVote(4)
+      await net.shortenAbstention(c, 4)
     })
   })
 
@@ -198,7 +198,7 @@ describe("the manual's procedures under load, with four validators", { timeout: 
       await manual.run('hp-p2p restore mynode.backup restored', words)
       await net.run(d.dir)
       await expectSilent(d)
-      await net.expectAllVote(4)
+      await net.shortenAbstention(d, 4)
     })
   })
 
