@@ -54,7 +54,7 @@ require('http').createServer(async ({ method, url, socket }, response) => {
 
 const addressOf = (userUrl: string | undefined, path: string) => new URL(path, userUrl?.replace(/^ws/, 'http'))
 
-it.for(IS_LONG ? OLD_RELEASES.filter(({ wire }) => wire >= 6) : [PREVIOUS_RELEASE])(
+it.for(IS_LONG ? OLD_RELEASES.slice(0, -1).filter(({ wire }) => wire >= 6) : [PREVIOUS_RELEASE])(
   'an adapted server of $name goes on before and after a new deploy, and its ledgers replay',
   skipFor(findTracingLack()),
   async ({ wire, commit }, { skip }) => {

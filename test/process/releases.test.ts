@@ -52,8 +52,8 @@ import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
 import { type Delivery, startReceiver } from '../helpers/webhook-receiver.js'
 
-/** CI repeats the dearer tests for the previous release alone, so that it does not grow with each one. */
-const isInDepth = (name: string): boolean => IS_LONG || PREVIOUS_RELEASE.name === `release 0.${name}`
+/** CI runs the dearer tests for the previous release alone, so that it does not grow with each one. The long tier takes the others. */
+const isInDepth = (name: string): boolean => IS_LONG !== (PREVIOUS_RELEASE.name === `release 0.${name}`)
 
 /** The releases from this one on. */
 const since = (first: number): string[] => listReleases().filter((name) => Number(name) >= first)
@@ -138,21 +138,19 @@ function expectSigned({ id, headers, body }: Delivery, ...secrets: (string | und
   expect(headers['webhook-signature']).toBe(signatures.join(' '))
 }
 
-describe.each(listReleases())('what release 0.%s has stored', (name) => {
-  const { lastLedger, exported, answers, events = [], outcomes = {}, guests } = readReleaseSample(name)
+describe.each(listReleases().filter(isInDepth))('the network that release 0.%s has stored', (name) => {
+  const { lastLedger, answers, events = [], outcomes = {}, guests } = readReleaseSample(name)
 
-  /** @param isRestored whether the second node is replaced by its backup */
-  async function expectToGoOn(isRestored: boolean): Promise<void> {
+  // Three of these four nodes go on as they are. The restored one abstains, so each of them is needed.
+  it('goes on with a node from its backup, and answers its operators and users as before', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
     const dir = join(base, 'network')
     const second = join(dir, 'node2')
-    if (isRestored) {
-      const config = await readFile(join(second, 'cfg', 'hp.cfg'), 'utf8')
-      await rm(second, { recursive: true })
-      expect(await callCli(['restore', join(base, 'node2.hpb'), second])).toMatchObject({ code: 0 })
-      expect(await readFile(join(second, 'cfg', 'hp.cfg'), 'utf8')).toBe(config)
-    }
+    const config = await readFile(join(second, 'cfg', 'hp.cfg'), 'utf8')
+    await rm(second, { recursive: true })
+    expect(await callCli(['restore', join(base, 'node2.hpb'), second])).toMatchObject({ code: 0 })
+    expect(await readFile(join(second, 'cfg', 'hp.cfg'), 'utf8')).toBe(config)
     const node = join(dir, 'node1')
     const [last] = await callJson<LedgerSummary[]>(['ledger', 'ls', node, '--count', '1'])
     expect(last?.seq).toBe(lastLedger)
@@ -190,14 +188,11 @@ describe.each(listReleases())('what release 0.%s has stored', (name) => {
     await expectAnswers(network, answers)
     await network.stop()
     await expectSound(dir, 4)
-  }
+  })
+})
 
-  // Three of these four nodes go on as they are.
-  if (isInDepth(name))
-    it('is a network that goes on with a node from its backup, and answers its operators and users as before', () =>
-      expectToGoOn(true))
-
-  if (IS_LONG) it('is a network that goes on as it is', () => expectToGoOn(false))
+describe.each(IS_LONG ? [] : listReleases())('what release 0.%s has stored', (name) => {
+  const { exported } = readReleaseSample(name)
 
   it('is an export, which a directory without ledgers takes', async () => {
     const base = await makeTempDir()
@@ -300,80 +295,83 @@ describe.each(since(6).filter(isInDepth))('the node that release 0.%s has stored
   })
 })
 
-describe.each(since(8).filter(isInDepth))('the integrations that release 0.%s has stored', (name) => {
-  /** @param isRestored whether the node is replaced by its backup */
-  async function expectToGoOn(isRestored: boolean): Promise<void> {
-    const { integrations, origin, waitingEvent, stopped, paySecrets, shared } =
-      readReleaseSample(name).office ?? expect.unreachable()
-    const { erp, books } = integrations
-    const base = await makeTempDir()
-    await unpackRelease(name, base)
-    const [dir, project] = [join(base, 'office-network'), join(base, 'office')]
-    const node = join(dir, 'node1')
-    if (isRestored) {
-      await rm(node, { recursive: true })
-      await callJson(['restore', join(base, 'office.hpb'), node])
-      await callJson(['forget-votes', node])
+describe.each(since(8).filter((name) => IS_LONG || isInDepth(name)))(
+  'the integrations that release 0.%s has stored',
+  (name) => {
+    /** @param isRestored whether the node is replaced by its backup */
+    async function expectToGoOn(isRestored: boolean): Promise<void> {
+      const { integrations, origin, waitingEvent, stopped, paySecrets, shared } =
+        readReleaseSample(name).office ?? expect.unreachable()
+      const { erp, books } = integrations
+      const base = await makeTempDir()
+      await unpackRelease(name, base)
+      const [dir, project] = [join(base, 'office-network'), join(base, 'office')]
+      const node = join(dir, 'node1')
+      if (isRestored) {
+        await rm(node, { recursive: true })
+        await callJson(['restore', join(base, 'office.hpb'), node])
+        await callJson(['forget-votes', node])
+      }
+      const receiver = await startReceiver()
+      receiver.respond = (response) => response.end('1.09')
+      const gotAt = (path: string) => receiver.got.filter(({ url }) => url === path)
+      await replaceInFile(join(node, 'cfg/integrations.json'), [origin, new URL(receiver.url).origin])
+      // A deploy would renew the library only after the job's missed runs.
+      await callJson(['init', project, '--libraries'])
+      await cp(join(project, 'bin/hp-contract.mjs'), join(node, 'bin/hp-contract.mjs'))
+      const start = Math.floor(Date.now() / 1000)
+      const network = await startNetwork(dir)
+      const url = network.userUrls[0] as string
+      const send = (text: string) => askWithToken(url, erp.token, '/v1/request', text)
+      const list = async (key: string): Promise<unknown[]> => JSON.parse(await send(`list ${key}`))
+
+      expect(await send('invoices/filed May')).toBe(erp.publicKey)
+      expect(await askWithToken(url, erp.token, '/v1/upload/may.txt', 'Pay', 'PUT')).toBe(`${erp.publicKey},may.txt,3`)
+      await awaitWebhook(node, 'books', { delivered: 2 })
+      expect(gotAt('/books')).toMatchObject([{ id: waitingEvent, data: 'April' }, { data: 'May' }])
+      for (const delivery of gotAt('/books')) {
+        expect(delivery).toMatchObject({ method: 'PUT', headers: { 'x-api-key': 'of the books' } })
+        expectSigned(delivery, books.secret)
+      }
+      await awaitWebhook(node, 'closed', { state: 'stopped' })
+      expect([gotAt('/closed'), gotAt('/rates')]).toEqual([[], []])
+
+      if (paySecrets !== undefined) {
+        await awaitWebhook(node, 'pay', { delivered: 1 })
+        expect(gotAt('/pay/charges')).toMatchObject([{ method: 'POST', body: 'amount=1999' }])
+        expectSigned(gotAt('/pay/charges')[0] as Delivery, ...paySecrets)
+      }
+      const rows = await adminRequest(node, '/v1/integrations')
+      expect(rows.find((row) => row.name === 'erp')?.sharing?.partner).toBe(shared?.partner)
+
+      // The stored reply keeps a second one to its event from taking effect.
+      await callJson(['integration', 'resume', node, 'rates', '--from', '1'])
+      await send('rate EURCHF')
+      await awaitWebhook(node, 'rates', { delivered: 2 })
+      expect(gotAt('/rates')).toMatchObject([{ data: 'EURUSD' }, { data: 'EURCHF' }])
+      expect(await list('rates')).toEqual(['1.08', '1.09'])
+
+      const ticks = (await list('ticks')) as number[]
+      expect(ticks.filter((time) => time > stopped && time < start - 60)).toEqual([])
+      if (start > stopped + 60) expect(ticks.at(-1)).toBeGreaterThanOrEqual(start - 60)
+      await replaceInFile(join(project, 'bin/contract.mjs'), ['[plan2]', '[() => {}, plan2]'], ['plan2', 'plan'])
+      await expectMovedMigration(node, project, 1)
+
+      receiver.respond = (response) => response.writeHead(500).end()
+      await send('invoices/filed June')
+      await awaitWebhook(node, 'books', { state: 'failing' })
+      for (const { shape, ...question } of readReleaseSurface(name).officeAnswers ?? expect.unreachable()) {
+        const answer = await sendRequest(node, fillIn(question, { receiver: receiver.url, out: base }))
+        expect(findMissing(shape, answer, `${question.method} ${question.path}`)).toEqual([])
+      }
+      await network.stop()
+      await expectSound(dir, 1)
     }
-    const receiver = await startReceiver()
-    receiver.respond = (response) => response.end('1.09')
-    const gotAt = (path: string) => receiver.got.filter(({ url }) => url === path)
-    await replaceInFile(join(node, 'cfg/integrations.json'), [origin, new URL(receiver.url).origin])
-    // A deploy would renew the library only after the job's missed runs.
-    await callJson(['init', project, '--libraries'])
-    await cp(join(project, 'bin/hp-contract.mjs'), join(node, 'bin/hp-contract.mjs'))
-    const start = Math.floor(Date.now() / 1000)
-    const network = await startNetwork(dir)
-    const url = network.userUrls[0] as string
-    const send = (text: string) => askWithToken(url, erp.token, '/v1/request', text)
-    const list = async (key: string): Promise<unknown[]> => JSON.parse(await send(`list ${key}`))
 
-    expect(await send('invoices/filed May')).toBe(erp.publicKey)
-    expect(await askWithToken(url, erp.token, '/v1/upload/may.txt', 'Pay', 'PUT')).toBe(`${erp.publicKey},may.txt,3`)
-    await awaitWebhook(node, 'books', { delivered: 2 })
-    expect(gotAt('/books')).toMatchObject([{ id: waitingEvent, data: 'April' }, { data: 'May' }])
-    for (const delivery of gotAt('/books')) {
-      expect(delivery).toMatchObject({ method: 'PUT', headers: { 'x-api-key': 'of the books' } })
-      expectSigned(delivery, books.secret)
-    }
-    await awaitWebhook(node, 'closed', { state: 'stopped' })
-    expect([gotAt('/closed'), gotAt('/rates')]).toEqual([[], []])
-
-    if (paySecrets !== undefined) {
-      await awaitWebhook(node, 'pay', { delivered: 1 })
-      expect(gotAt('/pay/charges')).toMatchObject([{ method: 'POST', body: 'amount=1999' }])
-      expectSigned(gotAt('/pay/charges')[0] as Delivery, ...paySecrets)
-    }
-    const rows = await adminRequest(node, '/v1/integrations')
-    expect(rows.find((row) => row.name === 'erp')?.sharing?.partner).toBe(shared?.partner)
-
-    // The stored reply keeps a second one to its event from taking effect.
-    await callJson(['integration', 'resume', node, 'rates', '--from', '1'])
-    await send('rate EURCHF')
-    await awaitWebhook(node, 'rates', { delivered: 2 })
-    expect(gotAt('/rates')).toMatchObject([{ data: 'EURUSD' }, { data: 'EURCHF' }])
-    expect(await list('rates')).toEqual(['1.08', '1.09'])
-
-    const ticks = (await list('ticks')) as number[]
-    expect(ticks.filter((time) => time > stopped && time < start - 60)).toEqual([])
-    if (start > stopped + 60) expect(ticks.at(-1)).toBeGreaterThanOrEqual(start - 60)
-    await replaceInFile(join(project, 'bin/contract.mjs'), ['[plan2]', '[() => {}, plan2]'], ['plan2', 'plan'])
-    await expectMovedMigration(node, project, 1)
-
-    receiver.respond = (response) => response.writeHead(500).end()
-    await send('invoices/filed June')
-    await awaitWebhook(node, 'books', { state: 'failing' })
-    for (const { shape, ...question } of readReleaseSurface(name).officeAnswers ?? expect.unreachable()) {
-      const answer = await sendRequest(node, fillIn(question, { receiver: receiver.url, out: base }))
-      expect(findMissing(shape, answer, `${question.method} ${question.path}`)).toEqual([])
-    }
-    await network.stop()
-    await expectSound(dir, 1)
+    if (isInDepth(name)) it('keep their tokens, and their webhooks go on where they were', () => expectToGoOn(false))
+    if (IS_LONG) it('do so after a restore too', () => expectToGoOn(true))
   }
-
-  it('keep their tokens, and their webhooks go on where they were', () => expectToGoOn(false))
-  if (IS_LONG) it('do so after a restore too', () => expectToGoOn(true))
-})
+)
 
 describe.each(since(8))('the node with an encrypted backup that release 0.%s has stored', (name) => {
   const { publicKey, privateFiles, backup } = readReleaseSample(name).vault ?? expect.unreachable()

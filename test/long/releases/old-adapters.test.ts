@@ -1,2 +1,2 @@
-// CI runs this test for the previous release. In this tier it takes every release.
+// CI runs this test for the previous release. This tier takes the others.
 import '../../process/old-adapters.test.js'
