@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import Table from 'cli-table3'
 import { VERSION } from '../../src/base/util/package.js'
 import { parseOptions, refuse } from '../options.js'
-import { isSearch, Runner, type Step } from './runner.js'
+import { inRunningOrder, isSearch, Runner, type Step } from './runner.js'
 import { seedOfRelease } from './seeds.js'
 import { STEPS } from './steps.js'
 
@@ -68,7 +68,7 @@ if (!values.status && due.length > 0) {
   say(`building; the logs go to ${runner.dir}`)
   if (spawnSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'inherit' }).status !== 0) process.exit(1)
   if (values.again) for (const step of due) runner.forgetFiles(step)
-  await runner.run(due)
+  await runner.run(inRunningOrder(due))
 }
 
 const table = new Table({

@@ -62,6 +62,11 @@ const takesSeed = ({ command }: Step): boolean => /\$SEED\b/.test(command)
 /** Whether the step's whole job is to try what its seed draws. */
 export const isSearch = (step: Step): boolean => takesSeed(step) && step.files === undefined
 
+const pairedMinutes = ({ isOneCore, minutes }: Step): number => (isOneCore ? minutes : 0)
+/** Puts the longest steps of one core first, so that no core idles while a last long one runs. The others follow in their order. */
+export const inRunningOrder = (steps: readonly Step[]): Step[] =>
+  steps.toSorted((a, b) => pairedMinutes(b) - pairedMinutes(a))
+
 const Result = v.object({
   key: v.string(),
   commit: v.string(),

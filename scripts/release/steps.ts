@@ -115,7 +115,7 @@ function longTests(name: string, minutes: number, files: string[], { count, firs
   }
 }
 
-/** In the order of the run. The later a step stands, the more changes void it. Those of one core stand together. */
+/** Any two steps of one core may run beside each other. */
 const PLANS: Plan[] = [
   ...WITH_OPERATIONS.map((variant) => histories(variant, 7)),
   histories('succession', 12),
@@ -131,11 +131,12 @@ const PLANS: Plan[] = [
     name: 'heap-check',
     minutes: 5,
     isOneCore: true,
+    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '12' },
     // With this, glibc aborts at a write past a block, be it by our native code, a library or Node.js.
     command: onNode(
       '24',
       `export MALLOC_CHECK_=3 LD_PRELOAD=libc_malloc_debug.so.0
-  HP_BUILT=1 HP_TIER=quick VITEST_MAX_WORKERS=2 HP_FIRST_PORT_SHARE=12 vitest run`
+  HP_BUILT=1 HP_TIER=quick vitest run`
     ),
     dependsOn: (file) => isQuickTest(file) || affects(file, { name: 'step:heap-check', entries: ['vitest.config.ts'] }),
     needs: [MICROMAMBA, MALLOC_DEBUG]
@@ -159,9 +160,10 @@ const PLANS: Plan[] = [
     name: 'node-26',
     minutes: 6,
     isOneCore: true,
+    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '14' },
     command: onNode(
       '26',
-      `HP_BUILT=1 HP_TIER=quick,long HP_FAIL_ON_SKIP=1 VITEST_MAX_WORKERS=2 HP_FIRST_PORT_SHARE=8 vitest run test/unit/ test/smoke/ ${SERIAL_PARTS.webGuide.join(' ')}`
+      `HP_BUILT=1 HP_TIER=quick,long HP_FAIL_ON_SKIP=1 vitest run test/unit/ test/smoke/ ${SERIAL_PARTS.webGuide.join(' ')}`
     ),
     dependsOn: (file) => isQuickTest(file) || SERIAL_PARTS.webGuide.some((test) => dependenciesOf(test)(file)),
     needs: LONG_NEEDS
@@ -205,6 +207,7 @@ const PLANS: Plan[] = [
     name: 'verdicts',
     minutes: 5,
     isOneCore: true,
+    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '16' },
     command: `HP_BUILT=1 HP_TIER=quick,ci HP_FAIL_ON_SKIP=1 HP_LONG=1 HP_SEED="$SEED" HP_SEEDS=200 vitest run ${VERDICTS.join(' ')}`,
     needs: [PYTHON]
   },
@@ -212,18 +215,18 @@ const PLANS: Plan[] = [
     name: 'properties',
     minutes: 4,
     isOneCore: true,
-    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '12' },
+    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '18' },
     command: `HP_BUILT=1 HP_TIER=quick,ci HP_SEED="$SEED" vitest run ${PROPERTIES.join(' ')}`,
     needs: [PYTHON]
   },
   simulator('core', 2, 'tsx scripts/sim/seeds.ts --seed "$SEED" --count 1400'),
   simulator('search', 1, 'tsx scripts/sim/search.ts --seed "$SEED" --games 1000'),
-  longTests('load', 16, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
-  longTests('libraries', 20, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
-  longTests('releases', 19, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
+  longTests('load', 15, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
+  longTests('libraries', 14, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
+  longTests('releases', 17, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
   longTests('containers', 14, SERIAL_PARTS.containers, { count: 1, firstPortShare: 3 }),
   ...dealOtherFiles(4).map((files, part) =>
-    longTests(`${part + 1}`, 26, files, { count: 2, firstPortShare: 4 + 3 * part })
+    longTests(`${part + 1}`, 26, files, { count: 2, firstPortShare: 4 + 2 * part })
   ),
   longTests('alone', 6, SERIAL_PARTS.alone, { count: 1, firstPortShare: 0 }),
   {

@@ -8,7 +8,14 @@ const named = (...names: string[]): string[] => names.map((name) => `test/long/$
 
 /** These are slow, and two of them at once would starve each other's networks. So each part runs one file at a time. */
 export const SERIAL_PARTS = {
-  load: named('engine/absence', 'adapters/change-nodejs', 'guides/procedures', 'releases/rolling-update-load'),
+  load: named(
+    'engine/absence',
+    'adapters/change-nodejs',
+    'contract/change-nodejs',
+    'guides/procedures',
+    'releases/rolling-update-load',
+    'releases/rolling-update-adapted'
+  ),
   libraries: named('releases/old-library-tests'),
   releases: named(
     'releases/all-releases',

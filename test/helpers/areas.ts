@@ -42,8 +42,9 @@ export const isNamedBy = (start: string, name: string): boolean =>
 const INSTALLS = 'installed-package step:newest-node step:oldest-node'
 const UPGRADES = 'all-releases releases.test rolling-update update-from- rollback'
 const CHECK = 'cli/check cli/replay cli/debug/ advice'
-const ADAPTED = `adapters adapted- old-adapters old-programs writing-reads differential oracle spinning-thread ${CHECK}
-  new-programs long-budget failed-deploy step:differential step:drawn-servers step:histories-web`
+const ADAPTER = `adapters adapted- old-adapters old-programs writing-reads differential oracle spinning-thread cli/debug/
+  advice new-programs long-budget failed-deploy step:differential step:drawn-servers step:histories-web`
+const ADAPTED = `${ADAPTER} ${CHECK}`
 const REPLICATED = `engine/ sim/ chaos crashes histories attempts never-back-in-time cut-off soak ${UPGRADES}
   step:histories step:chaos step:whole-nodes step:properties`
 const PARSED = 'fuzz/ step:fuzz port-fuzzer'
@@ -53,7 +54,8 @@ const SERVED = `users/ ${CLIENTS} ${PARSED} libraries/python-client hostile-user
   without-libraries hotpocket- step:histories step:whole-nodes`
 const DIAGNOSED = `operator/ health accidents peers twin-keys office-proxy netns/nat netns/partition netns/paths
   netns/resilience netns/cloud netns/readme netns/tutorial disk- file-system growing-state lost-journal quiet-network
-  state-damage portable program-faults programs old-libraries procedures state-disk-full integrations-guide step:topologies`
+  state-damage portable program-faults programs old-libraries procedures state-disk-full integrations-guide step:topologies
+  change-nodejs`
 const BACKED_UP = `operator/ service/ procedures damaged-data aged cli/root containers/ ${UPGRADES} step:histories`
 const EXECUTED = `contract sandbox native host prototype hotpocket- sdk/ libraries/ examples templates fork-bomb reads
   accidents stopped-execution clean-stop service/life containers/ ${ADAPTED}`
@@ -120,7 +122,7 @@ export const AREAS: Area[] = [
   ),
   area(
     'src/engine/compare/ src/cli/debug/',
-    'differences dry-run adapted-life old-adapters gallery',
+    'differences dry-run adapted-life old-adapters gallery change-nodejs',
     CHECK,
     /'(check|replay)'/
   ),
@@ -138,7 +140,14 @@ export const AREAS: Area[] = [
     SERVED,
     'governance/'
   ),
-  area('src/engine/state/', REPLICATED, BACKED_UP, PARSED, ADAPTED, 'sdk/ reads slow-link malicious-peer'),
+  area(
+    'src/engine/state/',
+    REPLICATED,
+    BACKED_UP,
+    PARSED,
+    ADAPTED,
+    'sdk/ reads slow-link malicious-peer change-nodejs'
+  ),
   area(
     'src/engine/ledger/ src/engine/replication/',
     REPLICATED,
@@ -157,14 +166,15 @@ export const AREAS: Area[] = [
     'erasure',
     /adapter/i
   ),
-  area('src/adapters/', ADAPTED, /adapter/i),
+  // A test of `check` or `replay` that runs an adapted program says so.
+  area('src/adapters/', ADAPTER, /adapter/i),
   area('src/governance/', GOVERNED, PARSED, 'accidents old-programs', 'netns/', MEMBERSHIP),
   area(
     'src/users/webhooks/ src/users/integrations/',
     'users/webhooks users/integrations tokens integrations-guide clean-stop rollback all-releases releases.test step:verdicts step:histories',
     /webhook|'integration'/i
   ),
-  area('src/users/http/ src/users/reads/', SERVED, ADAPTED),
+  area('src/users/http/ src/users/reads/', SERVED, ADAPTED, 'change-nodejs'),
   area('src/users/', SERVED),
   area('src/operator/query/', 'operator/query dry-run step:verdicts', /'query'/),
   area('src/operator/backup/', BACKED_UP, PARSED, 'histories', BACKUPS),

@@ -5,7 +5,8 @@ const PROJECTS = ['long', 'alone', 'process', 'sources', 'libraries', 'isolated'
 
 /** A fresh clone has no durations on record, and vitest's guess by file size would start these files late. */
 const SLOW = [
-  /long\/\w+\/(old-library-tests|containers|all-releases|absence|rolling-update-load|procedures|change-nodejs|whole-restore)/,
+  /long\/\w+\/(old-library-tests|containers|all-releases|absence|rolling-update|procedures|change-nodejs|whole-restore)/,
+  /long\/\w+\/(accidents|histories|life|gallery|month-end|nat|slowest-link|sqlite-builds|stays-closed|templates|webhooks)\.test/,
   /process\/(releases|rolling-update|histories)\.test/,
   /test\/(sim|fuzz|smoke|libraries)\//,
   /integration\/engine\/(ledger\/crash|state\/crash\/kill)\.test/,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { isSearch, Runner, type Step } from '../../scripts/release/runner.js'
+import { inRunningOrder, isSearch, Runner, type Step } from '../../scripts/release/runner.js'
 import { KNOWN_SEEDS, seedOfRelease } from '../../scripts/release/seeds.js'
 import { STEPS } from '../../scripts/release/steps.js'
 import { needs } from '../helpers/needs.js'
@@ -256,6 +256,13 @@ describe('the list', () => {
     expect(run.length).toBeGreaterThan(100)
   })
 
+  it('starts the longest of the paired steps first, and ends with CI', () => {
+    const order = inRunningOrder(STEPS)
+    const minutes = order.slice(0, -2).map((each) => each.minutes)
+    expect(minutes).toEqual(minutes.toSorted((a, b) => b - a))
+    expect(order.slice(-2).map(({ name }) => name)).toEqual(['long-alone', 'ci'])
+  })
+
   it('replays each known seed alone', () => {
     for (const [name, { seeds }] of Object.entries(KNOWN_SEEDS)) {
       const { command = '' } = STEPS.find((each) => each.name === `${name}-known`) ?? {}
@@ -271,13 +278,11 @@ describe('the list', () => {
     expect(jobs.match(/[\w-]+/g)).toEqual(steps.map(({ name }) => name))
   })
 
-  it('gives each worker of the long tier its own ports', () => {
-    const shares = STEPS.filter(({ name, isOneCore }) => isOneCore && name.startsWith('long-')).flatMap(
-      ({ env = {} }) => {
-        const { VITEST_MAX_WORKERS: count, HP_FIRST_PORT_SHARE: first } = env
-        return Array.from({ length: Number(count) }, (_, worker) => (Number(first) + worker + 1) % PORT_SHARES)
-      }
-    )
+  it('gives each worker of the paired steps its own ports', () => {
+    const shares = STEPS.filter(({ isOneCore, env }) => isOneCore && env !== undefined).flatMap(({ env = {} }) => {
+      const { VITEST_MAX_WORKERS: count, HP_FIRST_PORT_SHARE: first } = env
+      return Array.from({ length: Number(count) }, (_, worker) => (Number(first) + worker + 1) % PORT_SHARES)
+    })
     expect(shares).toEqual([...new Set(shares)])
   })
 

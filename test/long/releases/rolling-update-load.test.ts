@@ -1,125 +1,18 @@
-/** Four validators of the last release are updated one by one, while users move money in a database of several megabytes. */
-import { randomBytes, randomInt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
-import { expect, it } from 'vitest'
-import { WIRE, wireOf } from '../../../src/base/model/wire.js'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { GalleryNetwork } from '../../gallery/network.js'
-import { Books } from '../../helpers/bank.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { makeTempDir, onCleanup } from '../../helpers/cluster.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
-import { startDevnet } from '../../helpers/release.js'
-import { type Tree, writeTree } from '../../helpers/trees.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { it } from 'vitest'
+import { BANK, updateUnderLoad } from '../../helpers/update-under-load.js'
 
-const NODES = 4
-const USERS = 16
-const ACCOUNTS = 30_000
-/** So many transfers are answered while a node is away, and again after its return. */
-const TRANSFERS = 100
-const WAIT = { timeoutMs: 180_000 }
-const BANK = readFileSync(new URL('../../fixtures/bank/db.py', import.meta.url), 'utf8')
-
-/** Serves the bank's handler over HTTP. Each transfer also stores the time and random bytes. */
-const SERVER = `import json, os, sqlite3, time, types
-from http.server import BaseHTTPRequestHandler, HTTPServer
-Refusal = Exception
-${BANK.replace(/^from hp_contract .*|^serve\(.*/gm, '')}
-db = sqlite3.connect("bank.db")
-db.executescript("pragma journal_mode = wal; create table if not exists account(id integer primary key, balance, note); create table if not exists log(at, id)")
-class Bank(BaseHTTPRequestHandler):
-    def do_POST(self):
-        text = self.rfile.read(int(self.headers["content-length"])).decode()
-        with db:
-            answer = handle(types.SimpleNamespace(text=text), types.SimpleNamespace(db=db))
-            db.execute("insert into log values (?, ?)", (time.time(), os.urandom(8)))
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(json.dumps(answer).encode())
-HTTPServer(("127.0.0.1", 8000), Bank).serve_forever()
-`
-
-const PROGRAMS: { name: string; path: string; filesOf(release: string): Tree }[] = [
-  {
-    name: 'ledger.db',
-    path: '/v1/request',
-    filesOf: (release) => ({
-      'contract.json': JSON.stringify({
-        binary: '/usr/bin/env',
-        binargs: ['python3', '-B', 'bin/contract.py'],
-        resident: true,
-        frames: true,
-        onetimeusers: true
-      }),
-      'bin/contract.py': BANK,
-      'bin/hp_contract.py': readFileSync(join(release, 'dist/sdk/hp_contract.py'), 'utf8')
-    })
-  },
-  {
-    name: 'an adapted server',
-    path: '/bank',
-    filesOf: () => ({
-      'contract.json': JSON.stringify({ adapter: 'http', binary: 'python3', binargs: ['bin/app.py'] }),
-      'bin/app.py': SERVER
-    })
-  }
-]
-
-/** Repeats a request at any nodes under one key, and under a new one if it is known to have had no effect. */
-async function request(network: GalleryNetwork, path: string, body: string): Promise<unknown> {
-  const drawKey = () => `${Math.floor(Date.now() / 1000)}-${randomBytes(16).toString('hex')}`
-  for (let key = drawKey(); ; await delay(200)) {
-    const sent = { method: 'POST', body, headers: { 'idempotency-key': key } }
-    const answer = await fetch(network.originOf(randomInt(NODES)) + path, sent)
-      .then(async (response) => ({ isDone: response.ok, text: await response.text() }))
-      .catch(() => null)
-    if (answer?.isDone) return JSON.parse(answer.text)
-    if (answer !== null && JSON.parse(answer.text).effect === 'none') key = drawKey()
-  }
-}
-
-it.for(PROGRAMS)('keeps every transfer of $name', { timeout: 900_000 }, async ({ path, filesOf }) => {
-  const base = await makeTempDir()
-  const [dir, release] = [join(base, 'network'), join(base, 'release')]
-  const old = buildRelease(PREVIOUS_RELEASE.commit, release)
-  const project = writeTree(join(base, 'project'), filesOf(release))
-  const founded = await startDevnet(['--dir', dir, '--contract', project], onCleanup, old)
-  await founded.stop()
-  const nodeDirs = Array.from({ length: NODES }, (_, index) => join(dir, `node${index + 1}`))
-  const basePort = Number(new URL(founded.userUrls[0] ?? '').port)
-  const nodes = await GalleryNetwork.run({ nodeDirs, basePort, main: old }, async (network) => {
-    const books = new Books(ACCOUNTS)
-    const teller = { request: (body: string) => request(network, path, body), read: () => Promise.reject() }
-    await books.open(teller)
-    let isOver = false
-    const users = Array.from({ length: USERS }, async () => {
-      while (!isOver) await books.pay(teller)
-    })
-    const awaitTransfers = (goal = books.transfers + TRANSFERS) =>
-      Promise.race([...users, waitUntil('transfers', () => books.transfers >= goal, WAIT)])
-    const wireAt = async (node: string) => wireOf((await adminRequest(node, '/v1/config')).agreed)
-    try {
-      for (const [index, node] of network.nodes.entries()) {
-        await awaitTransfers()
-        expect(await wireAt(node.dir)).toBe(PREVIOUS_RELEASE.wire)
-        await node.stop()
-        await awaitTransfers()
-        node.main = MAIN
-        await network.startNode(index)
-      }
-      await waitUntil('the new wire version', async () => (await wireAt(nodeDirs[0] ?? '')) === WIRE.newest, WAIT)
-      await awaitTransfers()
-    } finally {
-      isOver = true
-    }
-    await Promise.all(users)
-    await books.audit(teller)
-    expect(await network.hasOneState()).toBe(true)
-    return network.nodes
-  })
-  await checkOneChain(nodes, { isStateSettled: false })
-})
+it('an update under load keeps every transfer of ledger.db', { timeout: 900_000 }, () =>
+  updateUnderLoad('/v1/request', (release) => ({
+    'contract.json': JSON.stringify({
+      binary: '/usr/bin/env',
+      binargs: ['python3', '-B', 'bin/contract.py'],
+      resident: true,
+      frames: true,
+      onetimeusers: true
+    }),
+    'bin/contract.py': BANK,
+    'bin/hp_contract.py': readFileSync(join(release, 'dist/sdk/hp_contract.py'), 'utf8')
+  }))
+)

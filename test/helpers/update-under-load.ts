@@ -1,0 +1,84 @@
+/** Four validators of the last release are updated one by one, while users move money in a database of several megabytes. */
+import { randomBytes, randomInt } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { expect } from 'vitest'
+import { WIRE, wireOf } from '../../src/base/model/wire.js'
+import { adminRequest } from '../../src/operator/admin-api/index.js'
+import { GalleryNetwork } from '../gallery/network.js'
+import { Books } from './bank.js'
+import { checkOneChain } from './chain.js'
+import { makeTempDir, onCleanup } from './cluster.js'
+import { MAIN } from './node-process.js'
+import { buildRelease, PREVIOUS_RELEASE } from './old-release.js'
+import { startDevnet } from './release.js'
+import { type Tree, writeTree } from './trees.js'
+import { waitUntil } from './wait.js'
+
+const NODES = 4
+const USERS = 16
+const ACCOUNTS = 30_000
+/** So many transfers are answered while a node is away, and again after its return. */
+const TRANSFERS = 100
+const WAIT = { timeoutMs: 180_000 }
+export const BANK = readFileSync(new URL('../fixtures/bank/db.py', import.meta.url), 'utf8')
+
+/** Repeats a request at any nodes under one key, and under a new one if it is known to have had no effect. */
+async function request(network: GalleryNetwork, path: string, body: string): Promise<unknown> {
+  const drawKey = () => `${Math.floor(Date.now() / 1000)}-${randomBytes(16).toString('hex')}`
+  for (let key = drawKey(); ; await delay(200)) {
+    const sent = { method: 'POST', body, headers: { 'idempotency-key': key } }
+    const answer = await fetch(network.originOf(randomInt(NODES)) + path, sent)
+      .then(async (response) => ({ isDone: response.ok, text: await response.text() }))
+      .catch(() => null)
+    if (answer?.isDone) return JSON.parse(answer.text)
+    if (answer !== null && JSON.parse(answer.text).effect === 'none') key = drawKey()
+  }
+}
+
+/**
+ * @param path takes the bank's requests
+ * @param filesOf returns the project, given the folder of the last release
+ */
+export async function updateUnderLoad(path: string, filesOf: (release: string) => Tree): Promise<void> {
+  const base = await makeTempDir()
+  const [dir, release] = [join(base, 'network'), join(base, 'release')]
+  const old = buildRelease(PREVIOUS_RELEASE.commit, release)
+  const project = writeTree(join(base, 'project'), filesOf(release))
+  const founded = await startDevnet(['--dir', dir, '--contract', project], onCleanup, old)
+  await founded.stop()
+  const nodeDirs = Array.from({ length: NODES }, (_, index) => join(dir, `node${index + 1}`))
+  const basePort = Number(new URL(founded.userUrls[0] ?? '').port)
+  const nodes = await GalleryNetwork.run({ nodeDirs, basePort, main: old }, async (network) => {
+    const books = new Books(ACCOUNTS)
+    const teller = { request: (body: string) => request(network, path, body), read: () => Promise.reject() }
+    await books.open(teller)
+    let isOver = false
+    const users = Array.from({ length: USERS }, async () => {
+      while (!isOver) await books.pay(teller)
+    })
+    const awaitTransfers = (goal = books.transfers + TRANSFERS) =>
+      Promise.race([...users, waitUntil('transfers', () => books.transfers >= goal, WAIT)])
+    const wireAt = async (node: string) => wireOf((await adminRequest(node, '/v1/config')).agreed)
+    try {
+      for (const [index, node] of network.nodes.entries()) {
+        await awaitTransfers()
+        expect(await wireAt(node.dir)).toBe(PREVIOUS_RELEASE.wire)
+        await node.stop()
+        await awaitTransfers()
+        node.main = MAIN
+        await network.startNode(index)
+      }
+      await waitUntil('the new wire version', async () => (await wireAt(nodeDirs[0] ?? '')) === WIRE.newest, WAIT)
+      await awaitTransfers()
+    } finally {
+      isOver = true
+    }
+    await Promise.all(users)
+    await books.audit(teller)
+    expect(await network.hasOneState()).toBe(true)
+    return network.nodes
+  })
+  await checkOneChain(nodes, { isStateSettled: false })
+}
