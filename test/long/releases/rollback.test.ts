@@ -249,22 +249,21 @@ it('a network that this build has founded and used rolls back to 0.9, and upgrad
   await today('restore', whole, observer.dir, '--quick')
   await today('backup', observer.dir, partial)
 
-  await startBoth(V0_9)
+  // Its rotation would delete the only backup with the old ledgers.
+  await expect(start(observer, V0_9)).rejects.toThrow('has storage format 7')
+  await start(validator, V0_9)
   await call(200, '500,200')
   await office.upload('rolled-back')
   await office.expectAll(by0_9)
-  const verify = async (dir: string) => JSON.parse(await by0_9('ledger', 'verify', dir, '--json'))
-  const halfFilled = await verify(observer.dir)
-  expect(halfFilled.ok).toBe(true)
-  expect(halfFilled.firstSeq).toBeGreaterThan(RECENT_LEDGERS)
 
-  // The backfill resumes, and 0.9 reads the ledgers that it has prepended.
+  // After the backfill, 0.9 reads the ledgers that it has prepended.
   await startBoth(MAIN)
   await observer.waitFor('its history', ({ outputsAwaited }) => outputsAwaited === 0, 300_000)
   expect(await today('integration', 'ls', validator.dir)).toContain('gives a call up')
   await office.upload('upgraded')
   await startBoth(V0_9)
   await office.expectAll(by0_9)
+  const verify = async (dir: string) => JSON.parse(await by0_9('ledger', 'verify', dir, '--json'))
   expect(await verify(observer.dir)).toMatchObject({ ok: true, firstSeq: 1, outputsMissing: 0 })
   expect(await by0_9('requests', observer.dir, '--search', 'with-env')).toContain('filed as')
   expect(receiver.got).toHaveLength(2)
@@ -273,7 +272,8 @@ it('a network that this build has founded and used rolls back to 0.9, and upgrad
 
   for (const backup of [whole, partial]) await by0_9('restore', backup, `${backup}.restored`)
   expect(await verify(`${whole}.restored`)).toMatchObject({ ok: true, firstSeq: 1 })
-  expect(await verify(`${partial}.restored`)).toMatchObject({ ok: true, firstSeq: halfFilled.firstSeq })
+  const { ok, firstSeq } = await verify(`${partial}.restored`)
+  expect([ok, firstSeq > RECENT_LEDGERS]).toEqual([true, true])
 }, 1_200_000)
 
 it('an observer rolls back to 0.8, and upgrades again, with its data, integrations and backups', async () => {
