@@ -84,9 +84,12 @@ export class SharedMachine {
     let mounts = `mount --bind "$0/lib" /var/lib; mount -t tmpfs none /run; [ ! -d ${UNITS} ] || mount --bind "$0/units" ${UNITS}`
     const user = uid === 0 ? [] : ['setpriv', `--reuid=${uid}`, `--regid=${uid}`, '--clear-groups']
     if (limit === 'no CAP_SETUID') user.push('setpriv', '--bounding-set=-setuid')
-    const node = limit === 'closed Node.js' ? '/run/closed/node' : process.execPath
-    if (node !== process.execPath)
-      mounts += `; mkdir -m 700 /run/closed; touch ${node}; mount --bind ${shellWord(process.execPath)} ${node}`
+    const node = limit === 'closed Node.js' ? '/run/closed/bin/node' : process.execPath
+    if (node !== process.execPath) {
+      mounts += `; mkdir -m 700 /run/closed /run/closed/bin; touch ${node}; mount --bind ${shellWord(process.execPath)} ${node}`
+      // Some builds of Node.js, such as conda-forge's, load their libraries from beside the program.
+      mounts += `; ln -s ${shellWord(join(process.execPath, '../../lib'))} /run/closed/lib`
+    }
     const sudo = isSudo && { SUDO_UID: `${OPERATOR}`, SUDO_GID: `${OPERATOR}`, SUDO_COMMAND: 'hp-p2p' }
     const env = {
       PATH: `${this.at('bin')}:${process.env.PATH}`,

@@ -1,6 +1,6 @@
 /** Small file operations that many parts need. durable-file.ts has the writes that survive a power cut. */
 import type { Stats } from 'node:fs'
-import { type FileHandle, mkdir, readdir, rm, stat } from 'node:fs/promises'
+import { type FileHandle, lchown, lstat, mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { errorCodeOf } from './thrown.js'
 import { makeUniqueDir } from './unique-dir.js'
@@ -103,4 +103,11 @@ export async function* readPieces(file: FileHandle, size: number, pieceBytes: nu
     position += piece.length
     yield piece
   }
+}
+
+/** Newer versions of Node.js give root's copy to the owner of its source, who could then change it in root's folder. */
+export async function takeOverCopy(path: string): Promise<void> {
+  if (process.geteuid?.() !== 0) return
+  const [copy, folder] = [await lstat(path), await stat(dirname(path))]
+  if (folder.uid === 0 && copy.uid !== 0) await lchown(path, 0, folder.gid)
 }

@@ -4,6 +4,7 @@
  */
 import { cp, readdir, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
+import { takeOverCopy } from '../../base/util/files.js'
 import { checkLinkTarget } from '../../engine/state/tree/tree.js'
 import { findOmission } from '../../governance/programs/left-out.js'
 import { CliError } from '../errors.js'
@@ -48,4 +49,5 @@ async function checkLink(place: string, depth: number): Promise<void> {
 export async function writeInitialState({ folder, taken }: InitialState, dir: string): Promise<void> {
   const filter = (place: string) => taken.has(`state${place.slice(folder.length)}`)
   await cp(folder, join(dir, 'state'), { recursive: true, verbatimSymlinks: true, filter })
+  for (const path of taken) await takeOverCopy(join(dir, path))
 }

@@ -9,7 +9,7 @@ import { copyFile, lstat, open, readdir } from 'node:fs/promises'
 import { dirname, join, posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { createHasher } from '../../base/crypto/index.js'
-import { ifThere, readRange, withOpen } from '../../base/util/files.js'
+import { ifThere, readRange, takeOverCopy, withOpen } from '../../base/util/files.js'
 import { readAtSync } from '../../engine/state/disk/file-io.js'
 import { OPEN_READ } from '../../engine/state/disk/files.js'
 import { Pacer } from '../../engine/state/disk/pacer.js'
@@ -122,6 +122,7 @@ export async function copyFiles(
 ): Promise<void> {
   await forEachFile(await writeOutline(files, root), async ({ path, executable }) => {
     await copyFile(sourceOf(path), join(root, path), constants.COPYFILE_FICLONE)
+    await takeOverCopy(join(root, path))
     fs.chmodSync(join(root, path), executable ? 0o755 : 0o644)
   })
 }

@@ -191,8 +191,12 @@ describe('root', NEEDS_USERS, () => {
     async (limit) => {
       const [project, dir] = [machine.makeProject('stranger/app', STRANGER), machine.at('stranger/made')]
       fs.rmSync(dir, { recursive: true, force: true })
+      fs.mkdirSync(`${project}/state/notes`, { recursive: true })
+      fs.writeFileSync(`${project}/state/notes/first`, 'seed data')
+      giveTo(STRANGER, project)
       const { code, err } = await machine.run(['new', dir, '--binary', project], { limit })
       expect([code, ownersOf(dir)], err).toEqual([0, [0]])
+      expect(fs.readFileSync(`${dir}/state/notes/first`, 'utf8')).toBe('seed data')
       expect(err).toContain(`works as root on files of user ${STRANGER}`)
       machine.takeStarts()
       await machine.run(['new', `${dir}2`, '--binary', project], { limit, isSudo: true })
