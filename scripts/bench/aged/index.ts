@@ -16,7 +16,7 @@ const USAGE = `usage: npm run bench aged -- [options]
   --bytes N       the size of an attachment (default: 3000)
   --first N       the number of the oldest ledger (default: 1)
   --rows LIST     the rows to run, in this order (default: ${NAMES.join(',')})
-  --seconds N     how long the row "request" lasts (default: 600)
+  --seconds N     how long "request" lasts (default: 600), and each load of "invited-busy" (default: 15)
   --before DIR    another built copy, which runs each row on the first size too
   --cache DIR     keeps the generated nodes (default: ~/.cache/hp-p2p-bench)`
 
@@ -27,7 +27,7 @@ const { values } = parseOptions(USAGE, {
     bytes: { type: 'string', default: '3000' },
     first: { type: 'string', default: '1' },
     rows: { type: 'string', default: NAMES.join() },
-    seconds: { type: 'string', default: '600' },
+    seconds: { type: 'string' },
     before: { type: 'string' },
     cache: { type: 'string', default: join(homedir(), '.cache/hp-p2p-bench') }
   }
@@ -48,7 +48,7 @@ const readRow = (name: string): RowName =>
 
 const rows = values.rows.split(',').map(readRow)
 const sizes = values.sizes.split(',').map(readSize)
-const seconds = readCount(values.seconds, 'seconds')
+const seconds = values.seconds === undefined ? undefined : readCount(values.seconds, 'seconds')
 const columns = sizes.map((size) => ({ build: 'this', main: MAIN, size }))
 if (values.before !== undefined) {
   const main = resolve(values.before, 'dist/cli/bin.cjs')

@@ -33,19 +33,28 @@ function countMb(name: 'rchar' | 'wchar'): number {
   return (all - readField(`self/task/${process.pid}/io`, name)) / 1e6
 }
 
+/** The returned function tells the CPU seconds since this call. */
+export function startChildrenClock(): () => number {
+  const before = process.cpuUsage()
+  const readCpuMs = startCpuClock([process.pid])
+  return () => {
+    const { user, system } = process.cpuUsage(before)
+    return Math.max(0, readCpuMs() / 1000 - (user + system) / 1e6)
+  }
+}
+
 export async function measure<T>(work: () => Promise<T>): Promise<{ cost: Cost; result: T }> {
   let peakKib = 0
   const sample = (): void => {
     peakKib = Math.max(peakKib, ...listChildren().map((pid) => readField(`${pid}/status`, 'RssAnon')))
   }
-  const before = { read: countMb('rchar'), written: countMb('wchar'), ms: performance.now(), own: process.cpuUsage() }
-  const readCpuMs = startCpuClock([process.pid])
+  const before = { read: countMb('rchar'), written: countMb('wchar'), ms: performance.now() }
+  const readCpuS = startChildrenClock()
   const timer = setInterval(sample, SAMPLE_MS)
   const result = await work().finally(() => clearInterval(timer))
   sample()
-  const { user, system } = process.cpuUsage(before.own)
   const cost = {
-    cpuS: Math.max(0, readCpuMs() / 1000 - (user + system) / 1e6),
+    cpuS: readCpuS(),
     wallS: (performance.now() - before.ms) / 1000,
     memoryMb: (peakKib * 1024) / 1e6,
     readMb: Math.max(0, countMb('rchar') - before.read),

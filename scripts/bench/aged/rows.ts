@@ -7,25 +7,26 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Signer, verifySignature } from '../../../dist/base/crypto/index.js'
 import { HotPocketClient } from '../../../dist/client/node.js'
-import type { NodeStatus } from '../../../dist/operator/admin-api/index.js'
 import { HOST } from '../../../test/helpers/ports.js'
 import { waitUntil } from '../../../test/helpers/wait.js'
 import { latencyOf } from '../measures.js'
 import { bytesIn, usageOf } from '../processes.js'
 import { RARE } from './history.js'
+import { INVITED_ROWS } from './invited.js'
 import { type Cost, measure } from './meter.js'
 import { PATIENCE_MS, type Scene, whenSynced } from './scene.js'
 
 const BACKUP = 'backup.hpb'
 const UPLOADS = { count: 200, bytes: 300_000, users: 10, readers: 8 }
-const LOAD = { inFlight: 50, seconds: 15 }
 const SIGNATURES_TIMED = 5000
 
-interface Row {
+export interface Row {
   /** Is not measured. By default it starts the node. */
   prepare?(scene: Scene): Promise<unknown>
-  /** May return a note for the table. @param seconds how long the row `request` lasts */
-  run(scene: Scene, seconds: number): Promise<string | undefined>
+  /** May return a note for the table. @param seconds how long a row with a duration lasts */
+  run(scene: Scene, seconds?: number): Promise<string | undefined>
+  /** Undoes the row, and is not measured. */
+  finish?(scene: Scene): Promise<void>
   /** The number of signatures that the row cannot avoid verifying. */
   signatures?(scene: Scene): number
   /** Is removed afterwards. */
@@ -75,43 +76,6 @@ async function joinFully(scene: Scene): Promise<string> {
     return `the new node takes ${usageOf(joined.pid).cpuS.toFixed(1)} s`
   } finally {
     await joined.stop()
-  }
-}
-
-async function measureThroughput(scene: Scene, seconds: number): Promise<string> {
-  const startMs = performance.now()
-  let count = 0
-  const send = async (): Promise<void> => {
-    for (; performance.now() < startMs + 1000 * seconds; count++) await scene.request()
-  }
-  await Promise.all(Array.from({ length: LOAD.inFlight }, send))
-  return `${((1000 * count) / (performance.now() - startMs)).toFixed(0)} requests/s`
-}
-
-/** Invites a second validator, waits for its vote and its history, and removes it again. */
-async function addValidator(scene: Scene, loadSeconds = 0): Promise<string> {
-  await scene.remove('invited')
-  const startMs = performance.now()
-  await scene.joinInvited('invited')
-  const node = await scene.launch('invited')
-  const until = (what: string, holds: (status: NodeStatus) => boolean) =>
-    waitUntil(what, async () => holds(await whenSynced(node)), { timeoutMs: PATIENCE_MS, everyMs: 500 })
-  const cost = () =>
-    `${((performance.now() - startMs) / 1000).toFixed(1)} s (its CPU: ${usageOf(node.pid).cpuS.toFixed(1)} s)`
-  try {
-    await until('the admission', ({ role }) => role === 'validator')
-    // With two validators, an answer needs the votes of both.
-    await scene.request()
-    const notes = [`votes after ${cost()}`]
-    if (loadSeconds > 0) notes.push(`then ${await measureThroughput(scene, loadSeconds)}`)
-    await until('the history', ({ outputsAwaited }) => outputsAwaited === 0)
-    notes.push(`has its history after ${cost()}`)
-    if (loadSeconds > 0) notes.push(`then ${await measureThroughput(scene, loadSeconds)}`)
-    if (scene.facts.first === 1) await scene.hp('ledger', 'show', 'invited', '1')
-    await scene.hp('unl', 'remove', 'node', 'invited', (await whenSynced(node)).publicKey, '--force', '--wait')
-    return notes.join(', ')
-  } finally {
-    await node.stop()
   }
 }
 
@@ -213,14 +177,9 @@ export const ROWS = {
   backup: { run: backUp },
   verify,
   join: { prepare: (scene) => scene.leaveGeneratedState(), run: joinFully, signatures: votes, leaves: 'joined' },
-  invited: { prepare: (scene) => scene.leaveGeneratedState(), run: (scene) => addValidator(scene), leaves: 'invited' },
-  'invited-busy': {
-    prepare: (scene) => scene.leaveGeneratedState(),
-    run: (scene, seconds) => addValidator(scene, Math.min(seconds, LOAD.seconds)),
-    leaves: 'invited'
-  },
+  ...INVITED_ROWS,
   'dry-run': { run: (scene) => besideRequests(scene, deploy(scene, '--dry-run')) },
-  request: { run: (scene, seconds) => besideRequests(scene, delay(1000 * seconds)) },
+  request: { run: (scene, seconds = 600) => besideRequests(scene, delay(1000 * seconds)) },
   deploy: { run: async (scene) => void (await deploy(scene, '--wait')) },
   'start-killed': {
     prepare: (scene) => scene.start().then(() => scene.stop('kill')),
@@ -246,12 +205,14 @@ export async function tryRow(scene: Scene, name: RowName): Promise<void> {
   const row: Row = ROWS[name]
   await (row.prepare?.(scene) ?? scene.start())
   await row.run(scene, 0)
+  await row.finish?.(scene)
 }
 
-export async function measureRow(scene: Scene, name: RowName, seconds: number): Promise<Outcome> {
+export async function measureRow(scene: Scene, name: RowName, seconds?: number): Promise<Outcome> {
   const row: Row = ROWS[name]
   await (row.prepare?.(scene) ?? scene.start())
   const { cost, result } = await measure(() => row.run(scene, seconds))
+  await row.finish?.(scene)
   if (row.leaves !== undefined) await scene.remove(row.leaves)
   const notes = result === undefined ? [] : [result]
   if (row.signatures) notes.push(`its signatures take ${(row.signatures(scene) * timeSignature()).toFixed(1)} s`)

@@ -16,7 +16,9 @@ const REQUEST_TIMEOUT_MS = 280_000
 export class Scene {
   readonly facts: Facts
   #node: NodeProcess | null = null
+  #second: NodeProcess | null = null
   #client: HotPocketClient | null = null
+  #hasLeftGeneratedState = false
 
   /** @param main the build's `bin.cjs` */
   constructor(
@@ -29,6 +31,11 @@ export class Scene {
   get node(): NodeProcess {
     if (this.#node === null) throw new Error('the node does not run')
     return this.#node
+  }
+
+  get second(): NodeProcess {
+    if (this.#second === null) throw new Error('no second node runs')
+    return this.#second
   }
 
   get client(): HotPocketClient {
@@ -74,23 +81,35 @@ export class Scene {
     await this.request()
   }
 
+  /** Starts a node that ends with the aged one at the latest. */
+  async startSecond(name: string): Promise<void> {
+    this.#second = await this.launch(name)
+  }
+
   /** Until a restart, the node still serves the state that all generated ledgers name, and a new one would replay them. */
   async leaveGeneratedState(): Promise<void> {
     await this.start()
+    if (this.#hasLeftGeneratedState) return
     await this.request()
     await this.stop()
     await this.start()
+    this.#hasLeftGeneratedState = true
+  }
+
+  async invite(): Promise<string> {
+    return (await this.hp('invite', 'node', '--address', `${HOST}:${this.node.ports.peerport}`)).trim()
   }
 
   /** Makes the folder of a new validator. */
   async joinInvited(name: string, ...flags: string[]): Promise<void> {
-    const invitation = await this.hp('invite', 'node', '--address', `${HOST}:${this.node.ports.peerport}`)
-    await this.hp('join', name, invitation.trim(), '--no-start', ...flags)
+    await this.hp('join', name, await this.invite(), '--no-start', ...flags)
   }
 
   async stop(how: 'stop' | 'kill' = 'stop'): Promise<void> {
     await this.#client?.close()
+    await this.#second?.stop()
     await this.#node?.[how]()
+    this.#second = null
     this.#client = null
     this.#node = null
   }
