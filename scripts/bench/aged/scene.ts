@@ -75,6 +75,8 @@ export class Scene {
   /** Starts the aged node unless it runs, and waits for its first answer. */
   async start(): Promise<void> {
     if (this.#node !== null) return
+    // The limit of ten requests a second would be all that a load measures.
+    configure(join(this.dir, 'node'), { pubmaxcpm: 0 })
     this.#node = await this.launch('node')
     await whenSynced(this.#node)
     this.#client = await HotPocketClient.connect(this.#node.userUrl)
