@@ -120,6 +120,15 @@ describe('a read at an untrusted node', () => {
     expect(client.seenSeq).toBe(0)
   })
 
+  it('needs three signers of five validators', async () => {
+    const { client, node } = await visit({}, {}, new Site(new PaperNetwork(configOf(SIGNERS.slice(0, 5)))))
+    expect(await client.read('price')).toBe('price at 1')
+    node.conduct.confirm = editing(({ proof: { signatures } }) =>
+      signatures.splice(signatures.findIndex(Boolean), 1, '')
+    )
+    expect(await codeOf(client.read('price'))).toBe('unproven')
+  })
+
   it('refuses the answer to an earlier, equal question', async () => {
     let first: Buffer | undefined
     const confirm: Cheat = async (call, body, ask) => {
