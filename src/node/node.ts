@@ -237,7 +237,8 @@ async function assemble(
     guests
   })
   const findCutOff = cutOff.find
-  const events = await Events.open({ ...baseFor('events'), findCutOff })
+  const isBackfilling = (): boolean => backfill.awaited > 0
+  const events = await Events.open({ ...baseFor('events'), findCutOff, isBackfilling })
   const signed = createSignedRequests({ ...baseFor('requests'), driver, backlog, wire, jobClock })
   const { requests, results, onInputs } = signed
   const answers = new Answers(

@@ -60,6 +60,7 @@ export class EventRanges {
     const first = cursor === null ? end + 1 : cursor.seq + Number(cursor.count === null)
     const { lines, last, loss } = await this.#collect(question, first, end, asker)
     if (loss !== undefined && lines.length === 0) {
+      if (loss === 'awaited') return null
       const lostTo = Math.min(gapEnd > last ? gapEnd : end, loss === 'pruned' ? log.first - 1 : last + 1)
       // Not every validator knows the time of a lost ledger.
       return gapOf(loss, String(Math.min(lostTo, end)))

@@ -23,6 +23,8 @@ const FETCH_TRIES = 10
 const FETCH_RETRY_MS = 1000
 /** Outputs that no peer has count as missing for this long. Meanwhile, those of other ledgers get only one try. */
 const MISSING_MS = 60_000
+/** Outputs that the backfill still expects are looked for again after this time. */
+const AWAITED_MS = 5000
 
 /** A subscriber that waits for a load. `masks` are its patterns as Bloom filter bits; see summaries.ts. */
 export interface Reader {
@@ -41,8 +43,8 @@ export class EventLog {
     of: ({ heldBytes }) => heldBytes
   })
   readonly #early = new Map<number, LedgerEvents>()
-  /** The time until which a ledger counts as missing. */
-  readonly #missing = new BoundedMap<number, number>(CACHED_LEDGERS)
+  /** The ledgers whose outputs no peer has supplied. */
+  readonly #absent = new BoundedMap<number, { state: 'missing' | 'awaited'; untilMs: number }>(CACHED_LEDGERS)
   /** After a restart, all subscribers come back with cursors of the same few ledgers. */
   readonly #times = new BoundedMap<number, number>(CACHED_LEDGERS)
   readonly #store: JobLine
@@ -101,13 +103,14 @@ export class EventLog {
   }
 
   /** Returns undefined if the ledger needs a `load`. */
-  find(seq: number): LedgerEvents | 'pruned' | 'missing' | undefined {
+  find(seq: number): LedgerEvents | 'pruned' | 'missing' | 'awaited' | undefined {
     // The head's result may be certain before a ledger has agreed on it, and then the store cannot give it.
     if (this.#head.seq === seq && this.#head instanceof LedgerEvents) return this.#head
     const cached = this.#cache.get(seq)
     if (cached !== undefined) return cached
     if (seq < this.first) return 'pruned'
-    return (this.#missing.get(seq) ?? 0) > performance.now() ? 'missing' : undefined
+    const { state, untilMs = 0 } = this.#absent.get(seq) ?? {}
+    return untilMs > performance.now() ? state : undefined
   }
 
   /** Reads a ledger for `find`, and some that the reader will need next. */
@@ -185,9 +188,11 @@ export class EventLog {
       if (this.summaries.rulesOut(seq, masks) || this.find(seq) !== undefined) return
       const found = (await this.#archive.fetch(seq)) ? await this.#archive.read(seq) : null
       if (found !== null) return this.#remember(new LedgerEvents(seq, found.timeMs, found.list))
+      if (this.#archive.awaitsOutputs())
+        return void this.#absent.set(seq, { state: 'awaited', untilMs: performance.now() + AWAITED_MS })
       if (tries === FETCH_TRIES || performance.now() < this.#noRetriesUntilMs) {
         this.#noRetriesUntilMs = performance.now() + MISSING_MS
-        return void this.#missing.set(seq, this.#noRetriesUntilMs)
+        return void this.#absent.set(seq, { state: 'missing', untilMs: this.#noRetriesUntilMs })
       }
       await sleep(FETCH_RETRY_MS)
     }

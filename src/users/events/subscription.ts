@@ -146,6 +146,10 @@ export class ServedSubscription {
       }
       const ledger = log.find(seq)
       if (ledger === undefined) return this.#waitFor(log.load(seq, this.#reader))
+      if (ledger === 'awaited') {
+        this.#awaitsHistory = true
+        return false
+      }
       if (typeof ledger === 'string') {
         this.#lose(ledger, seq, ledger === 'pruned' ? Math.min(head.seq, log.first - 1) : seq)
         continue
@@ -223,8 +227,8 @@ export class ServedSubscription {
   }
 
   #reportBehind(): void {
-    const { head, log } = this.#hub
-    const lag = this.#awaitsHistory ? `this node has not yet fetched the ledgers before ${log.first}` : this.#hub.lag
+    const { head } = this.#hub
+    const lag = this.#awaitsHistory ? 'this node has not yet fetched the events after the cursor' : this.#hub.lag
     const isAhead = this.#aheadSinceMs !== null
     const reason = isAhead ? `this node is at ledger ${head.seq}, and the cursor at ledger ${this.#cursor.seq}` : lag
     this.#isBehindDue = false

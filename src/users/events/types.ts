@@ -12,6 +12,8 @@ export interface EventArchive {
   first(): number
   /** True while the node is still fetching older ledgers. */
   awaitsOlder(): boolean
+  /** True while outputs that have not come with those ledgers are still expected. */
+  awaitsOutputs(): boolean
   /** Null for a ledger that is pruned or damaged. */
   timeOf(seq: number): Promise<number | null>
   /** Walks up past ledgers without outputs, and returns the ledger at which it has stopped: `to` at the latest. */

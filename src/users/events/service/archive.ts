@@ -19,6 +19,7 @@ const FAULT_LOG_MS = 60_000
 export interface StoredEventsOptions {
   ledgers: LedgerStore
   peers: Pick<PeerChoice, 'fetchOutputs'>
+  isBackfilling?: () => boolean
   signal: AbortSignal
   log: Logger
 }
@@ -49,6 +50,10 @@ export class StoredEvents implements EventArchive {
 
   awaitsOlder(): boolean {
     return this.#options.ledgers.older.awaited !== null
+  }
+
+  awaitsOutputs(): boolean {
+    return this.#options.ledgers.older.lacksOutputs && this.#options.isBackfilling?.() === true
   }
 
   timeOf(seq: number): Promise<number | null> {

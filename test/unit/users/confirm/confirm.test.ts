@@ -266,6 +266,12 @@ describe('ranges of events', () => {
     expect([await endFrom('0'), await endFrom('3')]).toEqual(['', '7-7000'])
   })
 
+  it('have no gap over outputs that are still expected', async () => {
+    const site = new Site(undefined, numbered(6))
+    Object.assign(site.at(1).events.archive, { awaitsOutputs: () => true }).lacking.add(3)
+    expect((await askPeer(site, { topics: ['news'], cursor: '2' }, { target: 7 })).cursor).toBe('')
+  })
+
   it('have no gap over events that their signer keeps', async () => {
     const site = new Site(undefined, numbered(6))
     site.at(1).events.archive.firstSeq = 4

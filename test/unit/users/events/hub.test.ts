@@ -87,6 +87,21 @@ describe('a subscriber', () => {
     expect(stories()[0]).toEqual(['pruned', 2, 3, 4])
   })
 
+  it('waits for outputs that are still expected, and hears of a gap only for those that never come', async () => {
+    const archive = new MemoryArchive(['', 'a 1\n', 'a 2\n', 'a 3\n', 'a 4\n'])
+    archive.lacking.add(2).add(3)
+    archive.awaitsOutputs = () => true
+    const listener = startNode(archive).subscribe(['a'], '0')
+    const story = () => listener.story.filter((each) => each !== 'behind')
+    await pass(30_000)
+    expect(story()).toEqual([1])
+    expect(listener.heard.find(({ type }) => type === 'behind')?.reason).toContain('not yet')
+    archive.lacking.delete(2)
+    archive.awaitsOutputs = () => false
+    await pass(20_000)
+    expect(story()).toEqual([1, 2, 'missing', 4])
+  })
+
   it('is told of pruned ledgers, unless the node knows that they had nothing for it', async () => {
     const node = startNode(new MemoryArchive(['', 'a 1\n', 'a 2\n']))
     for (const lines of ['', 'other 0\n', 'a 3\n']) node.close(lines)

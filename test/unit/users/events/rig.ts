@@ -24,6 +24,7 @@ export const timeOf = (seq: number): number => 1000 * seq
 export class MemoryArchive implements EventArchive {
   firstSeq = 1
   awaitsOlder = (): boolean => false
+  awaitsOutputs = (): boolean => false
   reads = 0
   /** Whether the ledgers without events also have no other outputs, so that they need not be read. */
   isIndexed = false
