@@ -2,6 +2,7 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { statOrNull } from '../../base/util/files.js'
 import { formatBytes, formatCount } from '../../base/util/format.js'
+import { describeAwaited } from '../../operator/admin-api/history-words.js'
 import { AdminError, adminPost, MAX_SEQ } from '../../operator/admin-api/index.js'
 import {
   OUTCOME_WORDS,
@@ -54,6 +55,7 @@ async function listOfNode(dir: string, options: RequestsOptions): Promise<Listed
       const found: RequestsFound = await find({ ...search, from, count })
       requests.push(...found.requests)
       from = found.next
+      if (found.awaitedBefore) printNote(`note: the list lacks ${describeAwaited(found.awaitedBefore)}`)
     }
     return { requests, hasMore: from !== null }
   }

@@ -79,4 +79,6 @@ export interface RequestsFound {
   requests: RequestRow[]
   /** Where the search goes on, or null after the oldest kept ledger. */
   next: NonNullable<RequestSearch['from']> | null
+  /** Present if the search has ended at this ledger only because the node has yet to fetch the older ones. */
+  awaitedBefore?: number
 }

@@ -62,7 +62,8 @@ export async function searchRequests(store: LedgerStore, dir: string, search: Re
         requests.push({ ...row, ...names.get(row.user) })
       }
     }
-    return { requests, next: null }
+    const isIncomplete = (store.older.awaited?.last ?? 0) > after
+    return { requests, next: null, ...(isIncomplete && { awaitedBefore: store.first() }) }
   } finally {
     await logs.close()
   }

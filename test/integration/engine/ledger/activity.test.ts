@@ -42,6 +42,14 @@ it('a search reads no idle ledger, also once a node has indexed the store of an 
   expect(await search(rig)).toBeLessThan(100)
 })
 
+it('a search says that older ledgers are still to come, but not that some are pruned', async () => {
+  const { ledgers, dir } = await sparseChain(100, [10])()
+  await ledgers.prune(20)
+  expect(await searchRequests(ledgers, dir, {})).toEqual({ requests: [], next: null })
+  await ledgers.older.expect('full')
+  expect(await searchRequests(ledgers, dir, {})).toEqual({ requests: [], next: null, awaitedBefore: 20 })
+})
+
 it('an index that is damaged, or is of another chain, hides no request', async () => {
   const [rig, other] = [await open(), await sparseChain(1100, [])()]
   await rig.restart(async (level) => level.put(BLOCK, ((await level.get(BLOCK)) as Buffer).fill(1, 100)))
