@@ -50,6 +50,6 @@ export async function writeFormatFile(hist: string): Promise<void> {
 }
 
 export async function markIncomplete(hist: string, isIncomplete: boolean): Promise<void> {
-  const mark = isIncomplete ? INCOMPLETE : `${STORAGE_FORMAT}\n`
-  if ((await readFile(fileIn(hist), 'latin1').catch(() => null)) !== mark) await replaceFile(fileIn(hist), mark)
+  const isMarked = (await readFile(fileIn(hist), 'latin1').catch(() => null)) === INCOMPLETE
+  if (isMarked !== isIncomplete) await replaceFile(fileIn(hist), isIncomplete ? INCOMPLETE : `${STORAGE_FORMAT}\n`)
 }

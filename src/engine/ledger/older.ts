@@ -11,6 +11,8 @@ import type { LedgerHeader } from '../../base/model/index.js'
 import { durationMs, isDuration } from '../../base/util/duration.js'
 import { markIncomplete } from '../../base/util/storage-format.js'
 import { isDamage, orNull } from './errors.js'
+import { KEYS } from './keys.js'
+import type { WriteOp } from './leveldb/db.js'
 import type { KeptRange } from './ranges.js'
 import type { LedgerReader } from './reader.js'
 
@@ -114,7 +116,16 @@ export class OlderLedgers {
 
   /** Begins to await the older ledgers that `history` covers. */
   async expect(history: History, pending: Pending = {}): Promise<void> {
-    await this.#save({ ...this.pending, from: 1, pruningPeer: undefined, ...pending, history, state: 'awaited' })
+    await this.#save(this.#expecting(history, pending))
+  }
+
+  /** Like `expect`, for the batch that opens a gap, so that no crash leaves the gap unawaited. `load` must follow. */
+  expectOp(history: History, pending: Pending): WriteOp {
+    return { type: 'put', key: KEYS.meta(META), value: Buffer.from(JSON.stringify(this.#expecting(history, pending))) }
+  }
+
+  #expecting(history: History, pending: Pending): Stored {
+    return { ...this.pending, from: 1, pruningPeer: undefined, ...pending, history, state: 'awaited' }
   }
 
   async noteOutputs(areMissing: boolean): Promise<void> {
@@ -142,7 +153,7 @@ export class OlderLedgers {
       ? { history, state: 'none', ...(lacksOutputs && { lacksOutputs, backupFrom, backupId, restoredFrom }) }
       : wish
     // What has arrived is on disk already, so the mark may go first. After a crash, the record then leads here again.
-    if (backupFrom !== undefined) await markIncomplete(dirname(store.path), this.#needsBackup(next))
+    if (backupFrom !== undefined || isComplete) await markIncomplete(dirname(store.path), this.#needsBackup(next))
     const text = JSON.stringify(next)
     if (text !== JSON.stringify(this.#stored)) await store.putMeta(META, Buffer.from(text))
     this.#stored = next

@@ -25,7 +25,7 @@ import { readGenesisFile, writeGenesisFile } from './genesis-file.js'
 import { encodeSeq, KEYS } from './keys.js'
 import { LedgerDb, type WriteOp, type WriteOptions } from './leveldb/db.js'
 import { decodeLinkRecord } from './link-record.js'
-import { OlderLedgers } from './older.js'
+import { OlderLedgers, type Pending } from './older.js'
 import { olderUsersOps, type ProvenRun } from './prepend.js'
 import { type KeptRange, rangeOp } from './ranges.js'
 import { LedgerReader } from './reader.js'
@@ -262,9 +262,10 @@ export class LedgerStore extends LedgerReader {
    * Like `startFrom`, for a store that has fallen behind the history of all peers. The stored ledgers become an
    * earlier range, and a start that contradicts them is refused.
    *
+   * @param awaited leaves the gap to the backfill
    * @throws LedgerStoreError 'not-proven', also if the base is not above the tip
    */
-  async skipTo(start: Start & { milestones: Uint8Array[] }): Promise<void> {
+  async skipTo(start: Start & { milestones: Uint8Array[] }, awaited?: Pending): Promise<void> {
     await this.#pruning
     await this.#exclusive(async () => {
       const chain = this.started()
@@ -277,11 +278,14 @@ export class LedgerStore extends LedgerReader {
         )
       }
       const ending = await endRangeOps(this.db, this.table, chain.first, chain.tip)
+      if (awaited) ending.push(this.older.expectOp(this.#history, awaited))
       const { header, hash } = await writeStart(this.db, chain, start, this.recoveries, ending)
       if (chain.first <= seq) chain.earlier.push({ first: chain.first, last: seq })
       chain.tip = { header, hash }
       chain.first = header.seq + 1
     })
+    // The store has moved, so the caller must not see a failure. Its restart reads the record again.
+    if (awaited) await this.older.load().catch(() => {})
   }
 
   /**

@@ -14,6 +14,8 @@ import { raise } from './check.js'
 const STOPPED_CHECK_MS = 3000
 
 const ROOM_ADVICE = 'free some space or enlarge the disk, and keep the nodes that have them running'
+const WAITING_ADVICE =
+  'keep the nodes that have them running. If there are none, stop this node and give `hp-p2p ledger import` a backup that has them'
 const OLDER_ADVICE =
   'connect a node of release 0.10 or later that has them, or stop this node and give `hp-p2p ledger import` a backup or an export that has them'
 
@@ -24,8 +26,10 @@ function examineOlder(
   const what = `about ${formatCount(left, 'old ledger')}`
   if (lacksRoom) return raise('history-missing', `${what} cannot be fetched: the disk is too full`, ROOM_ADVICE)
   if (obstacle !== null) return raise('history-missing', `${what} cannot be fetched: ${obstacle}`, OLDER_ADVICE)
-  const time = leftMs === null ? '' : `, which should take ${describeSpan(Math.max(1000, leftMs))}`
-  return raise('history-fetching', `the node has yet to fetch ${what}${time}`)
+  const found = `the node has yet to fetch ${what}`
+  // Until some have arrived, it is unknown whether any node has them.
+  if (leftMs === null) return raise('history-fetching', found, WAITING_ADVICE)
+  return raise('history-fetching', `${found}, which should take ${describeSpan(Math.max(1000, leftMs))}`)
 }
 
 export function examineOutputs({ older, missing, isStalled, lacksRoom, unchecked }: HistoryStatus): DoctorCheck[] {

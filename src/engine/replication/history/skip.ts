@@ -54,14 +54,14 @@ export async function skipLostLedgers(peers: readonly PublicKey[], options: Skip
     return start === null || decodeLinkRecord(start.base).header.seq < seq + KEPT_MIN ? null : start
   }
   const skipTo = async (start: FetchedStart, peer: PublicKey): Promise<boolean> => {
-    const { isFetching, ...offer } = await askForOlder(network, peer, signal)
+    // The quickest source may have pruned what another is still fetching.
+    const offers = await Promise.all(sources.map((source) => askForOlder(network, source, signal)))
+    const [oldest] = offers.filter((each) => each.isFetching).sort((a, b) => a.from - b.from)
+    const { isFetching, ...offer } = oldest ?? (offers[sources.indexOf(peer)] as (typeof offers)[number])
     if (ledgers.tip().seq !== seq) return false
     const from = ledgers.older.wanted?.first ?? Math.max(offer.from, seq + 1)
     try {
-      await ledgers.skipTo(start)
-      // The store has moved, so the node must restart even if this write fails.
-      if (isFetching !== false)
-        await ledgers.older.expect(history, { ...offer, from }).catch((error) => log.error(error))
+      await ledgers.skipTo(start, isFetching === false ? undefined : { ...offer, from })
       return true
     } catch (error) {
       if (signal.aborted) return false

@@ -127,6 +127,15 @@ it('shuts out release 0.9 only while a restored backup has ledgers or outputs th
   expect(await formatFor09()).toBe(6)
 })
 
+it('lets release 0.9 in again once the history is whole, even if the record of the restore is lost', async () => {
+  const [whole, store] = [await recentStore(STEPS, 0), await recentStore(STEPS, 90)]
+  await store.older.expect('full', { backupFrom: 1 })
+  await store.putMeta('older-ledgers', Buffer.from('damaged'))
+  await store.older.load()
+  await grow(store, whole, 90)
+  expect(await readFile(join(store.path, '..', 'format'), 'utf8')).toBe('6\n')
+})
+
 it('keeps its first ledger while a reader has pinned it', async () => {
   const [whole, store] = [await recentStore(STEPS, 0), await recentStore(STEPS, 90)]
   const proven = await proveRun(store, await readHistoryRun(whole, 90, 5), 'full')

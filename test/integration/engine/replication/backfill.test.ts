@@ -282,6 +282,7 @@ it.each(Object.keys(LIES))('fetches older ledgers in runs, past a peer that serv
   }
   const ledgers = await recentStore(CHANGING, 90)
   const node = await startNode(ledgers, { liar: { history } })
+  expect(JSON.stringify(examineOutputs(node.backfill.status))).toMatch(/yet to fetch.*ledger import/)
   await until(() => node.backfill.status.older?.obstacle !== null)
   expect([ledgers.first(), node.backfill.awaited]).toEqual([91, 90])
   expect(examineOutputs(node.backfill.status)[0]?.found).toContain('90 old ledgers cannot be fetched: no peer')
@@ -293,19 +294,26 @@ it.each(Object.keys(LIES))('fetches older ledgers in runs, past a peer that serv
 
 it.each([
   ['fetches the gap later if it skips to a peer that still awaits it', 1, { first: 21, last: 236 }],
-  ['awaits nothing if it skips to a peer that has pruned the gap', 201, null]
+  ['awaits nothing if it skips to a peer that has pruned the gap', 201, null],
+  ['fetches the gap later if another peer awaits it', 201, { first: 21, last: 236 }]
 ])('%s', async (_, from, awaited) => {
   const [ledgers, theirs] = [await recentStore(STEPS.slice(0, 20), 0), await recentStore(STEPS, 200)]
   await theirs.older.expect('full', { from })
   const peer = await startNode(theirs)
   const { network, peers } = await startNode(ledgers, { peer: peer.services })
-  network.requestStream = async function* (_peer, name, body) {
+  if (from > 1 && awaited) peers.other = await startHolder(290)
+  network.requestStream = async function* (source, name, body) {
+    if (source !== 'peer') throw new RequestError('unsupported', name)
     yield* name === 'start'
       ? serveStart(theirs, body)
       : [encodeLedgerRecord(NEXT.ledger, NEXT.certificate, NEXT.config.unl)]
   }
   const options = { network, ledgers, history: 'full', chain: { isValidator: () => true }, log }
-  const said = await skipLostLedgers(['peer'], { ...options, signal: new AbortController().signal } as never)
+  // As after a crash, nothing is written after the skip itself.
+  const putMeta = vi.spyOn(ledgers, 'putMeta').mockRejectedValue(new Error('crashed'))
+  const said = await skipLostLedgers(Object.keys(peers), { ...options, signal: new AbortController().signal } as never)
+  putMeta.mockRestore()
+  await ledgers.older.load()
   expect(said).toContain(awaited ? 'left to the backfill' : 'kept by no peer')
   expect(ledgers.older.awaited).toEqual(awaited)
   if (awaited === null) return
