@@ -38,6 +38,8 @@ const RECORD = v.object({
   ...PENDING.entries,
   /** The node's `history` at its last start. */
   history: v.custom<History>((value) => value === 'full' || Number.isSafeInteger(value) || isDuration(value)),
+  /** The store began empty, and its node has neither caught up nor found outputs to be missing. */
+  isNew: v.optional(v.literal(true)),
   /** Ledgers are 'unavailable' if no validator has them. They then count as lost, but the node keeps asking. */
   state: v.picklist(['none', 'awaited', 'unavailable'])
 })
@@ -102,6 +104,10 @@ export class OlderLedgers {
     return this.#stored?.lacksOutputs === true
   }
 
+  get isNew(): boolean {
+    return this.#stored?.isNew === true
+  }
+
   /** Set while an older backup may have what a new one would lack. Rotation ranks backups by this number. */
   get incompleteBefore(): number | undefined {
     const first = this.wanted === null ? undefined : this.store.first()
@@ -125,11 +131,13 @@ export class OlderLedgers {
   }
 
   #expecting(history: History, pending: Pending): Stored {
-    return { ...this.pending, from: 1, pruningPeer: undefined, ...pending, history, state: 'awaited' }
+    const isNew = this.#stored?.isNew
+    return { ...this.pending, from: 1, pruningPeer: undefined, ...pending, history, isNew, state: 'awaited' }
   }
 
   async noteOutputs(areMissing: boolean): Promise<void> {
-    if (this.#stored !== null) await this.#save({ ...this.#stored, lacksOutputs: areMissing || undefined })
+    if (this.#stored !== null)
+      await this.#save({ ...this.#stored, isNew: undefined, lacksOutputs: areMissing || undefined })
   }
 
   /** Call this at each start. A store of an older release has no record, so an upgrade does not count as a raise. */
@@ -149,9 +157,10 @@ export class OlderLedgers {
     const { history, from = 1, backupFrom, backupId, restoredFrom, lacksOutputs } = wish
     const base = await orNull(store.header(store.first() - 1))
     const isComplete = base !== null && (base.seq < from || !covers(history, store.tipLink().header, base))
+    const isNew = this.#stored === null ? store.tip().seq < store.first() || undefined : wish.isNew
     const next: Stored = isComplete
-      ? { history, state: 'none', ...(lacksOutputs && { lacksOutputs, backupFrom, backupId, restoredFrom }) }
-      : wish
+      ? { history, isNew, state: 'none', ...(lacksOutputs && { lacksOutputs, backupFrom, backupId, restoredFrom }) }
+      : { ...wish, isNew }
     // What has arrived is on disk already, so the mark may go first. After a crash, the record then leads here again.
     if (backupFrom !== undefined || isComplete) await markIncomplete(dirname(store.path), this.#needsBackup(next))
     const text = JSON.stringify(next)

@@ -128,8 +128,9 @@ export class Backfill extends BackgroundTask {
     const { ledgers, users } = this.#options
     const { older } = ledgers
     await older.review()
-    if (older.lacksOutputs && this.holes.list.length === 0 && !this.holes.isBehind) await older.noteOutputs(false)
-    if (older.wanted === null) return await pause(older.lacksOutputs ? POLL_MS : SWEEP_PAUSE.maxMs, this.signal)
+    await this.#reviewOutputs()
+    if (older.wanted === null)
+      return await pause(older.lacksOutputs || older.isNew ? POLL_MS : SWEEP_PAUSE.maxMs, this.signal)
     await this.#giveWay()
     // A run cannot be verified before the store has a whole ledger.
     if (this.#lacksRoom || ledgers.first() > ledgers.tip().seq) return await pause(POLL_MS, this.signal)
@@ -139,6 +140,20 @@ export class Backfill extends BackgroundTask {
     // A new validator has no users yet, but those of the others wait for its votes.
     const isBusy = users.isBusy || hasWork(ledgers.tipLink().header)
     await pause(Math.min(performance.now() - startMs, SLOW_TURN_MS) * (isBusy ? BUSY_PAUSE_FACTOR : 1), this.signal)
+  }
+
+  /**
+   * The outputs that a new store lacks are on their way, like those of prepended ledgers. An older store's holes are not
+   * marked: nobody may have those outputs, and its earlier backups would then never give way.
+   */
+  async #reviewOutputs(): Promise<void> {
+    const { ledgers } = this.#options
+    const { older } = ledgers
+    const { list, isBehind, checkedUntil } = this.holes
+    const isWhole = list.length === 0 && !isBehind
+    const hasBegun = checkedUntil >= ledgers.first()
+    if (older.isNew && list.length > 0) await older.noteOutputs(true)
+    else if (isWhole && (older.lacksOutputs || (older.isNew && hasBegun))) await older.noteOutputs(false)
   }
 
   /** Lets more urgent work go first, and finds out whether the disk has room. */

@@ -13,8 +13,10 @@ export function sparseChain(length: number, busy: number[]) {
     })
     chain.push([ledger, certify(ledger)])
   }
-  return async (withOutputs = busy) => {
+  return async (withOutputs = busy, { isNew = false } = {}) => {
     const rig = await openStore()
+    // A node notes this at each start.
+    if (isNew) await rig.ledgers.older.noteSetting('full')
     for (const closed of chain) await rig.ledgers.append(...closed, { sync: false })
     for (const seq of withOutputs) await rig.ledgers.putOutputs(seq, outputsOf(`${seq}`))
     return rig

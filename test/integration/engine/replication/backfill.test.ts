@@ -159,6 +159,35 @@ it('asks a peer only for what it has, reports the rest, and gets that after a re
   await expectWhole(rig.ledgers)
 })
 
+it('awaits the outputs that a new store lacks like older ledgers, also after a restart', async () => {
+  const rig = await open([], { isNew: true })
+  await rig.restart()
+  const first = await startNode(rig.ledgers)
+  await until(() => rig.ledgers.older.lacksOutputs)
+  await first.backfill.stop()
+  await rig.restart()
+  const node = await startNode(rig.ledgers)
+  // Backups are marked by the first, and the removal of a validator is judged by the second.
+  const marks = () => [rig.ledgers.older.incompleteBefore, holdingsOf(rig.ledgers, node.backfill.holes).awaitedFrom]
+  expect(marks()).toEqual([1, 1])
+  node.peers.late = await startPeer(BUSY)
+  await until(() => !rig.ledgers.older.lacksOutputs)
+  await expectWhole(rig.ledgers)
+  expect(marks()).toEqual([undefined, 0])
+})
+
+it('marks no backup for the holes of a store that is not new, or has caught up', async () => {
+  const upgraded = await open([])
+  await upgraded.ledgers.older.noteSetting('full')
+  await startNode(upgraded.ledgers)
+  const { ledgers } = await open(BUSY, { isNew: true })
+  const { backfill } = await startNode(ledgers)
+  await until(() => !ledgers.older.isNew)
+  backfill.holes.noteDamaged(1)
+  await until(() => backfill.status.isStalled)
+  expect([upgraded.ledgers.older.incompleteBefore, ledgers.older.incompleteBefore]).toEqual([undefined, undefined])
+})
+
 it('stores nothing of a liar, and is not held up by a silent peer', async () => {
   const { ledgers } = await open([])
   const backwards = { ledgers: [{ first: 9, last: 1 }], holes: [], checkedUntil: 0, isPruning: false }
