@@ -49,8 +49,11 @@ interface QueryOptions extends Partial<Record<(typeof LISTS)[number] | ExportFor
 /** Returns whether the limit has left rows out. */
 type Ask = (request: QueryRequest, reader: QueryReader) => Promise<boolean>
 
-const isBackup = async (source: string): Promise<boolean> =>
-  source === '-' || isMarkedAsNoNode(source) || (await statOrNull(source).catch(() => null))?.isFile() === true
+async function isBackup(source: string): Promise<boolean> {
+  if (source === '-' || isMarkedAsNoNode(source)) return true
+  const found = await statOrNull(source).catch(() => null)
+  return found === null ? /\.hpb(\.age)?$/.test(source) : !found.isDirectory()
+}
 
 async function write(text: string, nodeDir: string | undefined): Promise<void> {
   await requireRoomOnStdout(Buffer.byteLength(text), nodeDir)

@@ -351,7 +351,11 @@ function otherKindError(path: string, wanted: ArchiveKind): ArchiveError {
 /** Returns the length of that line. */
 function checkFirstLine(head: Buffer, path: string, kind: ArchiveKind): number {
   const found = FIRST_LINE.exec(head.toString('latin1', 0, FIRST_LINE_MAX))
-  if (found === null) throw new ArchiveError('no-archive', `${path} is not ${describeKind(kind)}`)
+  if (found === null)
+    throw new ArchiveError(
+      'no-archive',
+      `${path} is not ${describeKind(kind)}: if it is compressed, decompress it first`
+    )
   const [line, has, version] = found as unknown as [string, ArchiveKind, string]
   if (has !== kind) throw otherKindError(path, kind)
   if (Number(version) > NEWEST[kind]) {
@@ -390,6 +394,8 @@ class PieceReader {
 }
 
 async function openRegular(path: string): Promise<FileHandle> {
-  if (!(await stat(path)).isFile()) throw new ArchiveError('no-archive', `${path} is not a file`)
+  const found = await stat(path)
+  const remedy = found.isFIFO() ? ': pipe it into the command, and give "-" as the file' : ''
+  if (!found.isFile()) throw new ArchiveError('no-archive', `${path} is not a file${remedy}`)
   return await open(path, 'r')
 }
