@@ -39,6 +39,8 @@ const FAULTS: Record<string, [string, string, string][]> = {
   'client/verified/events.ts': [
     ['a state may go back', '{ after: feed.seen.seq }', '{ after: 0 }'],
     ['a subscription may begin in the past', 'cursor === null ? feed.seen.seq : 0', '0'],
+    ['a read may precede the start', 'cursor === null || last', 'last'],
+    ['a read may precede a gap', "|| last?.type === 'gap')", ')'],
     ['only the stream causes questions', 'most: 15_000', 'most: 1e9'],
     ['no state follows a gap', 'delete last.cursor', '{}'],
     ['stale events pass for live', 'staleMs > 0', 'false']

@@ -13,6 +13,7 @@ import {
 import { formatNetworkId, prefixOf } from '../../../src/base/model/network-id.js'
 import { CLOCK_ID, signedBytesOf } from '../../../src/base/model/no-effect-proof.js'
 import type { ClientOptions, HotPocketClient, SubscribeOptions } from '../../../src/client/node.js'
+import { refusalOf } from '../../../src/users/confirm/service/answer-signer.js'
 import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
 import { encodeNotice } from '../../../src/users/websocket/protocol.js'
 import { SIGNERS } from '../engine/ledger/chain.js'
@@ -350,6 +351,23 @@ describe('a subscription at an untrusted node', () => {
   it('reads the state again after a signed gap', async () => {
     const story = await listen((await visit()).client, { read: 'state', cursor: '1-999' })
     await expect.poll(() => story, WAIT).toEqual(['forked', 'state at 1'])
+  })
+
+  it.for(['start', 'gap'])('is followed by no read from before its %s, which would miss an event', async (kind) => {
+    const { client, site, node } = await visit()
+    for (const { events } of site.validators.slice(0, 2)) events.close('news 1\n')
+    // Two validators have the new ledger, and two lag. The node passes a read to those, if the question lets it.
+    for (const index of [0, 2]) {
+      const { channels } = site.at(index).calls
+      const ask = channels.ask.bind(channels)
+      channels.ask = async (key, query) => (key === site.keys[index + 1] ? ask(key, query) : refusalOf(0, 'busy'))
+    }
+    node.conduct.confirm = (call, body) => site.at(/"topics"|"after":2/.test(`${body}`) ? 0 : 2).calls.serve(call, body)
+    const shown = new Promise((resolve) => {
+      if (kind === 'start') client.liveValue('price', { onChange: ({ value }) => resolve(value) })
+      else void listen(client, { cursor: '1-999' }).then(() => resolve(client.read('price')))
+    })
+    expect(await shown).toBe('price at 2')
   })
 
   it('is behind if its signers are', async () => {
