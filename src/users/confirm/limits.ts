@@ -34,6 +34,11 @@ export const CONFIRM_LIMITS = {
   /** After this time, a gateway asks all validators, and not only the nearest. */
   hedgeMs: 500,
   /**
+   * How long a gateway waits for a large answer whose hash is agreed. A further round has all validators send it, which
+   * adds to the load that has delayed it, and holds up small answers.
+   */
+  bytesMs: 5000,
+  /**
    * A question that took longer has made all validators work, and shows that they are overloaded. It keeps its place for
    * `factor` times the excess, which slows only an address that uses all its places.
    */

@@ -8,7 +8,7 @@
  *
  * Invariants:
  * - Signatures of all rounds count, and each is verified here, so a dishonest validator cannot spoil the proof.
- * - No round waits long for one validator, and no single validator chooses the next target.
+ * - No round waits long for one validator's signature, and no single validator chooses the next target.
  */
 import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { ConfirmQuery, ConfirmReply } from '../../../base/codec/pb/confirm.js'
@@ -124,9 +124,17 @@ export class Gathering {
       }
       if (this.#pending.size === 0) return
       const answered = able.filter((key) => asked.has(key) && !this.#pending.has(key))
-      if (answered.length >= needed) endMs = Math.min(endMs, nowMs + (nowMs - startMs) + SLACK_MS)
+      const graceMs = query.hashOnly && this.#awaitsOnlyBytes ? CONFIRM_LIMITS.bytesMs : nowMs - startMs + SLACK_MS
+      if (answered.length >= needed) endMs = Math.min(endMs, nowMs + graceMs)
       await this.#changes.next(Math.min(endMs, hedgeAtMs))
     }
+  }
+
+  /** In the first round, only the first validator sends a large answer. */
+  get #awaitsOnlyBytes(): boolean {
+    const { validators, needed } = this.#options
+    const agreed = [...this.#groups.values()].find(({ votes }) => votes.size >= needed)
+    return agreed !== undefined && !this.#answers.has(agreed.hash) && this.#pending.has(validators[0] as PublicKey)
   }
 
   async #ask(key: PublicKey, query: ConfirmQuery): Promise<void> {

@@ -57,6 +57,38 @@ describe('a gateway', () => {
     expect(await (await visit(site)).read('all')).toHaveLength(100_000)
   })
 
+  it.for([
+    ['is slow', 0, CONFIRM_LIMITS.bytesMs / 2],
+    ['hangs', 3, 3 * CONFIRM_LIMITS.totalMs]
+  ] as const)('whose own large answer %s has %i peers send theirs', async ([, senders, delayMs]) => {
+    vi.useFakeTimers()
+    onTestFinished(() => void vi.useRealTimers())
+    const subject = { network: '', config: configOf(SIGNERS), question: '' }
+    const validators = SIGNERS.slice(0, 4).map(({ publicKey }) => publicKey)
+    const answer = Buffer.alloc(100_000)
+    const signed = { cursor: '1', staleMs: 0, answer: taggedHash(ANSWER_DOMAIN, answer) }
+    let sent = 0
+    const ask = async (key: string, { hashOnly }: ConfirmQuery) => {
+      const index = validators.indexOf(key)
+      if (index === 0) await new Promise((resolve) => setTimeout(resolve, delayMs))
+      else if (!hashOnly) sent++
+      const signature = SIGNERS[index]!.sign(statementBytes({ ...subject, ...signed }))
+      const reply = { ...refusalOf(0, ''), cursor: '1', answerHash: Buffer.from(signed.answer, 'hex'), signature }
+      return index === 0 || !hashOnly ? { ...reply, answer } : reply
+    }
+    const always = () => true
+    const parts = { ask, headSeq: () => 1, reserve: always, charge: always, isWanted: always }
+    const result = new Gathering({
+      subject,
+      query: { ...QUERY, hashOnly: true },
+      validators,
+      needed: 2,
+      ...parts
+    }).run()
+    await vi.advanceTimersByTimeAsync(2 * CONFIRM_LIMITS.bytesMs)
+    expect([await Promise.race([result, 'late']), sent]).toEqual([expect.objectContaining({ cursor: '1' }), senders])
+  })
+
   it('gives up on answers that differ, and on too few signers', async () => {
     const site = new Site()
     for (const validator of site.validators) validator.contract = () => validator.signer.publicKey
