@@ -11,7 +11,7 @@ import {
   QUESTION_AT,
   WANTS_QUORUM
 } from '../../../base/model/confirmation.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
+import type { PublicKey } from '../../../base/model/index.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { toAbortSignal } from '../../../base/util/light-signal.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
@@ -60,7 +60,11 @@ export class ConfirmCalls implements CallService {
   readonly #slots = new Shares(CONFIRM_LIMITS.gathering)
   readonly #slotsOf = new KeyedSemaphore<string>(CONFIRM_LIMITS.openOfAddress)
   readonly #bytes = new Shares(CONFIRM_LIMITS.heldBytes.all)
-  readonly #demotedUntilMs = new BoundedMap<PublicKey, number>(256)
+  /** Under constant writes, a read is often proven without this node. Ranges must not come from a peer because of that. */
+  readonly #demotedUntilMs = {
+    read: new BoundedMap<PublicKey, number>(256),
+    events: new BoundedMap<PublicKey, number>(256)
+  }
   /** The number under which the validators know each address. */
   readonly #origins = new BoundedMap<string, number>(65_536)
   #lastOrigin = 0
@@ -104,7 +108,7 @@ export class ConfirmCalls implements CallService {
       const question = await this.#open(call, body)
       if (typeof question === 'string') return question
       releases.push(withRest(await this.#slots.take(address, signal)))
-      return await this.#confirm(call, { body, hash: question.hash, address }, reserve)
+      return await this.#confirm(call, { body, question, address }, reserve)
     } finally {
       for (const release of releases) release()
     }
@@ -141,20 +145,21 @@ export class ConfirmCalls implements CallService {
 
   async #confirm(
     call: Call,
-    { body, hash, address }: { body: Uint8Array; hash: Hash; address: string },
+    { body, question, address }: { body: Uint8Array; question: Question; address: string },
     reserve: (bytes: number) => boolean
   ): Promise<Uint8Array[] | ConfirmRefusal> {
     const { networkId, chain, signer, events, signal } = this.#options
     const asked = { signature: body.subarray(1, QUESTION_AT), question: body.subarray(QUESTION_AT) }
     const config = chain.agreed
-    const validators = this.#rankValidators()
+    const demotedUntilMs = this.#demotedUntilMs['message' in question ? 'read' : 'events']
+    const validators = this.#rankValidators(demotedUntilMs)
     const lineage = await this.#proofs.proveValidators(config)
     const quorum = quorumOf(config.unl.length, config.threshold)
     const needed = body[0] === WANTS_QUORUM ? quorum : safeFaults(config.unl.length, quorum) + 1
     const headSeq = (): number => Math.max(0, events.hub.log.head.seq)
     const hints = { origin: this.#originOf(address), target: headSeq(), holdMs: CONFIRM_LIMITS.holdMs, gapEnd: 0 }
     const result = await new Gathering({
-      subject: { network: networkId, config, question: hash },
+      subject: { network: networkId, config, question: question.hash },
       query: { id: 0, ...asked, ...hints, hashOnly: true },
       validators,
       needed,
@@ -171,7 +176,7 @@ export class ConfirmCalls implements CallService {
     }).run()
     if (typeof result === 'string') return result
     for (const key of validators.slice(0, needed)) {
-      if (!result.votes.has(key)) this.#demotedUntilMs.set(key, performance.now() + DEMOTED_MS)
+      if (!result.votes.has(key)) demotedUntilMs.set(key, performance.now() + DEMOTED_MS)
     }
     const votes = config.unl.map((key) => result.votes.get(key))
     const head: ConfirmationHead = {
@@ -182,12 +187,12 @@ export class ConfirmCalls implements CallService {
     return [Buffer.from(`${JSON.stringify(head)}\n`), result.answer]
   }
 
-  #rankValidators(): PublicKey[] {
+  #rankValidators(demotedUntilMs: BoundedMap<PublicKey, number>): PublicKey[] {
     const { chain, signer, peers } = this.#options
     const nowMs = performance.now()
     const ranked = peers.validators().map((key) => ({ key, ms: peers.roundTripMs(key) ?? CONFIRM_LIMITS.hedgeMs }))
     if (chain.isValidator(signer.publicKey)) ranked.unshift({ key: signer.publicKey, ms: 0 })
-    for (const each of ranked) each.ms += Math.max(0, (this.#demotedUntilMs.get(each.key) ?? 0) - nowMs)
+    for (const each of ranked) each.ms += Math.max(0, (demotedUntilMs.get(each.key) ?? 0) - nowMs)
     return ranked.sort((a, b) => a.ms - b.ms).map(({ key }) => key)
   }
 }

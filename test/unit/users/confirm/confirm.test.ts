@@ -89,6 +89,16 @@ describe('a gateway', () => {
     expect([await Promise.race([result, 'late']), sent]).toEqual([expect.objectContaining({ cursor: '1' }), senders])
   })
 
+  it('goes on computing ranges itself after a read that was proven without it', async () => {
+    const site = new Site()
+    site.at(0).contract = () => 'of another ledger'
+    const client = await visit(site)
+    await client.read('price')
+    const ask = vi.spyOn(site.at(0).calls.channels, 'ask')
+    await client.subscribe('news')
+    expect(ask.mock.calls[0]?.[1].hashOnly).toBe(true)
+  })
+
   it('gives up on answers that differ, and on too few signers', async () => {
     const site = new Site()
     for (const validator of site.validators) validator.contract = () => validator.signer.publicKey
