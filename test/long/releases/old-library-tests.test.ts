@@ -2,7 +2,8 @@
 import { execFileSync } from 'node:child_process'
 import { cp, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { rootCertificates } from 'node:tls'
+import { beforeAll, expect, it } from 'vitest'
 import { EDITIONS } from '../../../src/base/compat/edition.js'
 import { type Edition, withEdition } from '../../../src/base/compat/library-source.js'
 import { PACKAGE_DIR } from '../../../src/base/util/package.js'
@@ -10,6 +11,7 @@ import { makeTempDir } from '../../helpers/cluster.js'
 import { checkOut, hasCommit, OLD_RELEASES } from '../../helpers/old-release.js'
 import { runOldTests } from '../../helpers/old-tests.js'
 import { compilePythonLibrary, pathToPython } from '../../helpers/python.js'
+import { installBetterSqlite, NEEDS_CXX } from '../../helpers/sqlite-builds.js'
 
 interface Release {
   edition: Edition
@@ -55,6 +57,15 @@ const RELEASES: Release[] = [
 ]
 
 process.env.PATH = pathToPython()
+// Releases 0.4 to 0.6 skip most builds of SQLite if npm does not trust its registry, and they know no HP_REGISTRY_CA_CERTS.
+if (process.env.HP_REGISTRY_CA_CERTS) {
+  const file = join(await makeTempDir(), 'authorities.pem')
+  await writeFile(file, [...rootCertificates, await readFile(process.env.HP_REGISTRY_CA_CERTS, 'utf8')].join('\n'))
+  process.env.npm_config_cafile = file
+}
+
+// The old tests share this build. They would compile it with the headers that an npmrc names, which may be of another Node.js.
+if (!NEEDS_CXX.skip) beforeAll(async () => void (await installBetterSqlite()), 900_000)
 
 const git = (...args: string[]): string => execFileSync('git', args, { cwd: PACKAGE_DIR, encoding: 'utf8' })
 
