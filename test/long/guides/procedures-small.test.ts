@@ -45,8 +45,9 @@ describe("the manual's procedures under load, where every validator is needed", 
       expect(early.stderr).toContain('no validator would be left')
       const { node } = await invite()
       await net.expectAllVote(2)
+      // An operator may skip this step, and --wait then waits for the history.
+      manual.says('Wait while its `status` shows [missing history]')
       await manual.run(remove, { mynode: await net.operators(), '<old key>': old.publicKey })
-      manual.says('outputs are still `awaited`')
       await node.waitFor('the old outputs', ({ outputsAwaited }) => outputsAwaited === 0)
       await manual.run('hp-p2p stop oldnode', { oldnode: old.dir })
       await old.exited
