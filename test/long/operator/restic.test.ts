@@ -105,6 +105,8 @@ describe.for([...(own ? ['this machine'] : []), 'conda-forge'])('with the restic
 
   it('names each mistake, and loses no snapshot to one or to a damaged repository', async () => {
     const { dir, night, attempt, run, list } = await start()
+    // Two backups begin differently, so only those beyond restic's largest chunk are sure to share a damaged one.
+    await writeFile(join(dir, 'private'), randomBytes(24 * 1024 * 1024))
     await run(night)
     const before = await list()
     expect(Math.abs(Date.parse(before[0]?.time ?? '') - Date.now())).toBeLessThan(3_600_000)
