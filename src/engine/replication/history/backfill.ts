@@ -42,8 +42,6 @@ const YIELD_FACTOR = 4
 const SWEEP_PAUSE = { minMs: 2000, maxMs: 600_000, wasteFactor: 20 }
 /** The operator is warned if nothing has arrived for this long. */
 const STALLED_MS = 30_000
-/** After this long, outputs no longer count as awaited, so that a script that waits for them ends. */
-const AWAITED_MS = 600_000
 /** This multiple of the disk's reserve stays free, because reads fail at the reserve, and a full disk stops the node. */
 const RESERVE_FACTOR = 2
 /** A history that will not fit leaves this share of the disk to the node's own growth. */
@@ -113,7 +111,7 @@ export class Backfill extends BackgroundTask {
   get awaited(): number {
     const { fastForward, network } = this.#options
     const { missing, unchecked, older } = this.status
-    const expected = performance.now() - this.holes.changedAtMs < AWAITED_MS ? (missing?.count ?? 0) : 0
+    const expected = this.holes.areExpected ? (missing?.count ?? 0) : 0
     const ofKept = Math.max(fastForward.waiting, expected + (network.connected().length > 0 ? unchecked : 0))
     return ofKept + (older?.left ?? 0)
   }
@@ -150,10 +148,9 @@ export class Backfill extends BackgroundTask {
     const { ledgers } = this.#options
     const { older } = ledgers
     const { list, isBehind, checkedUntil } = this.holes
-    const isWhole = list.length === 0 && !isBehind
-    const hasBegun = checkedUntil >= ledgers.first()
+    const isWhole = list.length === 0 && !isBehind && checkedUntil >= ledgers.first()
     if (older.isNew && list.length > 0) await older.noteOutputs(true)
-    else if (isWhole && (older.lacksOutputs || (older.isNew && hasBegun))) await older.noteOutputs(false)
+    else if (isWhole && (older.lacksOutputs || older.isNew)) await older.noteOutputs(false)
   }
 
   /** Lets more urgent work go first, and finds out whether the disk has room. */

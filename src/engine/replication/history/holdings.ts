@@ -20,17 +20,20 @@ const ANSWER_MS = 2000
 /** protocols/sync.proto explains the fields. */
 export type Holdings = pb.Holdings
 
-export function holdingsOf(ledgers: LedgerStore, { list, knownUntil }: Holes): Holdings {
+export function holdingsOf(ledgers: LedgerStore, { list, knownUntil, areExpected }: Holes): Holdings {
   const kept = [...ledgers.earlier(), { first: ledgers.first(), last: ledgers.tip().seq }]
   const { older } = ledgers
   const unlisted = list[RANGES_MAX]
+  const hasBackup = older.backupFrom !== undefined
+  // Outputs that nobody has must not keep every dead validator in the UNL for good.
+  const awaitsOutputs = older.lacksOutputs && (areExpected || hasBackup)
   return {
     ledgers: kept.filter(({ first, last }) => first <= last).slice(-RANGES_MAX),
     holes: list.slice(0, RANGES_MAX).map(({ first, last }) => ({ first, last })),
     checkedUntil: Math.min(knownUntil, (unlisted?.first ?? Number.POSITIVE_INFINITY) - 1),
     isPruning: ledgers.history !== 'full',
-    awaitedFrom: older.awaited?.first ?? (older.lacksOutputs ? ledgers.first() : 0),
-    ...(older.backupFrom !== undefined && { hasBackup: true })
+    awaitedFrom: older.awaited?.first ?? (awaitsOutputs ? ledgers.first() : 0),
+    ...(hasBackup && { hasBackup })
   }
 }
 

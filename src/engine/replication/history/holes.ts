@@ -16,6 +16,8 @@ import { countLedgers } from '../../ledger/ranges.js'
 
 const POLL_MS = 1000
 const AFTER_FAULT_MS = 60_000
+/** After this long, outputs no longer count as awaited, so that a script that waits for them ends. */
+const AWAITED_MS = 600_000
 /** A pause takes this multiple of the work before it while users wait, and otherwise as long as that work. */
 export const BUSY_PAUSE_FACTOR = 4
 
@@ -66,6 +68,11 @@ export class Holes extends BackgroundTask {
   get list(): readonly Hole[] {
     this.#list ??= [...this.#byBlock.values()].flat().sort((a, b) => a.first - b.first)
     return this.#list
+  }
+
+  /** False once no outputs have arrived for so long that nobody may have them. */
+  get areExpected(): boolean {
+    return performance.now() - this.changedAtMs < AWAITED_MS
   }
 
   get checkedUntil(): number {

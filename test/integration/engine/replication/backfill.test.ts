@@ -170,10 +170,22 @@ it('awaits the outputs that a new store lacks like older ledgers, also after a r
   // Backups are marked by the first, and the removal of a validator is judged by the second.
   const marks = () => [rig.ledgers.older.incompleteBefore, holdingsOf(rig.ledgers, node.backfill.holes).awaitedFrom]
   expect(marks()).toEqual([1, 1])
+  // Nobody may have them. An older backup still may, but removals are only warned of.
+  vi.advanceTimersByTime(600_000)
+  expect(marks()).toEqual([1, 0])
   node.peers.late = await startPeer(BUSY)
   await until(() => !rig.ledgers.older.lacksOutputs)
   await expectWhole(rig.ledgers)
   expect(marks()).toEqual([undefined, 0])
+})
+
+it('keeps that mark through a restart with only a few ledgers', async () => {
+  const rig = await sparseChain(10, [1])([])
+  await rig.ledgers.older.noteSetting('full')
+  await rig.ledgers.older.noteOutputs(true)
+  const { backfill } = await startNode(rig.ledgers)
+  await until(() => backfill.status.isStalled)
+  expect(rig.ledgers.older.incompleteBefore).toBe(1)
 })
 
 it('marks no backup for the holes of a store that is not new, or has caught up', async () => {
