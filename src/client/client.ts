@@ -111,7 +111,8 @@ export class HotPocketClient {
       const reads = connection()?.reads
       return reads instanceof VerifiedReads ? reads.confirmer : undefined
     }
-    this.#subscriptions = new Subscriptions({ line: this.#line, otherNodes, listens, confirmer })
+    const hasTrust = this.#options.trust !== undefined
+    this.#subscriptions = new Subscriptions({ line: this.#line, otherNodes, listens, confirmer, hasTrust })
     this.#reader = new Reader({
       otherNodes,
       patienceMs,

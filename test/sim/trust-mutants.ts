@@ -39,8 +39,6 @@ const FAULTS: Record<string, [string, string, string][]> = {
   'client/verified/events.ts': [
     ['a state may go back', '{ after: feed.seen.seq }', '{ after: 0 }'],
     ['a subscription may begin in the past', 'cursor === null ? feed.seen.seq : 0', '0'],
-    ['a read may precede the start', 'cursor === null || last', 'last'],
-    ['a read may precede a gap', "|| last?.type === 'gap')", ')'],
     ['only the stream causes questions', 'most: 15_000', 'most: 1e9'],
     ['no state follows a gap', 'delete last.cursor', '{}'],
     ['stale events pass for live', 'staleMs > 0', 'false']
@@ -51,6 +49,8 @@ const FAULTS: Record<string, [string, string, string][]> = {
     ['the network may be unknown', 'network === undefined && others.length > 0', 'false']
   ],
   'client/events/feed.ts': [
+    ['a read may precede the start', "(this.#cursor === null || type === 'gap')", "(type === 'gap')"],
+    ['a read may precede a gap', "(this.#cursor === null || type === 'gap')", '(this.#cursor === null)'],
     ['the stream is believed', 'confirmer !== undefined', 'false'],
     ['a new connection hides the lack of proofs', 'this.#unproven === undefined', 'true'],
     ['a subscription begins without proof', 'this.#cursor !== null || this.#hasBegun', 'true']

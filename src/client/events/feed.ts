@@ -36,6 +36,8 @@ export interface FeedHost {
   listens(): boolean
   /** Set while the client is at an untrusted node. */
   confirmer?(): Confirmer | undefined
+  /** True if the client has the option `trust`, so that its next read may be at an untrusted node. */
+  hasTrust?: boolean
 }
 
 export interface FeedOptions {
@@ -202,7 +204,9 @@ export class Feed {
     if (type === 'gap' && message.code === 'forked') this.#host.line.seen.discard(this.#heardBefore ?? [])
     // A node that cannot check the cursor yet only repeats it.
     if ((cursor && cursor !== this.#cursor) || (type === 'progress' && message.isLive)) this.#heardBefore = null
-    if (type === 'event' || type === 'state') this.#host.line.seen.raise(parseCursor(cursor)?.seq)
+    // No event tells of the ledgers before a start or a gap, so signers who lack them must not answer the next read.
+    const isLeap = this.#host.hasTrust === true && (this.#cursor === null || type === 'gap')
+    if (type === 'event' || type === 'state' || isLeap) this.#host.line.seen.raise(parseCursor(cursor)?.seq)
     if (type === 'progress' && message.isLive) this.#search.end()
     // After a gap without a cursor comes a state. A subscription without a cursor begins with one too.
     this.#cursor = cursor ?? (type === 'gap' ? null : this.#cursor)

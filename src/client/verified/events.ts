@@ -87,14 +87,12 @@ async function readEvents(confirmer: Confirmer, feed: VerifiedFeed, signal: Abor
   const cursor = feed.cursor()
   // After a fork, the client has seen ledgers that no validator has. A cursor must still get its gap.
   const after = cursor === null ? feed.seen.seq : 0
-  const { bytes, seq, staleMs } = await confirmer.ask({ topics: feed.topics, cursor, after }, null, signal)
+  const { bytes, staleMs } = await confirmer.ask({ topics: feed.topics, cursor, after }, null, signal)
   signal.throwIfAborted()
   const messages = decodeMessages(bytes)
   if (messages === null) throw new Error('the validators have signed a malformed event')
   const last = messages.at(-1)
   const isComplete = last?.type === 'progress' && last.isLive
-  // No event tells of the ledgers before a start or a gap, so the next read must include them, whoever signs it.
-  if (cursor === null || last?.type === 'gap') feed.seen.raise(seq)
   // A cursor must not pass a gap before the state that makes up for it.
   if (last?.type === 'gap' && feed.read !== null) delete last.cursor
   if (last?.type === 'progress' && staleMs > 0) messages.splice(-1, 1, { ...last, isLive: false }, BEHIND)

@@ -568,6 +568,19 @@ describe('a trusted node', () => {
     expect(await codeOf(client.request('c'))).toBe('no_effect')
   })
 
+  it('makes later reads include the start of a subscription, but only for a client with `trust`', async () => {
+    const site = new Site()
+    const own = await site.open(0)
+    site.close('news 1\n')
+    const seen: number[] = []
+    for (const options of [{ trust: [own.url] }, {}]) {
+      const client = await connect([own], { network: site.network.id, ...options })
+      await listen(client)
+      seen.push(client.seenSeq)
+    }
+    expect(seen).toEqual([2, 0])
+  })
+
   /** The client begins at the other node, and counts its attempts to reach its own. */
   async function displace() {
     hurry()
