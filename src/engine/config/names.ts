@@ -54,7 +54,8 @@ export const nameKey: KeySpec<string> = {
 
 /** Names a new node after its host. Release 0.9 refuses `name` in hp.cfg, so a default there would prevent a rollback. */
 export async function saveDefaultName(dir: string, host = hostname()): Promise<void> {
-  await writeFile(contractPaths(dir).defaultName, host.replace(/\..*/, '').slice(0, 16))
+  // The node is complete by now, and works without a name.
+  await writeFile(contractPaths(dir).defaultName, host.replace(/\..*/, '').slice(0, 16)).catch(() => {})
 }
 
 /** A host's name that breaks the rule, such as a container's id, gives none. A node can do without a name. */
