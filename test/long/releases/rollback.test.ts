@@ -126,8 +126,9 @@ class Office {
     }
     await client.close()
     expect(events).toEqual(names)
-    const listed = await run('requests', node.dir, '--search', 'filed as')
-    expect(listed.match(/filed as \w+/g)?.sort()).toEqual([...this.#answers.values()].sort())
+    // The last answer has come before the ledger that commits it.
+    const list = async () => (await run('requests', node.dir, '--search', 'filed as')).match(/filed as \w+/g)?.sort()
+    await expect.poll(list, { interval: 1000, timeout: 180_000 }).toEqual([...this.#answers.values()].sort())
   }
 
   read(message: string): Promise<string> {
