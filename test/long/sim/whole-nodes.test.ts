@@ -8,7 +8,7 @@ const { loadProgram, simulateWhole, WHOLE_SEEDS_MAX } =
   await importBundled<typeof import('../../sim/whole/index.js')>('test/sim/whole/index.ts')
 
 const PIECES = 4
-const PIECE_SEEDS = 6
+const PIECE_SEEDS = 8
 /** Reached by the seeds below; the rarer ones by longer runs. */
 const MARKS: WholeMark[] = [
   'ledgers fetched',
