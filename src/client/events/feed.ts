@@ -206,7 +206,7 @@ export class Feed {
     if ((cursor && cursor !== this.#cursor) || (type === 'progress' && message.isLive)) this.#heardBefore = null
     // No event tells of the ledgers before a start or a gap, so signers who lack them must not answer the next read.
     const isLeap = this.#host.hasTrust === true && (this.#cursor === null || type === 'gap')
-    if (type === 'event' || type === 'state' || isLeap) this.#host.line.seen.raise(parseCursor(cursor)?.seq)
+    if (type === 'event' || type === 'state' || isLeap) this.#host.line.seen.raise(parseCursor(cursor ?? '')?.seq)
     if (type === 'progress' && message.isLive) this.#search.end()
     // After a gap without a cursor comes a state. A subscription without a cursor begins with one too.
     this.#cursor = cursor ?? (type === 'gap' ? null : this.#cursor)
