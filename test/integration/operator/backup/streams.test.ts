@@ -110,26 +110,26 @@ it.each(['stalls', 'leaves'])('releases the ledgers if the reader %s', async (ho
     const lines = streamFile((send) => backUp(node, send, {}).finally(() => resolve(lines)), leaving.signal)
     void once(lines as PassThrough, 'readable').then(() => {
       expect(unpin).not.toHaveBeenCalled()
-      if (how === 'stalls') vi.advanceTimersByTime(600_000)
+      if (how === 'stalls') vi.advanceTimersByTime(24 * 3_600_000)
       else leaving.abort(new Error('it has left'))
     })
   })
   const lines = await ended
   expect(unpin).toHaveBeenCalled()
-  await expect(receiveFile(lines, async () => {})).rejects.toThrow(how === 'stalls' ? 'has stalled' : 'it has left')
+  await expect(receiveFile(lines, async () => {})).rejects.toThrow(how === 'stalls' ? 'within a day' : 'it has left')
 })
 
-it('gives a reader that never stalls a day', async () => {
+it('gives a reader a day, however long it pauses', async () => {
   vi.useFakeTimers()
   const slow = new PassThrough({ highWaterMark: 1 })
   const send = sendTo(slow)
-  setInterval(() => slow.read(), 9 * 60_000 + 1)
+  setInterval(() => slow.read(), 5 * 3_600_000)
   let sent = 0
   const sending = (async () => {
     for (; ; sent++) await send(Buffer.alloc(2))
   })().catch((error: Error) => error.message)
   await vi.advanceTimersByTimeAsync(24 * 3_600_000)
-  expect([await sending, sent]).toEqual([expect.stringContaining('within a day'), 159])
+  expect([await sending, sent]).toEqual([expect.stringContaining('within a day'), 4])
 })
 
 /** Serves the node's admin socket with `listener`, and orders a backup from it. */
