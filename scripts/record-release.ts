@@ -13,9 +13,14 @@ import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { brotliCompressSync, constants } from 'node:zlib'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
+import { pino } from 'pino'
+import { SIGNING_DOMAINS, signPayload, voteBytes } from '../src/base/codec/index.js'
+import { Signer } from '../src/base/crypto/index.js'
 import { VERSION } from '../src/base/util/package.js'
 import { type ContractEvent, fromRecoveryPhrase, HotPocketClient } from '../src/client/node.js'
 import { seal } from '../src/client/seal.js'
+import { contractPaths, loadConfig } from '../src/engine/config/index.js'
+import { EvidenceStore } from '../src/engine/replication/driver/evidence-store.js'
 import { adminPost, type LedgerSummary, type NodeStatus, type VerifyResult } from '../src/operator/admin-api/index.js'
 import type { IssuedIntegration } from '../src/operator/admin-api/integrations.js'
 import { fillIn, OFFICE_QUESTIONS, QUESTIONS, readPlace, sendRequest, USER } from '../test/helpers/admin-questions.js'
@@ -34,19 +39,27 @@ import {
   tellOutcome,
   USER_QUESTIONS
 } from '../test/helpers/release.js'
-import { BAD_JOBS, COUNTER, DICE, LATE_SERVER, NOTES, OFFICE } from '../test/helpers/release-programs.js'
+import { BAD_JOBS, COUNTER, DICE, GREETER, LATE_SERVER, NOTES, OFFICE } from '../test/helpers/release-programs.js'
 import { type RecordedAnswer, readSurface, type Surface, shapeOf } from '../test/helpers/surface.js'
 import { waitUntil } from '../test/helpers/wait.js'
 
-const NETWORKS = ['network', 'sqlite-network', 'adapted-network', 'server-network', 'office-network']
+const NETWORKS = [
+  'network',
+  'sqlite-network',
+  'adapted-network',
+  'server-network',
+  'office-network',
+  'backfill-network'
+]
 const PROJECTS = ['project', 'notes', 'office']
-const BACKUPS = ['node2.hpb', 'absent/node4.hpb', 'office.hpb']
+const BACKUPS = ['node2.hpb', 'absent/node4.hpb', 'office.hpb', 'whole.hpb', 'partial-backups']
 const PACKED = [...NETWORKS, ...PROJECTS, ...BACKUPS, 'ledgers.hpl', 'absent/node4', 'vault', 'restic']
 /** Well above the 192 ledgers that every node keeps for peers that return. */
 const MISSED = 300
 /** The public key of the first test vector of RFC 8032. */
 const GUEST = 'd75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a'
 const CENTURY_MS = 100 * 365 * 86_400_000
+const PAY_ATTEMPTS = 100
 const SECRET = 'for one user only'
 const folder = new URL(`../test/fixtures/releases/${VERSION.split('.')[1]}/`, import.meta.url)
 const stops: (() => Promise<void>)[] = []
@@ -143,7 +156,7 @@ async function recordSurface(officeAnswers: RecordedAnswer[]): Promise<void> {
 }
 
 async function recordCounter(
-  others: Pick<Sample, 'throws' | 'absent' | 'office' | 'vault' | 'lateNotes' | 'savedMs'>
+  others: Pick<Sample, 'throws' | 'absent' | 'office' | 'vault' | 'backfill' | 'lateNotes' | 'savedMs'>
 ): Promise<void> {
   await makeProject('counter', 'node', 'contract.mjs', COUNTER)
   await (await start('--dir', 'network', '--contract', './counter')).stop()
@@ -233,6 +246,43 @@ async function recordAbsent(): Promise<NonNullable<Sample['absent']>> {
   return { earlier, jobs: await listJobs() }
 }
 
+/** Saves two conflicting votes of `signer`'s key at `node`, with the node's own code. */
+async function keepEvidence(node: string, signer: Signer, networkId: string, seq: number): Promise<void> {
+  const vote = (hash: string | null) =>
+    signPayload(SIGNING_DOMAINS.vote, voteBytes(networkId, { seq, round: 0, kind: 'prevote', hash }), signer)
+  const store = new EvidenceStore(contractPaths(node).evidence, pino({ level: 'silent' }))
+  store.keep('vote', seq, [vote(null), vote('01'.repeat(32))])
+  await waitUntil('the evidence is saved', () => store.list()[0]?.path)
+}
+
+/**
+ * Leaves a network that was founded with environment variables. Its first node has a name, and evidence against the
+ * second. That one still awaits its older ledgers after a quick restore.
+ */
+async function recordBackfill(): Promise<NonNullable<Sample['backfill']>> {
+  const [first, second] = ['backfill-network/node1', 'backfill-network/node2']
+  const [greeting, name] = ['Good morning', 'harbour']
+  await makeProject('greeter', 'node', 'contract.mjs', GREETER)
+  await setInFile('greeter/contract.json', { env: { GREETING: greeting } })
+  const { userUrls, stop } = await start('--dir', 'backfill-network', '--contract', './greeter', '--nodes', '2')
+  const client = await HotPocketClient.connect(userUrls)
+  for (let count = 0; count < MISSED; count++) await client.request('hello')
+  await client.close()
+  const { networkId, seq } = await readStatus(first)
+  await stop()
+  assert.ok(networkId !== null)
+  await setInFile(contractPaths(first).config, { name })
+  await keepEvidence(first, new Signer((await loadConfig(second)).keys), networkId, seq)
+  await runJson(['backup', second, 'whole.hpb'])
+  await rm(second, { recursive: true })
+  await runJson(['restore', 'whole.hpb', second, '--quick'])
+  await runJson(['forget-votes', second])
+  await runJson(['backup', second, 'partial-backups', '--keep', '1'])
+  const { firstSeq } = await runJson<VerifyResult>(['ledger', 'verify', second])
+  assert.ok(firstSeq > 1)
+  return { networkId, greeting, name, firstSeq }
+}
+
 /** Leaves a web server whose adapter has learnt to wait for its late writes. Returns what it has saved, and when. */
 async function recordLateServer(): Promise<Pick<Sample, 'lateNotes' | 'savedMs'>> {
   await mkdir('server/bin', { recursive: true })
@@ -284,7 +334,7 @@ async function recordOffice(): Promise<Office> {
     closed: await hook('closed', 'invoices/*')
   }
   const send = (text: string) => askWithToken(userUrls[0] as string, integrations.erp.token, '/v1/request', text)
-  const pay = await hook('pay', 'charge', '--api')
+  const pay = await hook('pay', 'charge', '--api', '--max-attempts', String(PAY_ATTEMPTS))
   const edited = await adminPost(node, '/v1/integrations/edit', { name: 'pay', newSecret: true, overlapMs: CENTURY_MS })
   // The node stores when its operator has chosen a cursor.
   await adminPost(node, '/v1/webhooks/resume', { name: 'pay', from: 1 })
@@ -308,6 +358,7 @@ async function recordOffice(): Promise<Office> {
     waitingEvent: event as string,
     stopped: Math.ceil(Date.now() / 1000),
     paySecrets: [edited.secret, pay.secret] as string[],
+    payAttempts: PAY_ATTEMPTS,
     shared: { partner: GUEST, text }
   }
 }
@@ -401,7 +452,7 @@ try {
   const office = await recordOffice()
   const officeAnswers = await askOffice(office)
   const [server, throws, absent] = [await recordLateServer(), await recordAdapted(), await recordAbsent()]
-  await recordCounter({ throws, absent, office, vault, ...server })
+  await recordCounter({ throws, absent, office, vault, backfill: await recordBackfill(), ...server })
   await recordSurface(officeAnswers)
   await recordDatabase()
   await pack()

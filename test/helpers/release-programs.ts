@@ -66,6 +66,11 @@ function handle({ text }, ledger) {
 serve(handle, { jobs: { throws: () => JSON.parse('{'), crashes: () => process.exit(1) } })
 `
 
+export const GREETER = `import { serve } from './hp-contract.mjs'
+
+serve(() => process.env.GREETING)
+`
+
 export const OFFICE = `import { serve } from './hp-contract.mjs'
 
 const append = ({ state }, key, value) => state.set(key, [...state.get(key, []), value])

@@ -37,6 +37,8 @@ export interface Sample {
   office?: Office
   /** The key of vault/node1, its private files by their paths, and what its status said of backups. */
   vault?: { publicKey: string; privateFiles: Record<string, string>; backup: BackupStatus }
+  /** What the contract of backfill-network/ answers, the name of its first node, and the first ledger of its second. */
+  backfill?: { networkId: string; greeting: string; name: string; firstSeq: number }
   /** What the web server of server-network/ has saved. */
   lateNotes?: string
   /** The modification time that it sees for that file. */
@@ -57,6 +59,8 @@ export interface Office {
   stopped: number
   /** The new and the previous secret of `pay`, whose call of an API waits. */
   paySecrets?: string[]
+  /** After so many attempts, `pay` gives a call up. */
+  payAttempts?: number
   /** The other node of `erp`, and the export for it. */
   shared?: { partner: string; text: string }
 }

@@ -300,7 +300,7 @@ describe.each(since(8).filter((name) => IS_LONG || isInDepth(name)))(
   (name) => {
     /** @param isRestored whether the node is replaced by its backup */
     async function expectToGoOn(isRestored: boolean): Promise<void> {
-      const { integrations, origin, waitingEvent, stopped, paySecrets, shared } =
+      const { integrations, origin, waitingEvent, stopped, paySecrets, payAttempts, shared } =
         readReleaseSample(name).office ?? expect.unreachable()
       const { erp, books } = integrations
       const base = await makeTempDir()
@@ -343,6 +343,7 @@ describe.each(since(8).filter((name) => IS_LONG || isInDepth(name)))(
       }
       const rows = await adminRequest(node, '/v1/integrations')
       expect(rows.find((row) => row.name === 'erp')?.sharing?.partner).toBe(shared?.partner)
+      expect(rows.find((row) => row.name === 'pay')?.webhook?.maxAttempts).toBe(payAttempts)
 
       // The stored reply keeps a second one to its event from taking effect.
       await callJson(['integration', 'resume', node, 'rates', '--from', '1'])
@@ -471,6 +472,42 @@ describe.each(IS_LONG ? since(9) : [])('the restic repository that release 0.%s 
     expect(report).toMatchObject({ publicKey: readReleaseSample(name).vault?.publicKey, isNewKey: false })
     await run(process.execPath, MAIN, 'backup', 'vault/node1', 'backups', '--keep', '1', '--restic')
     expect(await list()).toMatchObject([{ id: expect.not.stringContaining(id) }])
+  })
+})
+
+describe.each(since(10).filter(isInDepth))('the unfinished backfill that release 0.%s has stored', (release) => {
+  const { networkId, greeting, name, firstSeq } = readReleaseSample(release).backfill ?? expect.unreachable()
+
+  it("finishes, in a network that keeps its program's variables, a name, and evidence", async () => {
+    const base = await makeTempDir()
+    await unpackRelease(release, base)
+    const dir = join(base, 'backfill-network')
+    const [first, second] = [join(dir, 'node1'), join(dir, 'node2')]
+    const network = await startNetwork(dir)
+    const client = await HotPocketClient.connect(network.userUrls)
+    onCleanup(() => client.close())
+    expect(await client.request('hello')).toBe(greeting)
+    await waitUntil('the backfill', async () => (await adminRequest(second, '/v1/status')).outputsAwaited === 0)
+    await waitUntil('the name', async () => (await callCli(['peers', second])).stdout.includes(name))
+    const { conditions = [] } = await adminRequest(first, '/v1/status')
+    expect(conditions.map(({ code }) => code)).toContain('validator-equivocates')
+    const [evidence = ''] = await readdir(join(first, 'hist/evidence'))
+    const args = ['verify', join(first, 'hist/evidence', evidence), '--evidence', '--network', networkId]
+    expect(await callCli(args)).toMatchObject({ code: 0 })
+    await network.stop()
+    expect(await callJson(['ledger', 'verify', second])).toMatchObject({ firstSeq: 1, outputsMissing: 0 })
+    await expectSound(dir, 2)
+  })
+
+  it('has a backup, which an import of the whole one completes', async () => {
+    const base = await makeTempDir()
+    await unpackRelease(release, base)
+    const node = join(base, 'restored')
+    const [partial = ''] = (await readdir(join(base, 'partial-backups'))).filter((file) => file.includes('-from-'))
+    await callJson(['restore', join(base, 'partial-backups', partial), node])
+    expect(await callJson(['ledger', 'verify', node])).toMatchObject({ firstSeq })
+    await callJson(['ledger', 'import', node, join(base, 'whole.hpb')])
+    expect(await callJson(['ledger', 'verify', node])).toMatchObject({ ok: true, firstSeq: 1 })
   })
 })
 
