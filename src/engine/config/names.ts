@@ -1,9 +1,10 @@
 /** The node's own name, and the operator's names for others. Commands read the latter from the file, without a restart. */
 
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import type { PublicKey } from '../../base/model/index.js'
 import { isNodeName, KEY_START, NODE_NAME } from '../../base/model/node-name.js'
+import { replaceFile } from '../../base/util/durable-file.js'
 import { contractPaths } from './paths.js'
 import { isJsonObject, type KeySpec, showValue, WrongValue } from './specs.js'
 
@@ -54,8 +55,9 @@ export const nameKey: KeySpec<string> = {
 
 /** Names a new node after its host. Release 0.9 refuses `name` in hp.cfg, so a default there would prevent a rollback. */
 export async function saveDefaultName(dir: string, host = hostname()): Promise<void> {
+  const name = host.replace(/\..*/, '').slice(0, 16)
   // The node is complete by now, and works without a name.
-  await writeFile(contractPaths(dir).defaultName, host.replace(/\..*/, '').slice(0, 16)).catch(() => {})
+  await replaceFile(contractPaths(dir).defaultName, name, { mode: 0o644 }).catch(() => {})
 }
 
 /** A host's name that breaks the rule, such as a container's id, gives none. A node can do without a name. */
