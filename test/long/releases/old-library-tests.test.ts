@@ -111,6 +111,9 @@ it("today's libraries ask only whether an edition is 0.3, or before 0.6", async 
   }
 })
 
+/** It compares edition 0.3 with that release, and skips without the git history. Today's version does that here. */
+const OF_ANOTHER_EDITION = 'test/libraries/editions.test.ts'
+
 /** A file that is unchanged in a later release of the same edition, or in today's tests, runs only there. */
 function chooseFiles(release: Release): string[] {
   const today = { edition: EDITIONS.at(-1), commit: 'HEAD' }
@@ -119,7 +122,7 @@ function chooseFiles(release: Release): string[] {
   )
   const repeated = new Set(later.flatMap(({ commit }) => readDemands(commit)).map(({ demand }) => demand))
   return readDemands(release.commit).flatMap(({ file, demand }) =>
-    file.startsWith('test/libraries/') && !repeated.has(demand) ? [file] : []
+    file.startsWith('test/libraries/') && file !== OF_ANOTHER_EDITION && !repeated.has(demand) ? [file] : []
   )
 }
 
