@@ -27,7 +27,7 @@ const SETTINGS = { include: ['test/{unit,integration}/client/*.test.ts'], server
 /** Runs the tests against the release's own server, with today's library in the place of the release's. */
 async function runClientTests(commit: string, leftOut: string[]): Promise<Report> {
   const dir = await makeTempDir()
-  checkOut(commit, ['src', 'test', 'package.json', 'tsconfig.json'], dir, installPackages(commit))
+  checkOut(commit, ['src', 'test', 'templates', 'package.json', 'tsconfig.json'], dir, installPackages(commit))
   await writeFile(join(dir, 'src/client/node.ts'), `export * from ${JSON.stringify(LIBRARY)}\n`)
   // http:// names a node today, so the tests' example of a wrong scheme would be looked up.
   for (const file of ['unit', 'integration'].map((tier) => join(dir, `test/${tier}/client/client.test.ts`)))
