@@ -1,7 +1,7 @@
 // Each release's own client tests say how its library behaved. Programs rely on that, so today's library must pass them.
 
 import { existsSync } from 'node:fs'
-import { readFile, writeFile } from 'node:fs/promises'
+import { cp, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/util/package.js'
@@ -29,6 +29,8 @@ async function runClientTests(commit: string, leftOut: string[]): Promise<Report
   const dir = await makeTempDir()
   checkOut(commit, ['src', 'test', 'templates', 'package.json', 'tsconfig.json'], dir, installPackages(commit))
   await writeFile(join(dir, 'src/client/node.ts'), `export * from ${JSON.stringify(LIBRARY)}\n`)
+  for (const file of ['dist/program/hp-client.js', 'dist/program/hp-seal.js'])
+    await cp(join(PACKAGE_DIR, file), join(dir, file))
   // http:// names a node today, so the tests' example of a wrong scheme would be looked up.
   for (const file of ['unit', 'integration'].map((tier) => join(dir, `test/${tier}/client/client.test.ts`)))
     if (existsSync(file)) await writeFile(file, (await readFile(file, 'utf8')).replace("'http://x'", "'ftp://x'"))
