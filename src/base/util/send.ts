@@ -8,7 +8,7 @@ export type Send = (bytes: Buffer) => Promise<void>
  * A node neither prunes nor backfills while its ledgers are being sent, so a reader cannot take for ever. It may pause
  * for hours, as for a passphrase or the next tape.
  */
-const PATIENCE_MS = 24 * 3_600_000
+export const PATIENCE_MS = 24 * 3_600_000
 
 export class SlowReaderError extends Error {
   override readonly name = 'SlowReaderError'

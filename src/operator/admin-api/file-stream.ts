@@ -19,13 +19,16 @@ const LINE = v.variant('kind', [
 
 const encode = (line: v.InferOutput<typeof LINE>): Buffer => Buffer.from(`${JSON.stringify(line)}\n`)
 
+/** By this class, the server knows that it must wait for the reader as long as `sendTo` does. */
+export class FileLines extends PassThrough {}
+
 /** @param signal aborted when the reader has left */
 export function streamFile(
   write: ((send: Send, signal: AbortSignal) => Promise<object>) | undefined,
   signal: AbortSignal
 ): AsyncIterable<Uint8Array> {
   if (write === undefined) throw new AdminError('not-found', 'this node streams no files')
-  const lines = new PassThrough()
+  const lines = new FileLines()
   const send = sendTo(lines, signal)
   const sendPieces: Send = async (bytes) => {
     for (let at = 0; at < bytes.length; at += PIECE_BYTES)

@@ -13,8 +13,10 @@ import type { Logger } from 'pino'
 import { acquireNodeLock, type NodeLock } from '../../base/system/directory-lock.js'
 import { isReachable } from '../../base/util/files.js'
 import { parseJson } from '../../base/util/json.js'
+import { PATIENCE_MS } from '../../base/util/send.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { AdminError } from './errors.js'
+import { FileLines } from './file-stream.js'
 import { QUERY_SECONDS } from './query.js'
 import { answerOperation } from './requests.js'
 import { answerRequest } from './routes.js'
@@ -148,8 +150,8 @@ async function handle(options: AdminServerOptions, request: IncomingMessage, res
     const idleMs = options.idleMs ?? IDLE_TIMEOUT_MS
     const body = await answered.finally(() => request.socket.setTimeout(idleMs))
     if (!isStream(body)) return send(response, 200, body)
-    // A query may be silent until its deadline.
-    request.socket.setTimeout(idleMs + QUERY_SECONDS.most * 1000)
+    // The reader of a file may pause for hours, and a query may be silent until its deadline.
+    request.socket.setTimeout(idleMs + (body instanceof FileLines ? PATIENCE_MS : QUERY_SECONDS.most * 1000))
     await sendLines(response, body)
   } catch (error) {
     if (error instanceof AdminError) {

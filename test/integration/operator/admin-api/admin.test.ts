@@ -1,21 +1,25 @@
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { mkdir, mkdtemp, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { request } from 'node:http'
 import { connect, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { acquireNodeLock, readNodePid } from '../../../../src/base/system/directory-lock.js'
+import type { Send } from '../../../../src/base/util/send.js'
 import {
   AdminError,
   type AdminServer,
   type AdminServerOptions,
   adminPost,
+  adminQuery,
   adminRequest,
+  adminStreamFile,
   createAdminServer
 } from '../../../../src/operator/admin-api/index.js'
+import { QUERY_SECONDS } from '../../../../src/operator/admin-api/query.js'
 import { shortSocketPath } from '../../../../src/operator/admin-api/socket-path.js'
 import { CONFIG, createFakeSource, HASH, STATUS, TIP, UNL } from '../../../unit/operator/admin-api/fake-source.js'
 
@@ -62,6 +66,37 @@ it('cuts a client that asks and does not read the answer', async () => {
   clearInterval(writing)
   expect(error).toMatchObject({ syscall: 'write' })
 })
+
+it.each(['/v1/backup', '/v1/export'] as const)(
+  'waits longer for the reader of %s than for that of a query',
+  async (path) => {
+    const { most } = QUERY_SECONDS
+    QUERY_SECONDS.most = 0
+    onTestFinished(() => void Object.assign(QUERY_SECONDS, { most }))
+    // More than the system holds for a reader.
+    const file = Buffer.alloc(16 * 1024 * 1024, 7)
+    const streamed = (_: unknown, send: Send) => send(file).then(() => ({}) as never)
+    const queries = new EventEmitter()
+    async function* query(_: unknown, signal: AbortSignal) {
+      await once(signal, 'abort')
+      queries.emit('cut')
+      yield Buffer.alloc(0)
+    }
+    await start({ source: createFakeSource({ streamBackup: streamed, streamExport: streamed, query }), idleMs: 1000 })
+
+    const pieces: Buffer[] = []
+    const readAfterPause: Send = async (piece) => {
+      if (pieces.push(piece) > 1) return
+      // Node.js renews a timeout once if a write has made progress, so the pause lasts for several.
+      for (let count = 0; count < 3; count++) {
+        const asking = adminQuery(dir, { sql: 'select 1' }, {} as never)
+        await Promise.all([once(queries, 'cut'), expect(asking).rejects.toThrow()])
+      }
+    }
+    await adminStreamFile(dir, path, {}, readAfterPause, { timeoutMs: 60_000 })
+    expect(Buffer.concat(pieces).equals(file)).toBe(true)
+  }
+)
 
 it('drops a client that sends requests without waiting for the answers', async () => {
   const status = vi.fn(() => STATUS)
