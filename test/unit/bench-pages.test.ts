@@ -38,9 +38,18 @@ describe('the published comparison', () => {
   it('names no winner where the interval includes 1', () => {
     const readme = write('README.md', startsOf(0.95, 1.49, 1.3, 1.63, 0.9))
     expect(readme.match(/(?<=^\| (Throughput|Latency|Node memory).*\| )[^|]+(?= \|$)/gm)).toEqual(
-      Array(6).fill('Neither clearly')
+      Array(9).fill('Neither clearly')
     )
     expect(formatRatio({ value: 0.9, low: 0.809, high: 0.993 })).toBe('0.90 [0.80, 1.00]')
+  })
+
+  it('names the delay that was measured', () => {
+    const starts = startsOf(2, 2, 2, 2, 2)
+    const farther = starts.map((start) => ({ ...start, setup: { ...setup, options: '--nodes 7 --delay 80' } }))
+    for (const page of ['README.md', 'docs/figures.md'] as const) {
+      expect(write(page, starts)).toContain('are 25 ms apart')
+      expect(write(page, farther)).toContain('are 80 ms apart')
+    }
   })
 
   it('refuses fewer than five starts, and tells of those that failed', () => {

@@ -26,7 +26,7 @@ import {
   type Start,
   SUBJECT
 } from './results.js'
-import { MAIN_ROWS, RIVALS, type Rival, ROW_NAMES, type RowName, rowOf, type Scene } from './rows.js'
+import { DELAY_MS, MAIN_ROWS, RIVALS, type Rival, ROW_NAMES, type RowName, rowOf, type Scene } from './rows.js'
 import { measureStart, type Plan } from './start.js'
 
 const LIBRARIES = ['node', 'go', 'python'] as const
@@ -39,13 +39,13 @@ const USAGE = `usage: npm run bench bank -- [options]
   --control       also runs a second network of the compared copy, whose ratios should be 1
   --rivals LIST   of ${RIVALS.join()}, or none (default: one or two, by row)
   --rows LIST     of ${ROW_NAMES.join()}
-                  (default: the README's, ${MAIN_ROWS.join()})
+                  (default: the published ones, ${MAIN_ROWS.join()})
   --starts N      fresh starts of every network; one gives no interval (default: ${STARTS_MIN})
   --save FILE     adds each start to this file as soon as it ends; the starts that are there count
   --scale X       multiplies the time of the turns that count (default: 1)
   --warm-up X     multiplies the time of the turns before those (default: 1)
   --nodes N       validators, except in the rows that name their number (default: 4)
-  --delay MS      between the nodes in the rows with delay, each way (default: 25)
+  --delay MS      between the nodes in the rows with delay, each way (default: ${DELAY_MS})
   --library NAME  of the bank on ledger.state: ${LIBRARIES.join()} (default: node)
   --accounts N    of the bank on ledger.state, and of CometBFT's bank (default: 100000)
   --window N      transfers that each of a bank's 50 users keeps under way (default: 64)
@@ -57,7 +57,7 @@ const METHOD = {
   scale: { type: 'string', default: '1' },
   'warm-up': { type: 'string', default: '1' },
   nodes: { type: 'string', default: '4' },
-  delay: { type: 'string', default: '25' },
+  delay: { type: 'string', default: String(DELAY_MS) },
   library: { type: 'string', default: 'node' },
   accounts: { type: 'string', default: '100000' },
   window: { type: 'string', default: '64' },

@@ -11,7 +11,7 @@ import {
   type Summary,
   summarise
 } from './results.js'
-import { MAIN_ROWS, type RowName, rowOf } from './rows.js'
+import { DELAY_MS, MAIN_ROWS, type RowName, rowOf } from './rows.js'
 import type { Ratio } from './statistics.js'
 
 export const RESULTS_FILE = 'docs/pictures/starts.jsonl'
@@ -19,7 +19,7 @@ export const CHART_FILE = 'docs/pictures/bank.svg'
 
 const BANK = 'comet-bank'
 const STORE = 'cometbft'
-const README_ROWS = MAIN_ROWS.filter((row) => row !== 'reads-200')
+const README_ROWS = MAIN_ROWS.filter((row) => row !== 'reads-200' && row !== 'next-down')
 const MARKED = /(<!-- `npm run bench publish` writes this part\. -->\n).*?(<!-- End of the written part\. -->)/s
 
 /** Returns a contender's summary, if it rests on enough starts. */
@@ -45,6 +45,11 @@ function isAhead(row: RowName, ratio: Ratio): boolean | null {
 
 const setupOf = (starts: readonly Start[]) => (starts[0] as Start).setup
 
+function describeDelay(starts: readonly Start[]): string {
+  const delayMs = /--delay (\d+)/.exec(setupOf(starts).options)?.[1] ?? DELAY_MS
+  return `Distant validators are ${delayMs} ms apart, each way.`
+}
+
 function describeInReadme(starts: readonly Start[]): string {
   const lines = README_ROWS.map((row) => {
     const { value, ratio } = requirePublishable(starts, row, BANK)
@@ -53,7 +58,7 @@ function describeInReadme(starts: readonly Start[]): string {
     return [rowOf(row).title, formatWithUnit(row, value * ratio.value), formatWithUnit(row, value), winner]
   })
   const count = Math.min(...README_ROWS.map((row) => figuresOf(starts, row).length))
-  return `hp-p2p and CometBFT ran the same small bank on four validators that shared ${setupOf(starts).machine.split(' (')[0]}, in ${count} fresh runs. The ratios depend on the machine. [Performance](docs/figures.md) has the method and the confidence intervals.
+  return `hp-p2p and CometBFT ran the same small bank on four validators that shared ${setupOf(starts).machine.split(' (')[0]}, in ${count} fresh runs. ${describeDelay(starts)} The ratios depend on the machine. [Performance](docs/figures.md) has the method, the confidence intervals, and verified reads.
 
 ${formatTable(['', 'hp-p2p', 'CometBFT', 'Ahead'], lines)}`
 }
@@ -95,6 +100,7 @@ function describeInFigures(starts: readonly Start[]): string {
   const failed = starts.filter(({ failure }) => failure !== undefined).length
   return `The application is a bank with 100,000 accounts, written as the manual teaches, on four validators. CometBFT runs the same bank, and the users of both sign their transfers.
 Its built-in key-value store has less to do: it checks no signature, reads nothing and hashes no state. 800 users sign transfers one by one, or 50 users sign batches.
+${describeDelay(starts)} CometBFT's [timeouts are shortened](development/benchmarks.md#with-network-latency) to fit that.
 
 This command took ${minutes} minutes on ${machine}, with Node.js ${node.slice(1)}. It needs Go, and adds to its file, so delete that first:
 

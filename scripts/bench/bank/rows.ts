@@ -324,13 +324,13 @@ export const ROWS = {
   'next-down': {
     ...NEXT,
     ...WITH_ONE_DOWN,
-    title: 'Latency, back to back, with distant validators of which one is down',
+    title: 'Latency, back to back, with distant validators, one down',
     playerOf: loneUser(0, ONE_DOWN)
   },
   'paused-down': {
     ...PAUSED,
     ...WITH_ONE_DOWN,
-    title: 'Latency from idle, with distant validators of which one is down',
+    title: 'Latency from idle, with distant validators, one down',
     playerOf: loneUser(PAUSE_MS, ONE_DOWN)
   }
 } satisfies Record<string, Row>
@@ -340,5 +340,20 @@ export type RowName = keyof typeof ROWS
 export const ROW_NAMES = Object.keys(ROWS) as RowName[]
 export const rowOf = (name: RowName): Row => ROWS[name]
 
-/** The README's rows, in its order. They run by default, and one start serves them all. */
-export const MAIN_ROWS: readonly RowName[] = ['rate', 'crowd', 'reads', 'reads-200', 'next', 'paused', 'memory']
+/** The published rows, in their order. They run by default. */
+export const MAIN_ROWS: readonly RowName[] = [
+  'rate',
+  'crowd',
+  'reads',
+  'reads-200',
+  'next',
+  'paused',
+  'next-delay',
+  'paused-delay',
+  'next-down',
+  'paused-down',
+  'memory'
+]
+
+/** Between distant validators, each way, unless the command line says otherwise. */
+export const DELAY_MS = 25
