@@ -122,7 +122,7 @@ const PLANS: Plan[] = [
   histories('twins', 5),
   {
     name: 'newest-node',
-    minutes: 4,
+    minutes: 8,
     isOneCore: true,
     command: onNode('24', `${CHECK_INSTALL}\n  HP_BUILT=1 vitest run ${SQLITE_TESTS.join(' ')}`),
     needs: [MICROMAMBA, COMMITTED]
@@ -192,7 +192,7 @@ const PLANS: Plan[] = [
   },
   {
     name: 'oldest-node',
-    minutes: 3,
+    minutes: 7,
     isOneCore: true,
     command: onNode('20.19', CHECK_INSTALL),
     needs: [MICROMAMBA, COMMITTED]
