@@ -144,10 +144,9 @@ const PLANS: Plan[] = [
   simulator('whole-nodes', 7, 'tsx scripts/sim/seeds.ts --whole --seed "$SEED" --count 500'),
   {
     name: 'differential',
-    minutes: 10,
+    minutes: 25,
     isOneCore: true,
-    // The shortest visit that has every kind of step.
-    command: 'tsx scripts/differential.ts --seed "$SEED" --seeds 1 --steps 40 --nodes 2',
+    command: 'tsx scripts/differential.ts --seed "$SEED" --seeds 1 --nodes 2',
     needs: [SANDBOX, PYTHON]
   },
   {
