@@ -27,7 +27,9 @@ const SETTINGS = { include: ['test/{unit,integration}/client/*.test.ts'], server
 /** Runs the tests against the release's own server, with today's library in the place of the release's. */
 async function runClientTests(commit: string, leftOut: string[]): Promise<Report> {
   const dir = await makeTempDir()
-  checkOut(commit, ['src', 'test', 'templates', 'package.json', 'tsconfig.json'], dir, installPackages(commit))
+  // Release 0.1 has no templates, and git refuses a path that does not exist.
+  const templates = commit === OLD_RELEASES[0]?.commit ? [] : ['templates']
+  checkOut(commit, ['src', 'test', ...templates, 'package.json', 'tsconfig.json'], dir, installPackages(commit))
   await writeFile(join(dir, 'src/client/node.ts'), `export * from ${JSON.stringify(LIBRARY)}\n`)
   for (const file of ['dist/program/hp-client.js', 'dist/program/hp-seal.js'])
     await cp(join(PACKAGE_DIR, file), join(dir, file))
