@@ -221,12 +221,12 @@ const PLANS: Plan[] = [
   },
   simulator('core', 2, 'tsx scripts/sim/seeds.ts --seed "$SEED" --count 1400'),
   simulator('search', 1, 'tsx scripts/sim/search.ts --seed "$SEED" --games 1000'),
-  longTests('load', 15, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
-  longTests('libraries', 14, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
-  longTests('releases', 17, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
-  longTests('containers', 14, SERIAL_PARTS.containers, { count: 1, firstPortShare: 3 }),
+  longTests('load', 17, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
+  longTests('libraries', 20, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
+  longTests('releases', 38, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
+  longTests('containers', 23, SERIAL_PARTS.containers, { count: 1, firstPortShare: 3 }),
   ...dealOtherFiles(4).map((files, part) =>
-    longTests(`${part + 1}`, 26, files, { count: 2, firstPortShare: 4 + 2 * part })
+    longTests(`${part + 1}`, 39, files, { count: 2, firstPortShare: 4 + 2 * part })
   ),
   longTests('alone', 6, SERIAL_PARTS.alone, { count: 1, firstPortShare: 0 }),
   {
