@@ -169,6 +169,11 @@ export class ResidentProcess {
     return { ...totals, cpuSeconds: totals.cpuSeconds - this.#cpuSeconds }
   }
 
+  /** Counts the CPU time from now on. `rest` does that too, so this is for a program that is never suspended. */
+  resetCpuTime(): void {
+    this.#cpuSeconds = this.#contract.measure(this.#spec.limits.processes).cpuSeconds
+  }
+
   /**
    * Suspends the program after an execution. That costs more than a read does, so a program that cannot write is
    * suspended a little later, in case more reads follow.

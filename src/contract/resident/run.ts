@@ -127,6 +127,7 @@ export class ResidentInterface {
     if (execution.continues && isSame && kept.process.isUsable()) {
       kept.process.logs[0].continueIn(tools.stdout.open())
       kept.process.logs[1].continueIn(tools.stderr.open())
+      if (context.options.intercept !== undefined) kept.process.resetCpuTime()
       return kept.process
     }
     if (kept?.process.isUsable() && kept.process.hasMarks && execution.continues)

@@ -90,8 +90,11 @@ describe.for(TESTED_WAYS)('a resident program, by $name', ({ name, needs, option
     )
   })
 
-  it('has the CPU time limit for each execution', lacksPs ? skipFor('needs ps') : needs, async () => {
-    const { run } = makeResident({ limits: { cpuSeconds: 2 } })
+  it.for<[string, TestOptions]>([
+    ['on a node', {}],
+    ['under check, which never suspends it', { intercept: (spec, fds, start) => start(spec, fds) }]
+  ])('has the CPU time limit for each execution %s', lacksPs ? skipFor('needs ps') : needs, async ([, more]) => {
+    const { run } = makeResident({ ...more, limits: { cpuSeconds: 2 } })
     const burn =
       'const before = process.cpuUsage(); for (let used = {}; !(used.user + used.system > 6e5); ) used = process.cpuUsage(before)'
     for (const count of ['1', '2', '3', '4']) expect(await run(burn)).toBe(count)
