@@ -73,6 +73,17 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     expect([ok, ledgers.at(-1).about]).toEqual([false, 'varied inputs, so that the data grows'])
   })
 
+  it('passes a server that only the varied inputs bring to a limit, and says so', async () => {
+    const app = serverOf(
+      "const startWorker = () => require('child_process').spawn('sleep', ['1000'], { stdio: 'ignore' })",
+      "if (line !== 'POST /a') Array.from({ length: 10 }, startWorker); return 'ok'"
+    )
+    const project = await makeProject(['POST /a'], app, NO_WAIT)
+    const { okWithSettings, notes } = JSON.parse((await callCli(['check', project, '--json'])).stdout)
+    expect(okWithSettings).toBe(true)
+    expect(notes.join()).toMatch(/ended early: ledger \d+ \(varied inputs.* reached the node's limit of 64 processes/)
+  })
+
   it('names a page that takes a ledger for its cookie', async () => {
     const app = serverOf(
       '',

@@ -27,6 +27,8 @@ import type { World } from './world.js'
 const ADAPTER_COMPLAINT = /^\[adapter\] (?!Note: |Warning: |The start fails: )(.*)$/m
 /** A warning's advice to run a check is left out. */
 const ADAPTER_WARNING = /^\[adapter\] Warning: (.*?)(?:: run `hp-p2p check`.*)?$/m
+/** The supervisor names each limit of the node with these words. */
+const LIMIT = /\blimit of \d/
 
 export interface Experiment {
   worlds: World[]
@@ -68,6 +70,7 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
   let found: Comparison | null = null
   let warning: string | undefined
   let slow: string | undefined
+  let unfinished: string | undefined
   let usesPartyLine = false
   let hasEffect = false
   const cutShort = (): CheckReport => ({ ok: false, ledgers, leaks: [], hasEffect, notes: [] })
@@ -81,6 +84,12 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
   }
   const results = lab.run(worlds, withJobs(), ({ state }) => tracker.begin(state.stateDir))
   for await (const { step, node, runs, printed } of results) {
+    // The check has chosen this load, so a limit that it reaches is no fault. Only one world may have kept its writes.
+    const limit = step.isMadeUp && runs.map(({ outcome }) => outcome.reason).find((reason) => reason?.match(LIMIT))
+    if (limit) {
+      unfinished = `the comparison ended early: ledger ${step.seq} (${step.about}) reached the node's ${limit}`
+      break
+    }
     const first = runs[0] as ScratchRun
     const all = [...runs, earlier?.get(step.seq) ?? []].flat()
     const index = steps.push(step) - 1
@@ -146,6 +155,7 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
   if (ok) notes.push(...hints)
   if (warning !== undefined) notes.push(warning)
   if (ok && slow !== undefined) notes.push(slow)
+  if (unfinished !== undefined) notes.push(unfinished)
   if (ok && web !== undefined) notes.push(...describeUnchecked(web.inputs, answers))
   const jobs = tracker.report(!ok)
   const report = { ok, ledgers, leaks, hasEffect, notes, ...(jobs.ran.length + jobs.unchecked.length > 0 && { jobs }) }
