@@ -2,6 +2,8 @@ import { execFileSync } from 'node:child_process'
 import { closeSync, constants, openSync, readFileSync, readSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { parseRequest } from '../../../src/adapters/http/message.js'
+import { varyRequest } from '../../../src/cli/debug/check/vary-request.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { check, makeProject, NO_WAIT, serverOf, startNetwork } from '../../helpers/checked-server.js'
 import { makeTempDir } from '../../helpers/cluster.js'
@@ -73,16 +75,26 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     expect([ok, ledgers.at(-1).about]).toEqual([false, 'varied inputs, so that the data grows'])
   })
 
-  it('passes a server that only the varied inputs bring to a limit, and says so', async () => {
-    const app = serverOf(
-      "const startWorker = () => require('child_process').spawn('sleep', ['1000'], { stdio: 'ignore' })",
-      "if (line !== 'POST /a') Array.from({ length: 10 }, startWorker); return 'ok'"
-    )
-    const project = await makeProject(['POST /a'], app, NO_WAIT)
-    const { okWithSettings, notes } = JSON.parse((await callCli(['check', project, '--json'])).stdout)
-    expect(okWithSettings).toBe(true)
-    expect(notes.join()).toMatch(/ended early: ledger \d+ \(varied inputs.* reached the node's limit of 64 processes/)
-  })
+  it.each([
+    ['limit of 64 processes', "if (line !== 'POST /a') Array.from({ length: 10 }, startWorker)"],
+    ['the server took more than 19 s', 'if (line === FIRST_VARIED) await new Promise(() => {})']
+  ])(
+    'passes a server that only varied inputs bring to a limit, and leaves out nothing else: %s',
+    async (limit, work) => {
+      const { target } = parseRequest(Buffer.from(varyRequest(parseRequest(Buffer.from('POST /a')), 0)))
+      const app = serverOf(
+        `const FIRST_VARIED = 'POST ${target}'
+      const startWorker = () => require('child_process').spawn('sleep', ['1000'], { stdio: 'ignore' })`,
+        `${work}; return 'ok'`
+      )
+      const project = await makeProject(['POST /a'], app, { adapteroptions: { linger: 0, timeout: 19 } })
+      const { stdout, stderr } = await callCli(['check', project, '--json'])
+      const { ok, notes, ledgers } = JSON.parse(stdout)
+      expect([ok, ledgers.at(-1).about]).toEqual([true, 'no input'])
+      expect(notes.join()).toMatch(new RegExp(`ended early, at a limit in ledger \\d+ \\(varied inputs.*: ${limit}`))
+      expect(stderr).toContain('comparing simulated machine 3 of 3')
+    }
+  )
 
   it('names a page that takes a ledger for its cookie', async () => {
     const app = serverOf(

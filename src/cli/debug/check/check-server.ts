@@ -90,7 +90,8 @@ export async function checkServer(
   // Outside the agreed world, each start has other random bytes, such as the seed of a hash table.
   const isAgreed = lab.hasTracer && lab.sandbox?.active === true && visits.options.world !== false
   const asked = 2 * ((rounds ?? ROUNDS) - 1)
-  const machines = rounds === undefined && isAgreed ? startsMax - progress.starts : asked
+  const startsLeft = startsMax - progress.starts + (compared.madeUpStarts ?? 0)
+  const machines = rounds === undefined && isAgreed ? startsLeft : asked
   for (let count = 0; count < machines; count++) {
     progress.begin(`comparing simulated machine ${count + 1} of ${machines}`, inputs.length)
     const worlds = [count % 2 === 0 ? OTHER_WORLD : FIRST_WORLD]

@@ -56,6 +56,8 @@ export interface Compared {
   runs: Map<number, ScratchRun>
   /** A read that gave different results, at which the experiment has ended. That is no leak: no node keeps its result. */
   unsteadyRead?: number
+  /** How often made-up inputs have restarted the server. */
+  madeUpStarts?: number
 }
 
 export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier, web }: Experiment): Promise<Compared> {
@@ -71,6 +73,7 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
   let warning: string | undefined
   let slow: string | undefined
   let unfinished: string | undefined
+  let startsBeforeMadeUp = lab.progress.starts
   let usesPartyLine = false
   let hasEffect = false
   const cutShort = (): CheckReport => ({ ok: false, ledgers, leaks: [], hasEffect, notes: [] })
@@ -84,10 +87,11 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
   }
   const results = lab.run(worlds, withJobs(), ({ state }) => tracker.begin(state.stateDir))
   for await (const { step, node, runs, printed } of results) {
-    // The check has chosen this load, so a limit that it reaches is no fault. Only one world may have kept its writes.
-    const limit = step.isMadeUp && runs.map(({ outcome }) => outcome.reason).find((reason) => reason?.match(LIMIT))
+    if (!step.isMadeUp) startsBeforeMadeUp = lab.progress.starts
+    // The check has chosen this load, so a limit that it reaches is no fault. The worlds may now have different states.
+    const limit = step.isMadeUp && runs.map(findLimit).find(Boolean)
     if (limit) {
-      unfinished = `the comparison ended early: ledger ${step.seq} (${step.about}) reached the node's ${limit}`
+      unfinished = `the comparison ended early, at a limit in ledger ${step.seq} (${step.about}): ${limit}`
       break
     }
     const first = runs[0] as ScratchRun
@@ -159,11 +163,15 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
   if (ok && web !== undefined) notes.push(...describeUnchecked(web.inputs, answers))
   const jobs = tracker.report(!ok)
   const report = { ok, ledgers, leaks, hasEffect, notes, ...(jobs.ran.length + jobs.unchecked.length > 0 && { jobs }) }
-  return { report, runs: firstRuns }
+  return { report, runs: firstRuns, madeUpStarts: lab.progress.starts - startsBeforeMadeUp }
 }
 
 const findTimeout = (outputs: readonly UserOutput[]): string | undefined =>
   outputs.map(({ content }) => TIMED_OUT.exec(Buffer.from(content).toString('latin1'))?.[0]).find(Boolean)
+
+/** Returns the limit of the node or of the adapter that a run has reached. */
+const findLimit = ({ outcome: { reason, outputs } }: ScratchRun): string | undefined =>
+  reason !== null && LIMIT.test(reason) ? reason : findTimeout(outputs)
 
 /** Lists the paths of the state that two runs have left differently. */
 async function listDifferingFiles(first: ScratchRun, second: ScratchRun): Promise<string[]> {

@@ -86,6 +86,8 @@ export class ServerPlan {
       if (round === 2 || !needsAlone) continue
       for (const input of inputs.keys()) yield next(this.#again(input, `in round ${round}`))
     }
+    yield next({ about: 'no input', users: [{ key: senderOf(lab.subject.senders, 0), inputs: [] }] })
+    // These come last, because the comparison ends at one that reaches a limit.
     const adding = this.#adding
     const endMs = performance.now() + GROWTH.ms
     const ledgers = adding.length === 0 ? 0 : GROWTH.ledgersInRound * (this.rounds - 1)
@@ -98,7 +100,6 @@ export class ServerPlan {
       }))
       yield next({ about: 'varied inputs, so that the data grows', users, isRepeat: true, isMadeUp: true })
     }
-    yield next({ about: 'no input', users: [{ key: senderOf(lab.subject.senders, 0), inputs: [] }] })
   }
 
   #alone(input: number): Content {
