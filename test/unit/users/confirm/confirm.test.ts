@@ -249,6 +249,9 @@ describe('a gateway that strangers at four addresses flood', () => {
     )
     expect(await askFrom(site, '198.51.100.1', 0)).toBe('')
     expect(await flood.at(-1)).toBe('busy')
+    // A call that still waited would wake up in a later file, under that file's fake timers.
+    site.close()
+    await Promise.all(flood)
   })
 })
 
