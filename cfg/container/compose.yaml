@@ -1,4 +1,5 @@
 # Two nodes with an example contract. For four validators that run your project, see validators/. In this folder:
+#   [ -e .env ] || echo COMPOSE_PROJECT_NAME=hp-p2p-$(date +%s) > .env    # keeps it apart from other checkouts
 #   docker compose up --build --wait
 #   docker compose exec node2 hp-p2p client ws://127.0.0.1:8080 --send hello
 #   docker compose exec node1 hp-p2p console
@@ -16,6 +17,9 @@ x-node: &node
     test: hp-p2p health --ready || exit 1
     interval: 10s
     start_period: 5m
+  logging:
+    driver: json-file
+    options: { max-size: 20m, max-file: "5" }
   cap_drop: [ALL]
   security_opt:
     - no-new-privileges

@@ -26,6 +26,9 @@ x-backups: &backups
   environment:
     KEEP: ${KEEP:-14}
   restart: unless-stopped
+  logging:
+    driver: json-file
+    options: { max-size: 20m, max-file: "5" }
   cap_drop: [ALL]
   security_opt: [no-new-privileges]
 

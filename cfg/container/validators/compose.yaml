@@ -1,7 +1,9 @@
 # Four validators that run your project. docs/containers.md is the manual. In this folder:
-#   echo PROJECT=/path/to/project > .env
+#   sh setup.sh /path/to/project
 #   docker compose up --build --wait
 #   docker compose exec node1 hp-p2p status
+
+# The name decides which volumes are used. setup.sh overrides it in .env, and setups from before 0.11 rely on this one.
 name: hp-p2p-validators
 
 x-project: &project
@@ -36,12 +38,15 @@ x-node: &node
     HP_P2P_CFG_ADMINPORT: 9860
   restart: unless-stopped
   stop_grace_period: 1m
-  # This is for `up --wait` and `ps`. Compose restarts no container for being unhealthy.
+  # A healthy node votes, so the next one may stop after `up --wait`. Compose restarts no container for being unhealthy.
   healthcheck:
-    test: hp-p2p health --ready || exit 1
+    test: hp-container ready || exit 1
     interval: 10s
     timeout: 15s
     start_period: 5m
+  logging:
+    driver: json-file
+    options: { max-size: 20m, max-file: "5" }
   cap_drop: [ALL]
   security_opt:
     - no-new-privileges
