@@ -1,8 +1,10 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
+import { get } from 'node:http'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
+import { adminPost } from '../../src/operator/admin-api/index.js'
 import { createSelfSigned } from '../../src/users/hotpocket/self-signed.js'
 import { callCli } from '../helpers/call-cli.js'
 import { Cluster } from '../helpers/cluster.js'
@@ -39,6 +41,7 @@ it('a node without a quorum is alive, but not ready', async () => {
   expect((await probe('/healthz')).status).toBe(200)
   const unready = await probe('/readyz')
   expect([unready.status, await unready.text()]).toEqual([503, expect.stringContaining('waiting-for-quorum')])
+  expect((await probe('/readyz?rollout')).status).toBe(503)
   expect(await health()).toMatchObject({ code: 0, stdout: 'alive\n' })
   expect(await health('--ready')).toMatchObject({ code: 1, stderr: expect.stringContaining('not ready: waiting-for') })
 })
@@ -47,6 +50,18 @@ it('it becomes ready with the quorum', async () => {
   await other.start()
   await cluster.waitUntil('/readyz', async () => (await probe('/readyz')).status === 200)
   await cluster.waitUntil('the command', async () => (await health('--ready')).stdout === 'ready\n')
+})
+
+it('a node that is about to stop still answers, but keeps no HTTP connection open', async () => {
+  const ask = () =>
+    new Promise((resolve, reject) =>
+      get(new URL('/v1/status', other.url.replace('ws', 'http')), (response) =>
+        resolve([response.resume().statusCode, response.headers.connection])
+      ).on('error', reject)
+    )
+  expect(await ask()).toEqual([200, 'keep-alive'])
+  await adminPost(other.dir, '/v1/leave', {})
+  expect([await ask(), await ask()]).toEqual(Array(2).fill([200, 'close']))
 })
 
 it('the log, status and doctor name the expired certificate', async () => {

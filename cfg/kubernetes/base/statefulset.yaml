@@ -56,7 +56,7 @@ spec:
           image: hp-p2p
           args: [hp-p2p, run]
           env:
-            # The build of a deploy writes there, and the readiness probe keeps its compiled code there.
+            # The build of a deploy writes there.
             - name: HOME
               value: /tmp
           envFrom:
@@ -79,11 +79,15 @@ spec:
             timeoutSeconds: 15
             failureThreshold: 6
           readinessProbe:
-            exec:
-              command: [hp-container, ready]
-            periodSeconds: 10
+            httpGet: { path: "/readyz?rollout", port: admin }
+            periodSeconds: 5
             timeoutSeconds: 10
-            failureThreshold: 2
+            failureThreshold: 4
+          # Proxies learn only after some seconds that a pod has left the Service, so the node serves users until then.
+          lifecycle:
+            preStop:
+              exec:
+                command: [sh, -c, "hp-container leave; sleep 10"]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -91,7 +95,8 @@ spec:
               drop: [ALL]
           resources:
             requests: { cpu: 250m, memory: 512Mi }
-            limits: { memory: 2Gi }
+            # An execution and four reads may take `contractmemory` each. Under cgroup v2, an excess kills the node too.
+            limits: { memory: 6Gi }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: key, mountPath: /key, readOnly: true }

@@ -21,3 +21,4 @@ patches:
                 startupProbe: null
                 livenessProbe: null
                 readinessProbe: null
+                lifecycle: null

@@ -41,12 +41,14 @@ const isInContainer = (): boolean =>
   ['/.dockerenv', '/run/.containerenv'].some(existsSync) || process.env.KUBERNETES_SERVICE_HOST !== undefined
 
 /** @param host null in a container, whose host name is of no use outside */
-export function adviseOnTunnel(url: URL, host: string | null): string {
+export function adviseOnTunnel(url: URL, host: string | null, isLoopback = true): string {
   const port = url.port || 80
   const tunnel = `From another machine, first run there: ssh -N -L ${port}:${url.hostname}:${port}`
   if (host !== null) return `${tunnel} ${host}`
+  const viaHost = `${tunnel} <the container's host>`
+  if (!isLoopback) return `This is a container. The link works on its host if port ${port} is published.\n${viaHost}`
   const publish = `run the node with \`--adminport 0.0.0.0:${port}\`, and publish that port on the host's loopback`
-  return `This is a container. For the link to work on its host, ${publish}.\n${tunnel} <the container's host>`
+  return `This is a container. For the link to work on its host, ${publish}.\n${viaHost}`
 }
 
 async function runConsole(dir: string, options: { port?: number; open: boolean; json?: boolean }): Promise<void> {
@@ -59,7 +61,7 @@ async function runConsole(dir: string, options: { port?: number; open: boolean; 
   const url = new URL(link.url)
   printLine(link.url)
   printNote(`This link signs one browser tab in as the operator, within ${link.validS / 60} minutes.`)
-  printNote(adviseOnTunnel(url, isInContainer() ? null : hostname()))
+  printNote(adviseOnTunnel(url, isInContainer() ? null : hostname(), link.isLoopback))
   if (options.open)
     await openBrowser(dir, url).catch(() => printNote('No browser could be started: open the link yourself.'))
 }

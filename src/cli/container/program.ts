@@ -7,14 +7,13 @@ import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Command, Option } from 'commander'
 import { messageOf } from '../../base/util/thrown.js'
-import { adminRequest } from '../../operator/admin-api/index.js'
-import { CliError, usageError } from '../errors.js'
+import { adminPost, adminRequest } from '../../operator/admin-api/index.js'
+import { usageError } from '../errors.js'
 import { readPlainHistory } from '../operator/history-option.js'
 import { recoveryOption } from '../operator/recovery-option.js'
 import { nodeAddress } from '../options.js'
 import { addGrantOptions } from '../project/grants.js'
 import { printable, printableLines, printNote } from '../terminal/output.js'
-import { findUnreadiness } from './readiness.js'
 import type { SourceOptions } from './sources.js'
 
 interface PrepareOptions extends SourceOptions {
@@ -103,8 +102,11 @@ async function runPrepare(options: PrepareOptions): Promise<void> {
 }
 
 async function runReady({ dir }: { dir: string }): Promise<void> {
-  const why = findUnreadiness(await adminRequest(dir, '/v1/status'))
-  if (why !== null) throw new CliError(`the node is not ready: ${why}`)
+  await adminRequest(dir, '/readyz?rollout')
+}
+
+async function runLeave({ dir }: { dir: string }): Promise<void> {
+  await adminPost(dir, '/v1/leave', {})
 }
 
 async function runCopyProject(from: string, to: string, { keep = '' }: { keep?: string }): Promise<void> {
@@ -147,6 +149,11 @@ export function createContainerProgram(): Command {
     .description('Succeed if the node serves users and votes, or if the whole network has halted.')
     .addOption(dirOption())
     .action(runReady)
+  program
+    .command('leave')
+    .description('End HTTP keep-alive, so that users move to other nodes. Run it some seconds before a stop.')
+    .addOption(dirOption())
+    .action(runLeave)
   program
     .command('copy-project <from> <to>')
     .description('Copy a project without its secret keys, node directories and backups, to build an image of it.')

@@ -70,6 +70,7 @@ const GONE = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTDIR', 'ENOTSOCK'])
 export interface AdminAnswers {
   '/healthz': Health
   '/readyz': Health
+  '/readyz?rollout': Health
   '/v1/id': NodeId
   '/v1/status': NodeStatus
   '/v1/peers': PeerRow[]
@@ -91,6 +92,7 @@ export interface AdminAnswers {
 
 /** The request and response types of each POST route. */
 export interface AdminPosts {
+  '/v1/leave': { body: Record<string, never>; answer: Record<string, never> }
   '/v1/console': { body: { port?: number | undefined }; answer: ConsoleLink }
   '/v1/wishes': { body: ApprovalRequest; answer: ApprovalResult }
   '/v1/programs/describe': { body: { hash: string; fetch?: boolean }; answer: ProgramView }

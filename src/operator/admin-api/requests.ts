@@ -208,6 +208,17 @@ function refuseWebhooks(): never {
 export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
   ['/v1/console', operation('Returns a link that signs one browser in to the console.', CONSOLE, linkToConsole)],
   [
+    '/v1/leave',
+    operation(
+      "Ends HTTP keep-alive until the next start, so that a load balancer's users move to other nodes before a stop.",
+      v.strictObject({}),
+      (source) => {
+        source.endKeepAlive?.()
+        return {}
+      }
+    )
+  ],
+  [
     '/v1/wishes',
     operation('Approves a change of the validators, a setting or the program.', APPROVAL, (source, request) =>
       source.wish(request)

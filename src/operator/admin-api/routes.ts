@@ -153,7 +153,7 @@ export const READS: ReadonlyMap<string, Read> = new Map<string, Read>([
 export async function answerRequest(source: AdminSource, target: string): Promise<unknown> {
   if (!URL.canParse(target, 'http://node')) throw new AdminError('bad-request', 'the path of the request is malformed')
   const { pathname, searchParams } = new URL(target, 'http://node')
-  if (isProbe(pathname)) return answerProbe(source, pathname)
+  if (isProbe(pathname)) return answerProbe(source, pathname, searchParams)
   const last = pathname.slice(pathname.lastIndexOf('/') + 1)
   for (const [path, { name, answer }] of READS) {
     const fits = name === undefined ? path === pathname : name.test(last) && path.split('{')[0] + last === pathname

@@ -335,6 +335,8 @@ export interface AdminReads {
 export interface AdminSource extends AdminReads, AdminOperations {
   /** Issues a link to the console. A node without `adminport` first opens `port`, or a free port, on the loopback. */
   consoleLink?(port: number | undefined): Promise<ConsoleLink>
+  /** Closes each user's HTTP connection after its next response. */
+  endKeepAlive?(): void
   /** Starts a query on the agreed state, and returns the lines that query.ts describes. An abort stops it. */
   query?(request: QueryRequest, signal: AbortSignal): AsyncIterable<Uint8Array>
   searchLedgers?(search: LedgerSearch): Promise<LedgersFound>
@@ -381,6 +383,8 @@ export interface LedgersFound {
 export interface ConsoleLink {
   url: string
   validS: number
+  /** False if the port also takes connections from other machines. */
+  isLoopback?: boolean
 }
 
 /** The most ledgers that one answer lists. */

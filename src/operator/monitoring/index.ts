@@ -4,7 +4,7 @@
  * when no sign-in link or session is valid.
  */
 
-import { answerProbe, type Health } from '../admin-api/health.js'
+import { answerProbe, type Probe } from '../admin-api/health.js'
 import { AdminError, type AdminSource, type ConsoleLink } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import { type ConsoleServer, type ConsoleSource, openConsoleServer } from '../web-console/index.js'
@@ -37,8 +37,12 @@ export class Monitoring {
     node.chain.addListeners(activity)
     node.driver.observer = activity
     node.executor.observer = activity
-    const readiness = cached(PROBE_MS, async () => answerProbe(admin, '/readyz'))
-    const probe = async (path: string) => (path === '/readyz' ? readiness() : answerProbe(admin, path))
+    const recentStatus = cached(PROBE_MS, async () => admin.status())
+    const probe: Probe = async (path, query) => {
+      if (path === '/healthz') return answerProbe(admin, path)
+      const status = await recentStatus()
+      return answerProbe({ status: () => status }, path, query)
+    }
     if (address !== undefined) await monitoring.#listen(address.host, address.port, metrics, probe)
     return monitoring
   }
@@ -73,7 +77,7 @@ export class Monitoring {
     host: string,
     port: number,
     metrics: (() => Promise<string>) | null,
-    probe?: (path: string) => Promise<Health>
+    probe?: Probe
   ): Promise<ConsoleServer> {
     const log = this.#node.log.child({ part: 'console' })
     const server = await openConsoleServer({ host, port, metrics, probe, source: this.#source, log })

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { PACKAGE_DIR } from '../../base/util/package.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
-import { type Health, isProbe } from '../admin-api/health.js'
+import { isProbe, type Probe } from '../admin-api/health.js'
 import { AdminError, type ConsoleLink } from '../admin-api/index.js'
 import { closeServer, dropIfPipelined, HTTP_STATUS, isStream, sendLines } from '../admin-api/server.js'
 import { ConsoleApi, ConsoleError } from './api.js'
@@ -48,7 +48,7 @@ export interface ConsoleServerOptions {
   /** Renders the metrics. Without them the port is private, and shows nothing before signing in. */
   metrics: (() => Promise<string>) | null
   /** Answers `/healthz` and `/readyz`. A private port has neither. */
-  probe?: ((path: string) => Promise<Health>) | undefined
+  probe?: Probe | undefined
   log: Logger
 }
 
@@ -106,7 +106,7 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
   const isLoopback = /^(::1$|(::ffff:)?127\.)/.test(host)
 
   const answer = async (request: IncomingMessage, signal: AbortSignal): Promise<Reply | AsyncIterable<Uint8Array>> => {
-    const [path = ''] = (request.url ?? '').split('?')
+    const [path = '', query] = (request.url ?? '').split('?')
     // Prometheus or a load balancer on another machine usually asks by name.
     if (!isOwnHost(request.headers.host) && (isLoopback || (path !== '/metrics' && !isProbe(path)))) {
       throw new ConsoleError(403, 'use an IP address or localhost: other names are refused, to prevent DNS rebinding')
@@ -118,7 +118,7 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
       const value = await api.answer(request, path.slice('/api'.length), signal)
       return isStream(value) ? value : json(200, value)
     }
-    if (probe !== undefined && isProbe(path)) return json(200, await probe(path))
+    if (probe !== undefined && isProbe(path)) return json(200, await probe(path, new URLSearchParams(query)))
     if (path !== '/metrics') return page.get(path) ?? json(404, { error: 'there is no such path' })
     if (metrics === null) throw new ConsoleError(404, 'metrics are off: set `adminport` in hp.cfg')
     return { status: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: await metrics() }
@@ -158,7 +158,7 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
     port,
     url,
     // A browser never sends the fragment, so the secret stays out of proxies' logs, and a link preview cannot spend it.
-    createLink: () => ({ url: `${url}#link=${api.links.issue()}`, validS: LINK_MS / 1000 }),
+    createLink: () => ({ url: `${url}#link=${api.links.issue()}`, validS: LINK_MS / 1000, isLoopback }),
     isUnused: () => api.links.isEmpty && api.sessions.isEmpty,
     stop: () => closeServer(server)
   }

@@ -57,6 +57,7 @@ export class HttpFront {
   readonly #openOf = new Tally()
   readonly #answered: Record<string, number> = {}
   #isAccepting = true
+  #keepsAlive = true
   #faultLoggedMs = Number.NEGATIVE_INFINITY
 
   constructor(options: HttpFrontOptions) {
@@ -158,6 +159,12 @@ export class HttpFront {
   /** Refuses further requests. Those that are being served go on. */
   stopAccepting(): void {
     this.#isAccepting = false
+    this.endKeepAlive()
+  }
+
+  /** Each response now closes its connection. Unlike the close of an idle one, that cannot race with a new request. */
+  endKeepAlive(): void {
+    this.#keepsAlive = false
     for (const exchange of this.exchanges) exchange.setHeader('Connection', 'close')
   }
 
@@ -193,10 +200,8 @@ export class HttpFront {
   async #serve(exchange: Exchange, isOneTooMany: boolean): Promise<void> {
     prepareExchange(exchange)
     const refusal = this.#findRefusal(exchange.address, isOneTooMany)
-    if (refusal !== null) {
-      exchange.setHeader('Connection', 'close')
-      throw refusal
-    }
+    if (refusal !== null || !this.#keepsAlive) exchange.setHeader('Connection', 'close')
+    if (refusal !== null) throw refusal
     exchange.ending.throwIfAborted()
     this.#context.shares.countCall(exchange.address)
     if (isMisdirected(exchange.request, this.#options.serviceName)) throw new HttpError(421, 'misdirected', MISDIRECTED)

@@ -111,6 +111,10 @@ export class UserServer {
     for (const port of this.#ports) this.#log.info({ address: port.url() }, 'Listening for users.')
   }
 
+  endKeepAlive(): void {
+    this.#http?.endKeepAlive()
+  }
+
   /** Frees the ports. The connected users stay. */
   stopAccepting(): void {
     this.#listener.stopAccepting()

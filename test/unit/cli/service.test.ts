@@ -79,6 +79,7 @@ it("the console's tunnel leads to a container's host, whose port must be publish
   const url = new URL('http://127.0.0.1:9860/')
   expect(adviseOnTunnel(url, 'north')).toMatch(/^From .* ssh -N -L 9860:127.0.0.1:9860 north$/)
   expect(adviseOnTunnel(url, null)).toMatch(/--adminport 0.0.0.0:9860.*:9860 <the container's host>$/s)
+  expect(adviseOnTunnel(url, null, false)).not.toContain('--adminport')
 })
 
 it('tells its own files from edited, linked and foreign ones', () =>

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { TROUBLESHOOTING, withConditionTables } from '../../../scripts/condition-tables.js'
 import type { WebhookStatus } from '../../../src/base/model/webhook.js'
-import { findUnreadiness } from '../../../src/cli/container/readiness.js'
 import { formatStatus } from '../../../src/cli/operator/status-text.js'
 import { NodeConditions } from '../../../src/client/conditions.js'
 import { type ClientErrorCode, HotPocketClientError } from '../../../src/client/errors.js'
+import { findRolloutBlocker } from '../../../src/operator/admin-api/health.js'
 import {
   answerProbe,
   type DoctorCheck,
@@ -52,7 +52,7 @@ it.each<[Code, string, boolean]>([
   const status = statusWith(raise(code, 'a cause'))
   const [first, , third] = formatStatus(status, {}, 'node').split('\n')
   expect([first, third]).toEqual([verdict, expect.stringContaining(code)])
-  expect(findUnreadiness(status) === null).toBe(isReady)
+  expect(findRolloutBlocker(status) === null).toBe(isReady)
   const probe = () => answerProbe({ status: () => status }, '/readyz')
   if (isReady) expect(probe()).toEqual({ status: 'ready' })
   else expect(probe).toThrow(code)

@@ -6,11 +6,11 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { createKeyPair } from '../../../../src/base/crypto/index.js'
 import { secretRecords } from '../../../../src/cli/container/kubernetes.js'
 import { type Preparation, prepareVolume } from '../../../../src/cli/container/prepare.js'
-import { findUnreadiness, PATIENCE_S } from '../../../../src/cli/container/readiness.js'
 import { type Entry, fileRecords } from '../../../../src/cli/container/records.js'
 import { CliError } from '../../../../src/cli/errors.js'
 import { createContractDir, loadConfig } from '../../../../src/engine/config/index.js'
 import type { Access } from '../../../../src/governance/join/first-hop.js'
+import { findRolloutBlocker, PATIENCE_S } from '../../../../src/operator/admin-api/health.js'
 import { quickDir } from '../../../helpers/quick-dir.js'
 
 const NAMES = ['a', 'b']
@@ -271,6 +271,6 @@ describe('the readiness of a container', () => {
     ['it has just started', { sync: 'waiting-for-quorum', uptimeS: 5 }, false],
     ['it reaches nobody', { sync: 'waiting-for-quorum', quorum: { ...quorum, present: 1 } }, false]
   ])('when %s', (_, change, isReady) => {
-    expect(findUnreadiness({ ...well, notVoting: [], ...(change as object) }) === null).toBe(isReady)
+    expect(findRolloutBlocker({ ...well, notVoting: [], ...(change as object) }) === null).toBe(isReady)
   })
 })
