@@ -26,7 +26,7 @@ interface Budget {
 
 /** A handshake takes under 1 KiB, but a peer may send its hello right behind it. */
 const HANDSHAKE: Budget = { bytes: 32 * KIB, pieces: 1024, replies: 16 }
-/** Some implementations do not wait for the reply to their proposal, and send a whole window of yamux behind it. */
+/** A peer need not wait for the reply to its proposal. Some implementations send a whole window of yamux behind it. */
 const STREAM: Budget = { bytes: 272 * KIB, pieces: 256, replies: 16 }
 /** The bytes of all streams of one connection that have no handler yet. */
 const NEW_STREAMS_BYTES = 2048 * KIB

@@ -7,7 +7,7 @@
 import { activeNow } from '../../base/util/active-clock.js'
 import type { Peer } from './link.js'
 
-/** An exchange takes two round trips, and TCP needs as long again to repair a loss. */
+/** An exchange takes up to two round trips, and TCP needs as long again to repair a loss. */
 const ROUND_TRIPS = 4
 /** The windows of four streams take this long on the slowest link. */
 const SLACK_MAX_MS = 180_000

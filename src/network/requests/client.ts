@@ -1,23 +1,24 @@
 /**
- * The client side of request/response between peers. Each request opens its own stream and sends one message. The
- * answer is a series of messages, and then an end or error frame. Every phase has a timeout, and a malformed or
- * oversized answer lowers the peer's score. protocols/network.md has the wire format.
+ * The client side of request/response between peers. Each request opens its own stream and sends one message at once, so
+ * it takes one round trip. The answer is a series of messages, and then an end or error frame. Every phase has a timeout,
+ * and a malformed or oversized answer lowers the peer's score. protocols/network.md has the wire format.
  */
 
-import type { Stream } from '@libp2p/interface'
+import type { Connection, Stream } from '@libp2p/interface'
 import { Failure } from '../../base/codec/pb/network.js'
 import type { PublicKey } from '../../base/model/index.js'
 import { isRequestErrorCode, RequestError } from '../errors.js'
+import { OptimisticStream } from '../patches/optimistic-stream.js'
 import { slackOf } from '../peers/delay.js'
 import { Deadline } from '../wire/deadline.js'
 import { printable } from '../wire/decode.js'
-import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, type Frame, FrameReader, finishStream } from '../wire/frames.js'
+import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, type Frame, type FrameReader, finishStream } from '../wire/frames.js'
 import { MAX_STREAMS, MAX_WORDS, protocolId, type RequestParts, sendFrame } from './shared.js'
 
 export interface RequestOptions {
   version?: number
   timeouts?: {
-    /** Opening the stream. */
+    /** Until the peer has accepted the protocol. */
     dialMs?: number
     /** From then to the first message of the answer. */
     firstByteMs?: number
@@ -34,6 +35,10 @@ export interface RequestOptions {
   /** Called whenever a part of the answer has come: a large message may take long. */
   onBytes?: (count: number) => void
 }
+
+/** A larger request waits until its protocol is accepted, because a peer buffers little before then. */
+const EARLY_BYTES = 64 * 1024
+const TOO_MANY = 'too many requests are open'
 
 /** Starts the deadline of one phase of a request. */
 type Step = (timeoutMs: number) => Deadline
@@ -100,32 +105,43 @@ export class RequestClient {
       Math.min(slackOf(this.#parts.peers.get(peer)), timeouts.slackMaxMs ?? Number.POSITIVE_INFINITY)
     const whole = new Deadline(timeouts.totalMs ?? Number.POSITIVE_INFINITY, options.signal).allowing(slackMs)
     const step: Step = (ms) => new Deadline(ms, whole.signal).allowing(slackMs)
+    const opening = new Deadline(timeouts.dialMs ?? limits.dialTimeoutMs, whole.signal, true).allowing(slackMs)
     let stream: Stream | null = null
     let finished = false
     try {
-      stream = await this.#open(peer, protocolId(this.#parts, name, options.version ?? 1), timeouts.dialMs, step)
+      const protocol = protocolId(this.#parts, name, options.version ?? 1)
       // Bytes count as they arrive. On a slow link a large message delays pings, and the peer would seem silent.
-      const reader = new FrameReader(stream, (bytes) => {
-        this.#parts.peers.count(peer, 'in', bytes)
-        whole.earn(bytes)
-        options.onBytes?.(bytes)
-      })
-      const writing = this.#sendRequest(stream, peer, body, whole.signal)
-      writing.catch(() => {})
+      const opened = await OptimisticStream.open(
+        this.#connectionFor(peer, protocol),
+        protocol,
+        opening.signal,
+        (bytes) => {
+          this.#parts.peers.count(peer, 'in', bytes)
+          whole.earn(bytes)
+          options.onBytes?.(bytes)
+        }
+      )
+      stream = opened.stream
+      const confirmed = opened.confirm(opening)
+      if (body.byteLength > EARLY_BYTES) await confirmed
+      this.#sendRequest(stream, peer, body, whole.signal).catch(() => {})
+      await confirmed
+      opening.clear()
       let waitMs = timeouts.firstByteMs ?? limits.firstByteTimeoutMs
       while (true) {
         const maxBytes = options.maxResponseBytes ?? limits.maxResponseBytes
-        const frame = await this.#readAnswer(reader, maxBytes, waitMs, step)
+        const frame = await this.#readAnswer(opened.reader, maxBytes, waitMs, step)
         if (frame.kind === FRAME_END) break
         yield frame.body
         waitMs = timeouts.silenceMs ?? limits.stallTimeoutMs
       }
       finished = true
     } catch (error) {
-      const failure = toRequestError(error, whole)
+      const failure = toRequestError(error, whole, opening)
       if (failure.code === 'bad-response' || failure.code === 'too-large') this.#reportAnswer(peer, name, failure)
       throw failure
     } finally {
+      opening.clear()
       whole.clear()
       if (stream !== null) {
         if (finished) void finishStream(stream)
@@ -139,23 +155,12 @@ export class RequestClient {
     if (!remote) this.#parts.peers.report(peer, 'wrong-answer', `${name}: ${failure.message}`)
   }
 
-  async #open(peer: PublicKey, protocol: string, dialMs: number | undefined, step: Step): Promise<Stream> {
+  #connectionFor(peer: PublicKey, protocol: string): Connection {
     const connection = this.#parts.peers.connectionOf(peer)
     if (connection === null) throw new RequestError('not-connected', `peer ${peer.slice(0, 16)} is not connected`)
-    const deadline = step(dialMs ?? this.#parts.limits.dialTimeoutMs)
-    try {
-      return await connection.newStream(protocol, { signal: deadline.signal, maxOutboundStreams: MAX_STREAMS })
-    } catch (error) {
-      if (deadline.timedOut) throw new RequestError('timeout', 'the stream was not opened in time', error)
-      const name = error instanceof Error ? error.name : ''
-      if (name === 'UnsupportedProtocolError') {
-        throw new RequestError('unsupported', `the peer does not serve ${protocol}`, error)
-      }
-      if (name.startsWith('TooMany')) throw new RequestError('rate-limited', 'too many requests are open', error)
-      throw error
-    } finally {
-      deadline.clear()
-    }
+    const open = connection.streams.filter((stream) => stream.direction === 'outbound' && stream.protocol === protocol)
+    if (open.length >= MAX_STREAMS) throw new RequestError('rate-limited', TOO_MANY)
+    return connection
   }
 
   async #sendRequest(stream: Stream, peer: PublicKey, body: Uint8Array, signal: AbortSignal): Promise<void> {
@@ -195,9 +200,12 @@ function decodeFailure(body: Uint8Array): RequestError {
   }
 }
 
-function toRequestError(error: unknown, whole: Deadline): RequestError {
+function toRequestError(error: unknown, whole: Deadline, opening: Deadline): RequestError {
   if (whole.timedOut) return new RequestError('timeout', 'the request took too long', error)
+  if (opening.timedOut) return new RequestError('timeout', 'the stream was not opened in time', error)
   if (error instanceof RequestError) return error
+  if (error instanceof Error && error.name.startsWith('TooMany'))
+    return new RequestError('rate-limited', TOO_MANY, error)
   if (whole.signal.aborted) return new RequestError('closed', 'the request was given up', error)
   return new RequestError('closed', error instanceof Error ? error.message : 'the stream failed', error)
 }

@@ -206,7 +206,7 @@ export async function writeFrame(stream: Stream, kind: number, body: Uint8Array,
 const CLOSE_WAIT_MS = { least: 2000, most: 10_000 }
 const CLOSE_ROUND_TRIPS = 4
 
-/** A stream's negotiation takes a round trip, so a young stream shows a quick link. */
+/** A young stream shows a quick link, or a request that has come in one piece with its end. */
 function closeWaitOf({ timeline }: Stream): number {
   const ageMs = Math.max(0, Date.now() - timeline.open)
   return Math.min(CLOSE_WAIT_MS.least + CLOSE_ROUND_TRIPS * ageMs, CLOSE_WAIT_MS.most)

@@ -209,13 +209,16 @@ describe('requests', { timeout: 60_000 }, () => {
 
 it('hears a peer while a large message of its answer is on its way', { timeout: 60_000 }, async () => {
   const [near, far] = await streamPair()
+  // As on WebRTC, the stream comes with its protocol.
+  near.protocol = 'big'
   let heardBytes = 0
   const parts = fakeParts<RequestParts>(
     {},
     {
       time: { answerTime: () => null },
       peers: {
-        connectionOf: () => ({ newStream: async () => near }) as unknown as Connection,
+        connectionOf: () =>
+          ({ status: 'open', streams: [], muxer: { createStream: async () => near } }) as unknown as Connection,
         count: (_peer, direction, bytes) => {
           if (direction === 'in') heardBytes += bytes
         }
