@@ -25,7 +25,7 @@ const GROUPS = {
     'fromRecoveryPhrase',
     'KeyPair'
   ],
-  Files: ['UploadOptions', 'LinkOptions'],
+  Files: ['UploadOptions', 'DownloadOptions', 'LinkOptions'],
   'Seal data': ['seal', 'unseal', 'SealError', 'SealErrorCode'],
   Events: ['Subscription', 'ContractEvent', 'SubscribeOptions', 'Gap'],
   'Live lists and values': [
@@ -58,8 +58,6 @@ export function describeClient(): string {
 
 \`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js. The functions for stored keys and passkeys can be imported anywhere, but work only in browsers.
 The exports that [seal data](../privacy.md) come from \`hp-p2p/seal\`.
-
-The client has no call that downloads a file: \`read\` gives its name, type and size, and \`link\` an address for \`fetch\`.
 
 A page without a bundler imports \`./hp-client.js\` and \`./hp-seal.js\`, which \`hp-p2p init --with-client\` puts into \`public/\` beside a plain page.
 

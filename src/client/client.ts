@@ -13,6 +13,7 @@ import { Connector } from './connector.js'
 import { HotPocketClientError } from './errors.js'
 import type { SubscribeOptions, Subscription } from './events/subscription.js'
 import { Subscriptions } from './events/subscriptions.js'
+import { type DownloadOptions, download, type FileFacts } from './files/download.js'
 import { type LinkOptions, makeLink } from './files/link.js'
 import { Uploader, type UploadOptions } from './files/uploader.js'
 import { copyMessage, decodeAnswer, encodeLine, encodeMessage, type Message } from './frames.js'
@@ -306,8 +307,18 @@ export class HotPocketClient {
   }
 
   /**
+   * Runs a read that answers with a file, and fetches the file in parts. It goes on after a lost connection, and verifies
+   * each part at an untrusted node. A type that could hold a script, such as HTML or SVG, becomes `application/octet-stream`.
+   */
+  download(message: Message, options?: DownloadOptions & { to?: undefined }): Promise<File>
+  download(message: Message, options: DownloadOptions): Promise<Pick<File, 'name' | 'type' | 'size'>>
+  async download(message: Message, options: DownloadOptions = {}): Promise<FileFacts> {
+    return await download((input) => this.#read(input, options), encodeLine(message), options)
+  }
+
+  /**
    * Returns an address at the present node that runs this one read as this user, for whoever has it, until it expires.
-   * Nothing verifies a download, so with `trust` the address is always that of a trusted node.
+   * Nothing verifies its bytes, so with `trust` the address is always that of a trusted node.
    */
   link(message: Message, options: LinkOptions = {}): Promise<string> {
     const signer = { keyPair: this.#keyPair, keyTools: this.#options.keyTools, maker: this.#maker }

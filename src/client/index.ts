@@ -5,6 +5,7 @@ export { type ClientEvents, type ClientOptions, HotPocketClient, type Output } f
 export { type ClientErrorCode, HotPocketClientError } from './errors.js'
 export type { ContractEvent, Gap } from './events/messages.js'
 export type { SubscribeOptions, Subscription } from './events/subscription.js'
+export type { DownloadOptions } from './files/download.js'
 export type { LinkOptions } from './files/link.js'
 export type { UploadOptions } from './files/uploader.js'
 export type { Message } from './frames.js'

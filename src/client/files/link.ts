@@ -34,7 +34,7 @@ export async function makeLink(
   const calls = await connected(line, options)
   const url = calls.isUntrusted ? trustedUrl : calls.url
   if (url === undefined)
-    throw new HotPocketClientError('unproven', 'a link needs a node in `trust`: use `read` instead')
+    throw new HotPocketClientError('unproven', 'a link needs a node in `trust`: use `download` or `read` instead')
   const terms = Terms.of(calls)
   if (terms === null) throw cannotSign(calls.url)
   await maker.clock.catchUp([calls], terms, lifeMs)

@@ -65,6 +65,15 @@ it('every node proves reads, refusals and large answers, but no answer that diff
   expect(new Set(await Promise.all(Array.from({ length: 400 }, () => client.read('count')))).size).toBe(1)
 })
 
+it("a download works at every kind of node, and takes no cheat's bytes", SLOW, async () => {
+  const cheat = await startCheat(other.userUrl)
+  for (const client of [await connect([own.userUrl], [own.userUrl]), await connect([cheat, observer.userUrl], [])]) {
+    const file = await client.download('prices')
+    expect([file.name, (await file.text()) === 'EUR 100\n'.repeat(300_000)]).toEqual(['prices.csv', true])
+  }
+  await expect((await connect([cheat], [])).download('prices')).rejects.toMatchObject({ code: 'unproven' })
+})
+
 it('the command line verifies a read', SLOW, async () => {
   await (await connect([own.userUrl], [])).request('order')
   const read = (url: string) =>
