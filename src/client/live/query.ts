@@ -23,6 +23,7 @@ type Condition<Value> =
   | ({ [Bound in 'gt' | 'gte' | 'lt' | 'lte']?: Value | undefined } & {
       in?: readonly Operand<Value>[] | undefined
       contains?: (Value extends string ? string : never) | undefined
+      words?: (Value extends string ? string : never) | undefined
     })
 
 export type Where<Row> =

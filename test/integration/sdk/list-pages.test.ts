@@ -51,6 +51,27 @@ describe('a page', () => {
     }
   })
 
+  it.for([
+    [{ words: 'acme ' }, [1]],
+    [{ words: 'cafe catering' }, [2]],
+    [{ words: '\tCATERING\u00a0müller\u3000caf\r\n' }, [2]],
+    [{ words: 'north acme' }, [1]],
+    [{ words: 'acme cafe' }, []],
+    [{ words: '% _' }, []],
+    [{ words: ' ' }, [1, 2, 3]],
+    [{ words: 'north', contains: 'cme' }, [1]],
+    [{ contains: 'acme ' }, []],
+    [{ contains: 'cafe catering' }, []]
+  ] as const)('finds for %j the rows %j, in SQLite and in the client', ([condition, ids]) => {
+    const office = new LiveOffice(new Random(1))
+    for (const [at, title] of ['Acme', 'Café Müller Catering', null].entries())
+      office.put({ id: at + 1, firm: 'North', title, rank: 0 })
+    const query = new Query('id', { 'title|firm': condition })
+    const selected = selectPage<Task>(office.ledger, query.request(undefined, 9), 'SELECT * FROM tasks')
+    expect(selected.map(({ id }) => id)).toEqual(ids)
+    expect(office.sql('SELECT * FROM tasks').filter(query.matches)).toEqual(selected)
+  })
+
   it('compares a date as the text that the contract gets', () => {
     const { matches } = new Query(undefined, { day: { gte: new Date(0) } })
     expect([{ day: '1969-12-31' }, { day: '2026-01-05' }].map(matches)).toEqual([false, true])
@@ -93,6 +114,8 @@ describe('a page', () => {
     [{ where: { a: { contains: '\ud83d' } } }, 'a value must'],
     [{ where: { a: { contains: 'a'.repeat(1001) } } }, '1000 characters'],
     [{ where: { a: { in: Array(1001).fill(1) } } }, '1000 values'],
+    [{ where: { a: { words: 7 } } }, 'a condition takes'],
+    [{ where: { a: { words: [...Array(33).keys()].join(' ') } } }, '32 words'],
     [{ after: { id: {} } }, 'a value must'],
     [{ where: { a: { lt: null } } }, 'leave it out'],
     [{ limit: -1 }, 'limit:']

@@ -15,6 +15,8 @@ export type Test =
 export interface Clause {
   fields: string[]
   tests: Test[]
+  /** Each word of a search is a clause of its own, because it may be in any of the fields. */
+  isWord?: true
 }
 
 export interface SortKey {
@@ -41,15 +43,18 @@ export function parseSortKey(key: string): SortKey {
   return { field: folded ?? name, isDescending: name !== key, isFolded: folded !== undefined }
 }
 
+/** `fold` has turned the other spaces of Unicode into plain ones. */
+const WORD = /[^ \t\r\n]+/g
+
 /** Leaves out what is undefined, and an empty search. Throws a `Failure` for a malformed condition. */
 export function parseWhere(where: object, Failure: new (message: string) => Error): Clause[] {
   function parseTest([kind, value]: [string, unknown]): Test[] {
-    if (value === undefined) return []
+    if (value === undefined || (kind === 'words' && typeof value === 'string')) return []
     if (Object.keys(BOUNDS).includes(kind)) return [{ kind: kind as Bound, value }]
     if (kind === 'in' && Array.isArray(value)) return [{ kind, values: value }]
     if (kind !== 'contains' || typeof value !== 'string')
       throw new Failure(
-        'where: a condition takes gt, gte, lt or lte with a value, in with an array, or contains with text'
+        'where: a condition takes gt, gte, lt or lte with a value, in with an array, or contains or words with text'
       )
     const text = fold(value)
     return text === '' ? [] : [{ kind, text }]
@@ -57,6 +62,11 @@ export function parseWhere(where: object, Failure: new (message: string) => Erro
   return Object.entries(where).flatMap(([key, given]) => {
     const tests =
       given === undefined ? [] : Object.entries(isRecord(given) ? given : { in: [given] }).flatMap(parseTest)
-    return tests.length === 0 ? [] : { fields: key.split('|'), tests }
+    const fields = key.split('|')
+    const words = isRecord(given) && typeof given.words === 'string' ? fold(given.words).match(WORD) : null
+    const search = [...new Set(words)].map(
+      (text): Clause => ({ fields, tests: [{ kind: 'contains', text }], isWord: true })
+    )
+    return tests.length === 0 ? search : [{ fields, tests }, ...search]
   })
 }

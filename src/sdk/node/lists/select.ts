@@ -9,7 +9,7 @@ import { fold, SQL_FOLD } from './fold.js'
 export interface Page {
   /** Up to 8 fields to sort by. The default is `['-id']`. */
   sort: string[]
-  /** A filter on up to 16 fields. `in` takes up to 1,000 values, and `contains` as many characters. */
+  /** A filter on up to 16 fields. `in` takes up to 1,000 values, `contains` as many characters, and `words` 32 words. */
   where: Record<string, unknown>
   /** The sort fields of the row before this page. */
   after?: Record<string, unknown> | undefined
@@ -20,7 +20,7 @@ export interface Page {
 type Sql = [text: string, ...values: unknown[]]
 
 /** These keep a statement below SQLite's 32,766 parameters. */
-const MOST = { sortKeys: 8, fields: 16, values: 1000, characters: 1000, rows: 500 }
+const MOST = { sortKeys: 8, fields: 16, values: 1000, characters: 1000, words: 32, rows: 500 }
 const FIELD = /^[\w\u00c0-\ud7ff]{1,64}$/
 /** Matches at least all text that SQLite would convert when it is compared with a numeric column. */
 const NUMERIC = /^\s*[+-]?[\d.]+(e[+-]?\d+)?\s*(\0|$)/i
@@ -64,7 +64,9 @@ export function checkPage(given: unknown): Page {
     fields.every((field) => FIELD.test(field)),
     "a field's name must be 1 to 64 letters, digits or underscores"
   )
-  const values = parseWhere(where, Refusal).flatMap(({ tests }) => tests.flatMap(valuesOf))
+  const clauses = parseWhere(where, Refusal)
+  demand(clauses.filter(({ isWord }) => isWord).length <= MOST.words, `a search can have at most ${MOST.words} words`)
+  const values = clauses.flatMap(({ tests }) => tests.flatMap(valuesOf))
   demand([...values, ...Object.values(after ?? {})].every(isValue), 'a value must be text, a number, a boolean or null')
   return { sort, where, ...(after && { after }), limit }
 }
