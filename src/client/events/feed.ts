@@ -4,6 +4,7 @@
  * nodes before it passes the problem on.
  */
 import { type Cursor, isBefore, parseCursor } from '../../base/codec/events/cursor.js'
+import type { Age } from '../age.js'
 import type { Calls, Refusal } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
 import { type ClientErrorCode, HotPocketClientError } from '../errors.js'
@@ -44,8 +45,11 @@ export interface FeedOptions {
   topics: readonly string[]
   cursor: string | null
   read: Uint8Array | null
-  /** @param bytes the size of the part that held the messages */
-  take(messages: StreamMessage[], bytes: number): void
+  /**
+   * @param bytes the size of the part that held the messages
+   * @param age how old they may be, if they have come through an untrusted node
+   */
+  take(messages: StreamMessage[], bytes: number, age?: Age): void
   fail(error: HotPocketClientError): void
   /** No node serves the feed just now. It keeps trying. */
   interrupt?(reason: string): void
@@ -144,10 +148,10 @@ export class Feed {
       ...this.#options,
       seen: this.#host.line.seen,
       cursor: () => this.#cursor,
-      take: (messages, bytes) => {
+      take: (messages, bytes, age) => {
         this.#failures = 0
         this.#expectProof(true)
-        this.#takeMessages(messages, bytes)
+        this.#takeMessages(messages, bytes, age)
       },
       retry: (reason) => {
         if (this.#search.isExhausted) this.#reportUnproven(reason)
@@ -177,7 +181,7 @@ export class Feed {
     this.#takeMessages(messages, part.length)
   }
 
-  #takeMessages(messages: StreamMessage[], bytes: number): void {
+  #takeMessages(messages: StreamMessage[], bytes: number, age?: Age): void {
     this.#watchSilence()
     const taken: StreamMessage[] = []
     let leaving: string | null = null
@@ -191,7 +195,7 @@ export class Feed {
       if (this.#accept(message)) taken.push(message)
     }
     this.#hasBegun ||= taken.length > 0
-    if (taken.length > 0) this.#options.take(taken, bytes)
+    if (taken.length > 0) this.#options.take(taken, bytes, age)
     if (leaving !== null && !this.#isEnded) this.#retry(leaving)
   }
 

@@ -4,7 +4,10 @@
  * After an interruption or `behind`, only a `progress` message with `isLive` ends the doubt. A new connection or an event
  * does not, since a node that is behind has both. Mere silence ends with any message: a busy stream has no `progress`.
  * If the missed events call for a read, the doubt lasts until its answer is shown.
+ *
+ * Ages are polled, and not left to one long timer, which would stand still while the device sleeps.
  */
+import { type Age, startAge } from '../age.js'
 import { HotPocketClientError } from '../errors.js'
 import type { StreamMessage } from '../events/messages.js'
 import { notify } from './host.js'
@@ -14,6 +17,7 @@ import { PATIENCE_MS, type Refresher } from './refresher.js'
 const GRACE_MS = 4000
 /** A node sends a heartbeat every 15 to 16 seconds. */
 const SILENCE_MS = 21_000
+const CHECK_MS = 1000
 const SILENT = 'the node is silent'
 
 type Timer = ReturnType<typeof setTimeout>
@@ -22,7 +26,8 @@ export class Freshness {
   /** Set once a doubt has lasted for `PATIENCE_MS`. */
   error: Error | undefined
   #doubt: { reason: string; isReported: boolean; timers: Timer[] } | null = null
-  #silence: Timer | undefined
+  #nextCheck: Timer | undefined
+  #silence = startAge()
   /** True while the feed is live again, and only a read is missing. */
   #isRecovering = false
   #isStopped = false
@@ -33,20 +38,29 @@ export class Freshness {
     private readonly onStale: ((reason: string | null) => void) | undefined,
     private readonly onError: () => void
   ) {
-    this.take([])
+    this.#check()
   }
 
   /** Call this after the messages have been applied, so that old rows never pass for current ones. */
-  take(messages: readonly StreamMessage[]): void {
+  take(messages: readonly StreamMessage[], age: Age = startAge()): void {
     if (this.#isStopped) return
-    clearTimeout(this.#silence)
-    this.#silence = setTimeout(() => this.doubt(this.#cause ?? SILENT, SILENCE_MS), SILENCE_MS)
+    this.#silence = age
     for (const message of messages) {
       if (message.type === 'behind') this.doubt(message.reason)
       else if (message.type === 'progress' && message.isLive) this.#confirm()
       else if (message.type === 'progress' && (this.#cause ?? SILENT) === SILENT) this.doubt('the node is behind')
     }
     if (this.#cause === SILENT) this.#confirm()
+  }
+
+  #check(): void {
+    this.#nextCheck = setTimeout(() => this.#check(), CHECK_MS)
+    const [silentMs, unreadMs] = [this.#silence(), this.refresher.unserved?.() ?? 0]
+    if (silentMs >= SILENCE_MS) this.doubt(this.#cause ?? SILENT, silentMs)
+    else if (unreadMs >= SILENCE_MS && this.#doubt === null) {
+      this.doubt('the node does not answer a read', unreadMs)
+      this.#confirm()
+    }
   }
 
   /** @param agoMs for how long the cause has lasted already */
@@ -61,17 +75,20 @@ export class Freshness {
       this.error = new HotPocketClientError('timeout', `the data may be out of date: ${doubt.reason}`)
       this.onError()
     }
+    // After a sleep the notice is overdue, but the error leaves time to reconnect.
+    const countedMs = Math.min(agoMs, SILENCE_MS + GRACE_MS)
+    const graceMs = Math.min(GRACE_MS, SILENCE_MS + GRACE_MS - countedMs)
     const doubt = this.#doubt ?? {
       reason,
       isReported: false,
-      timers: [setTimeout(report, GRACE_MS), setTimeout(fail, PATIENCE_MS - agoMs)]
+      timers: [setTimeout(report, graceMs), setTimeout(fail, PATIENCE_MS - countedMs)]
     }
     this.#doubt = Object.assign(doubt, { reason })
   }
 
   stop(): void {
     this.#isStopped = true
-    for (const timer of [this.#silence, ...(this.#doubt?.timers ?? [])]) clearTimeout(timer)
+    for (const timer of [this.#nextCheck, ...(this.#doubt?.timers ?? [])]) clearTimeout(timer)
     this.#doubt = null
   }
 
@@ -81,7 +98,7 @@ export class Freshness {
   }
 
   #confirm(): void {
-    if (this.#cause === undefined) return
+    if (this.#cause === undefined || this.#silence() >= SILENCE_MS) return
     this.#isRecovering = true
     this.refresher.afterRequested(() => this.#isRecovering && this.#endDoubt())
   }

@@ -47,12 +47,13 @@ export interface LiveListOptions<Row> {
   onChange(snapshot: ListSnapshot<Row>): void
   /**
    * Gets a reason when the rows may be out of date, and null when they are current again. That is 4 seconds after the
-   * connection is lost or the node says that it is behind, and after 25 seconds of silence.
+   * connection is lost or the node says that it is behind, and once they are 25 seconds old through silence, a late
+   * answer or the device's sleep.
    */
   onStale?: ((reason: string | null) => void) | undefined
   /** The fields to sort by. A leading `-` means descending, `fold(name)` ignores case and accents, and `id` breaks ties. The default is `['-id']`. */
   sort?: readonly Sort<Row>[] | undefined
-  /** Only rows whose fields have these values, or meet conditions with `gt`, `gte`, `lt`, `lte`, `in` or `contains`. */
+  /** Only rows whose fields have these values, or meet conditions with `gt`, `gte`, `lt`, `lte`, `in`, `contains` or `words`. */
   where?: Where<Row> | undefined
   /** How many rows the list shows at first, and how many `showMore` adds. The default is 50. */
   pageSize?: number | undefined
@@ -142,10 +143,10 @@ export class LiveList<Row extends ListRow = ListRow> {
     return this.#host.follow({
       topics: withRereads([`${this.#name}/*`, `${this.#name}:*`, ...(this.#options.rereadOn ?? [])]),
       read,
-      take: (messages) => {
+      take: (messages, _, age) => {
         for (const message of messages) this.#take(message, read !== null)
         this.#settle()
-        this.#freshness.take(messages)
+        this.#freshness.take(messages, age)
       },
       interrupt: (reason) => this.#freshness.doubt(reason),
       fail: (error) => {

@@ -2,6 +2,7 @@
  * Schedules the reads of a live list or value. A thousand pages get the same event at the same moment, so each runs one
  * read at a time, merges the requests that come meanwhile, and backs off with jitter while its reads are slow or fail.
  */
+import { type Age, startAge } from '../age.js'
 import { HotPocketClientError } from '../errors.js'
 
 /** A failure that may pass is reported once it has lasted this long, so that a node's restart shows no error. */
@@ -24,6 +25,10 @@ const TRANSIENT = new Set(['busy', 'closed', 'timeout', 'contract_error'])
 export class Refresher {
   /** True from `cancel` until the next `request`. */
   isCancelled = false
+  /** The age of the oldest request that no successful run has covered, or null if there is none. */
+  unserved: Age | null = null
+  /** The same for the requests since the last run began. */
+  #unstarted: Age | null = null
   /** Counts the requests, and those that a successful run has covered. */
   readonly #counts = { requested: 0, served: 0 }
   #waiter: { count: number; call(): void } | null = null
@@ -46,6 +51,8 @@ export class Refresher {
   /** Makes sure that a run begins after this call. */
   request(): void {
     this.#counts.requested++
+    this.#unstarted ??= startAge()
+    this.unserved ??= this.#unstarted
     this.isCancelled = false
     this.#isDue = true
     void this.#run()
@@ -84,11 +91,15 @@ export class Refresher {
     const { signal } = this.#running
     const startMs = performance.now()
     const { requested } = this.#counts
+    this.#unstarted = null
     const pauseMs = await this.work(signal).then(
       () => this.#succeeded(performance.now() - startMs),
       (error: Error) => (signal.aborted ? 0 : this.#failed(error, startMs))
     )
-    if (!signal.aborted && this.#failing === null) this.#counts.served = requested
+    if (!signal.aborted && this.#failing === null) {
+      this.#counts.served = requested
+      this.unserved = this.#unstarted
+    }
     this.#wake()
     this.#running = null
     const resume = (): void => {

@@ -42,9 +42,9 @@ export class LiveValue<Value = unknown> {
     this.#feed = host.follow({
       topics: withRereads(options.topics ?? ['*']),
       read: null,
-      take: (messages) => {
+      take: (messages, _, age) => {
         this.#take(messages)
-        this.#freshness.take(messages)
+        this.#freshness.take(messages, age)
       },
       interrupt: (reason) => this.#freshness.doubt(reason),
       fail: (error) => {

@@ -7,6 +7,7 @@
 import { answerOfRead, decodeText, toLine } from '../../base/codec/frames.js'
 import { Changes } from '../../base/util/collections/changes.js'
 import { pause } from '../../base/util/pause.js'
+import { type Age, startAge } from '../age.js'
 import type { Calls } from '../calls/calls.js'
 import { HotPocketClientError } from '../errors.js'
 import { decodeMessages, type StreamMessage, SUBSCRIBE_CALL } from '../events/messages.js'
@@ -23,7 +24,8 @@ export interface VerifiedFeed {
   read: Uint8Array | null
   seen: Seen
   cursor(): string | null
-  take(messages: StreamMessage[], bytes: number): void
+  /** @param age counts from the question, because the node may have held the answer back */
+  take(messages: StreamMessage[], bytes: number, age: Age): void
   /** The validators have signed an answer to `read` that is no state, such as the contract's refusal. */
   fail(error: HotPocketClientError): void
   /** The node has proven nothing. */
@@ -72,10 +74,11 @@ async function readState(
   read: Uint8Array,
   signal: AbortSignal
 ): Promise<void> {
+  const age = startAge()
   const { bytes, cursor } = await confirmer.ask({ after: feed.seen.seq }, toLine(read), signal)
   signal.throwIfAborted()
   try {
-    feed.take([{ type: 'state', value: decodeAnswer(answerOfRead(bytes)), cursor }], bytes.length)
+    feed.take([{ type: 'state', value: decodeAnswer(answerOfRead(bytes)), cursor }], bytes.length, age)
   } catch (error) {
     if (error instanceof HotPocketClientError) feed.fail(error)
     throw error
@@ -87,6 +90,7 @@ async function readEvents(confirmer: Confirmer, feed: VerifiedFeed, signal: Abor
   const cursor = feed.cursor()
   // After a fork, the client has seen ledgers that no validator has. A cursor must still get its gap.
   const after = cursor === null ? feed.seen.seq : 0
+  const age = startAge()
   const { bytes, staleMs } = await confirmer.ask({ topics: feed.topics, cursor, after }, null, signal)
   signal.throwIfAborted()
   const messages = decodeMessages(bytes)
@@ -96,6 +100,6 @@ async function readEvents(confirmer: Confirmer, feed: VerifiedFeed, signal: Abor
   // A cursor must not pass a gap before the state that makes up for it.
   if (last?.type === 'gap' && feed.read !== null) delete last.cursor
   if (last?.type === 'progress' && staleMs > 0) messages.splice(-1, 1, { ...last, isLive: false }, BEHIND)
-  feed.take(messages, bytes.length)
+  feed.take(messages, bytes.length, age)
   return !isComplete
 }

@@ -317,6 +317,31 @@ describe.for(['list', 'value'])('a live %s that may be out of date', (kind) => {
     expect([reasons.at(-1), shown.at(-1)]).toEqual([null, '2'])
   })
 
+  it('says so at once after a sleep, in which no timer has run', async () => {
+    const { office, reasons, shown } = await start()
+    const thaw = office.freeze()
+    vi.setSystemTime(Date.now() + 3_600_000)
+    await office.commit(1100)
+    expect([reasons, shown]).toEqual([['the node is silent'], ['1']])
+    thaw()
+    office.reconnect()
+    await office.commit()
+    expect([reasons.at(-1), shown]).toEqual([null, ['1']])
+  })
+
+  it('says so if its events come, but the read that they call for does not', async () => {
+    const { office, reasons, shown } = await start()
+    office.readMs = 50_000
+    office.sql('DELETE FROM tasks')
+    office.ledger.emit('tasks:reread')
+    await office.commit(26_000)
+    expect([reasons, shown]).toEqual([['the node does not answer a read'], ['1']])
+    await office.commit(23_000)
+    expect(reasons).toHaveLength(1)
+    await office.commit(2000)
+    expect([reasons.at(-1), shown.at(-1)]).toEqual([null, '0'])
+  })
+
   it('says so while the node is behind, whatever else it sends', async () => {
     const { office, reasons } = await start()
     office.behind = 'cut off'

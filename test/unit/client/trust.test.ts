@@ -370,6 +370,21 @@ describe('a subscription at an untrusted node', () => {
     expect(await shown).toBe('price at 2')
   })
 
+  it('makes a live value stale if the node holds each signed answer back', async () => {
+    const { client, node } = await visit()
+    hurry()
+    const onStale = vi.fn()
+    await new Promise((onChange) => client.liveValue('price', { onChange, onStale }))
+    // The delay grows slowly, so that no two answers are over 21 s apart.
+    let heldMs = 0
+    node.conduct.confirm = async (call, body, ask) => {
+      heldMs = Math.min(heldMs + 4000, 16_000)
+      const [answer] = await Promise.all([ask(body), new Promise((done) => setTimeout(done, heldMs))])
+      call.answer(answer)
+    }
+    await expect.poll(() => onStale.mock.calls[0], WAIT).toEqual(['the node is silent'])
+  })
+
   it('is behind if its signers are', async () => {
     const { client, site } = await visit()
     for (const validator of site.validators) validator.isBehind = true
