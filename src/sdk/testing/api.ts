@@ -15,6 +15,8 @@ export interface TestOptions {
   seed?: (ledger: Ledger) => unknown
   /** How many migrations run before `seed`; all by default. The remaining ones run after it, so you can test them. */
   seedAfter?: number
+  /** With true, each read runs again on another node with another clock, and fails if it differs. Such a read cannot be verified. */
+  repeatReads?: boolean
 }
 
 /** A simulated network. A call whose ledger fails as a whole rejects, and the state stays as it was. */

@@ -50,6 +50,22 @@ function describeDifference(one: Outcome, other: Outcome): string | null {
   return `${user === EVENTS ? 'the events' : 'an output'}: ${shown.join(' and ')}`
 }
 
+function compareReads(input: string, one: string, other: string): void {
+  if (one === other) return
+  let at = 0
+  while (one[at] === other[at]) at++
+  const show = (bytes: string, from = Math.max(0, at - SHOWN_BYTES / 2)) =>
+    JSON.stringify(
+      Buffer.from(bytes.slice(from, from + SHOWN_BYTES), 'latin1')
+        .toString()
+        .trim()
+    )
+  throw new Error(
+    `the read ${show(input, 0)} is not deterministic, so it would fail at an untrusted node: two runs give ` +
+      `${show(one)} and ${show(other)}. Use ledger.time instead of the clock, and no random values`
+  )
+}
+
 /** Runs a function of the test in a handler's place. The library would only log what it throws. */
 async function borrowLedger<Value>(
   use: (ledger: Ledger) => Value,
@@ -73,6 +89,7 @@ export class SimulatedNetwork implements TestNetwork {
   readonly #keyPairs = new Map<string, TestUser['keyPair']>()
   /** The first program decides, so that a deploy changes no user's key. */
   readonly #hasRealKeys: boolean
+  readonly #repeatsReads: boolean
   #program: Program
   #state: Files
   #seq = 0
@@ -95,10 +112,12 @@ export class SimulatedNetwork implements TestNetwork {
     return network
   }
 
-  private constructor(program: Program, state: Files, { time = START_OF_2030, validators = 1 }: TestOptions) {
+  private constructor(program: Program, state: Files, options: TestOptions) {
+    const { time = START_OF_2030, validators = 1, repeatReads = false } = options
     if (!Number.isInteger(validators) || validators < 1) throw new RangeError('validators must be 1 or more')
     this.#program = program
     this.#hasRealKeys = program.hasRealKeys
+    this.#repeatsReads = repeatReads
     this.#state = state
     this.time = time
     const keys = Array.from({ length: validators }, (_, index) => hashOf(`validator ${index}`))
@@ -257,9 +276,17 @@ export class SimulatedNetwork implements TestNetwork {
   #read(key: string, input: string, instead?: Partial<Parts>): Promise<string> {
     return inTurn(async () => {
       this.running = 0
-      const job = { facts: { ...this.#factsOf(0), readonly: true }, users: [key], inputOf: () => input, line: null }
-      const outputs = await inFolders(this.#program, this.#state, 1, () => this.#program.execute(job, instead))
-      return outputs.get(key) ?? ''
+      const run = async (facts: Facts): Promise<string> => {
+        const job = { facts: { ...facts, readonly: true }, users: [key], inputOf: () => input, line: null }
+        const outputs = await inFolders(this.#program, this.#state, 1, () => this.#program.execute(job, instead))
+        return outputs.get(key) ?? ''
+      }
+      const output = await run(this.#factsOf(0))
+      if (this.#repeatsReads && instead === undefined) {
+        const elsewhere = { ...this.#factsOf(0), pubkey: this.validators[1]?.key ?? hashOf('validator 1') }
+        compareReads(input, output, await withOtherClock(() => run(elsewhere)))
+      }
+      return output
     })
   }
 

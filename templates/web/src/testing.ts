@@ -19,6 +19,8 @@ export async function startWith(
   // A test user's key depends only on the name, so an empty network can tell it.
   const empty = await startNetwork(CONTRACT)
   const network = await startNetwork(CONTRACT, {
+    // A read that uses the real clock works at a member's own node, and would fail only while that is down.
+    repeatReads: true,
     seed(ledger) {
       for (const [name, [organization, role]] of Object.entries(members)) {
         addMember(ledger, organization, name, role, empty.user(name).key)
