@@ -55,7 +55,7 @@ it('it becomes ready with the quorum', async () => {
 it('a node that is about to stop still answers, but keeps no HTTP connection open', async () => {
   const ask = () =>
     new Promise((resolve, reject) =>
-      get(new URL('/v1/status', other.url.replace('ws', 'http')), (response) =>
+      get(new URL('/v1/info', other.userUrl.replace('ws', 'http')), (response) =>
         resolve([response.resume().statusCode, response.headers.connection])
       ).on('error', reject)
     )

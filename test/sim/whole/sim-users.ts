@@ -52,6 +52,8 @@ export class SimUserServer implements Pick<UserServer, keyof UserServer> {
     this.#events.onListening(this)
   }
 
+  endKeepAlive(): void {}
+
   stopAccepting(): void {
     this.#isOpen = false
   }
