@@ -43,7 +43,8 @@ export const PYTHON_CONTRACT: Outline = {
     differences: [
       'Calls block, and `timeout` is in seconds.',
       "`receive` returns a validator's key and its value.",
-      '`median` returns a whole number as an int.'
+      '`median` returns a whole number as an int.',
+      '`collect` takes `accept` and `timeout` as keyword arguments.'
     ]
   },
   'Stay within limits': { names: ['Limits'] }

@@ -1,5 +1,6 @@
 /** Runs `party.median` among honest nodes in virtual time, against liars and a network that a seed steers. */
-import { Median, type Vote } from '../../src/sdk/node/median.js'
+import type { Vote } from '../../src/sdk/node/agreement.js'
+import { Median } from '../../src/sdk/node/median.js'
 import { Random } from '../sim/random.js'
 
 /** The unit of the default timeout, and the bounds within which protocols/messages.md promises a result. */

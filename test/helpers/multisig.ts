@@ -1,6 +1,10 @@
 import { createPublicKey, verify } from 'node:crypto'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { expect } from 'vitest'
-import type { Cluster } from './cluster.js'
+import { renderLibraries } from '../../src/cli/project/libraries.js'
+import { type Cluster, makeTempDir } from './cluster.js'
+import { readSample } from './samples.js'
 import type { User } from './user.js'
 
 const SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex')
@@ -21,8 +25,41 @@ export function expectSigned(document: Document, nodes: string[]): void {
   expect(new Set(document.signatures.map(({ key }) => key)).size).toBe(nodes.length)
 }
 
+/** An answer of the guide's multisig, which uses `collect`. */
+export interface GuideDocument {
+  text: string
+  signatures: Record<string, { key: string; signature: string }>
+}
+
+export function expectGuideSigned({ text, signatures }: GuideDocument, nodes: string[]): void {
+  const list = Object.entries(signatures).map(([node, { key, signature }]) => ({
+    node,
+    key: Buffer.from(key, 'base64url').toString('hex'),
+    signature
+  }))
+  expectSigned({ text, signatures: list }, nodes)
+}
+
+/** Makes a Node.js project of the guide's multisig, and returns its folder. `serving` replaces its call of `serve`. */
+export async function writeGuideMultisig(serving?: string): Promise<string> {
+  const dir = await makeTempDir()
+  const sample = await readSample('docs/contracts.md', 'A multisig')
+  const manifest = await readFile(new URL('../../templates/node/contract.json', import.meta.url), 'utf8')
+  const files = new Map(await renderLibraries(['node']))
+    .set('contract.json', manifest.replace('{{name}}', 'signers'))
+    .set(
+      'bin/contract.mjs',
+      sample.replace(/^serve\(.*/ms, (own) => serving ?? own)
+    )
+  for (const [path, text] of files) {
+    await mkdir(dirname(join(dir, path)), { recursive: true })
+    await writeFile(join(dir, path), text)
+  }
+  return dir
+}
+
 /**
- * Asks until a quorum has signed. The contract waits a second for signatures, so starved nodes rightly leave some out or
+ * Asks until a quorum has signed. The contract waits only a second for the last signature, so starved nodes may
  * disagree on the document.
  */
 export function askForSignatures(cluster: Cluster, user: User, text: string): Promise<Document> {

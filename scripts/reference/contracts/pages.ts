@@ -45,7 +45,7 @@ const LIBRARIES: Record<string, Library> = {
         'Serve live lists': ['selectPage', 'checkPage', 'Page', 'announce'],
         'Take and serve files': ['UploadedFile', 'Files', 'FileAnswer'],
         'Schedule jobs': ['Schedule', 'Job'],
-        'Talk to the other nodes': ['PartyLine'],
+        'Talk to the other nodes': ['PartyLine', 'CollectOptions'],
         'Stay within limits': ['limits'],
         'Test a contract': ['startNetwork', 'TestOptions', 'TestNetwork', 'TestUser', 'TestValidator']
       })

@@ -1,5 +1,5 @@
 // This file has the protocol behind PartyLine.Median, as a state machine without I/O. It is a port of
-// ../node/median.ts, whose opening comment explains the kinds of votes.
+// ../node/agreement.ts and median.ts, whose opening comments explain the kinds of votes.
 
 package hp
 

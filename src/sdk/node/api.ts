@@ -25,6 +25,8 @@ export const limits = {
   partyMessages: 4096,
   /** The most bytes of one message on the party line: 128 KiB. */
   partyMessageBytes: 131_072,
+  /** The most bytes of JSON in one value of `party.collect`: 64,000. */
+  partyValueBytes: 64_000,
   /** The most bytes that one node sends on the party line in a ledger: 4 MiB. */
   partyBytes: 4 * 1024 * 1024,
   /** How long a ledger may wait on the party line in all: 15 s, which is half of the time that an execution may take. */
@@ -249,7 +251,7 @@ export interface Statement<Row> {
 
 /**
  * Exchanges JSON values between the nodes while they execute the same request. Every node must make the same calls in the
- * same order. A call waits at most `timeoutMs`, which is 5 seconds by default.
+ * same order. A call waits at most `timeoutMs`, which is 5 seconds by default, and 10 for `collect`.
  */
 export interface PartyLine {
   /** Sends a value to all nodes, this one included. They get it from `receive`. */
@@ -266,4 +268,22 @@ export interface PartyLine {
    * number passes null or NaN. Throws a `Refusal` if the validators agree on no number in time.
    */
   median(value: number | null, timeoutMs?: number): Promise<number>
+  /**
+   * Sends a value that differs between nodes, such as a signature, and returns the same values on all of them, by validator
+   * and sorted by key. They come from over two thirds of the validators, and from all on a healthy network. None is forged,
+   * even if under a third of the validators lie. Throws a `Refusal` if the value has more than 64,000 bytes of JSON, or if
+   * the validators do not agree in time.
+   */
+  collect<Value>(value: Value, options?: CollectOptions<Value>): Promise<Record<string, Value>>
+}
+
+/** The options of `party.collect`. */
+export interface CollectOptions<Value = unknown> {
+  /**
+   * Checks a validator's value, which may be any JSON. The value is left out if this returns false or throws. It must not
+   * be async or change anything, and must give the same verdict on every node.
+   */
+  accept?: (value: Value, node: string) => boolean
+  /** The default is 10,000. Once it has enough values, the call waits a twentieth of this time for the rest. */
+  timeoutMs?: number
 }

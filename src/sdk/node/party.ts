@@ -5,11 +5,13 @@
  * Each message is `<topic> <JSON>`. The topic numbers the request and the call within it, so matching calls find each
  * other as long as all nodes make them in the same order. Messages from other nodes are untrusted.
  */
-import { limits, type PartyLine, Refusal } from './api.js'
+import type { Agreement, AgreementOptions } from './agreement.js'
+import { type CollectOptions, limits, type PartyLine, Refusal } from './api.js'
+import { Collect } from './collect.js'
 import { parseExact, toJson } from './exact-json.js'
 import { parseJson } from './json.js'
 import { marks } from './marks.js'
-import { Median, type Vote } from './median.js'
+import { Median } from './median.js'
 import { runningNow, setRunningTimeout } from './running-clock.js'
 
 export type Listener = (node: string, message: Buffer) => void
@@ -31,8 +33,22 @@ export interface Clock {
 
 const MACHINE_CLOCK: Clock = { now: runningNow, after: (ms, then) => setRunningTimeout(then, ms) }
 
-/** A median's shortest pause is its timeout divided by this number. */
-const MEDIAN_UNITS = 50
+/** An agreement's unit of time is its timeout divided by this number. */
+const AGREEMENT_UNITS = 50
+
+/** Runs the contract's `accept`, and says why it rejects a value. A faulty validator's value may well make it throw. */
+function findObjection(accept: () => unknown): string | null {
+  let verdict: unknown
+  try {
+    verdict = accept()
+  } catch (error) {
+    return `threw ${String(error)}`
+  }
+  if (!(verdict instanceof Promise)) return verdict ? null : `returned ${verdict}`
+  // A promise would pass for consent, and its rejection would end the process.
+  verdict.catch(() => {})
+  throw new TypeError('`accept` must return true or false, so it cannot be async')
+}
 
 export class Party implements PartyLine {
   /** Unread messages by topic. A topic is the number of a request and of a round within it. */
@@ -42,7 +58,7 @@ export class Party implements PartyLine {
   readonly #self: string
   readonly #line: Line | null
   readonly #clock: Clock
-  /** The validators that said nothing in the last median. */
+  /** The validators that said nothing in the last agreement. */
   #absent = new Set<string>()
   #isListening = false
   #used = { messages: 0, bytes: 0, waitMs: 0 }
@@ -90,25 +106,49 @@ export class Party implements PartyLine {
 
   async median(value: number | null, timeoutMs = 5000): Promise<number> {
     if (typeof (value ?? 0) !== 'number') throw new TypeError(`a median needs a number or null, not a ${typeof value}`)
+    const own = Number.isFinite(value) ? value : null
+    const median = await this.#agree(timeoutMs, (options) => new Median(own, options))
+    if (median === null) throw new Refusal('the validators agreed on no number')
+    return median
+  }
+
+  async collect<Value>(value: Value, options: CollectOptions<Value> = {}): Promise<Record<string, Value>> {
+    if (typeof options !== 'object') throw new TypeError('collect takes its options as { accept, timeoutMs }')
+    const { accept = () => true, timeoutMs = 10_000 } = options
+    const isAccepted = (json: string, node: string): boolean => {
+      const objection = findObjection(() => accept(parseExact(json) as Value, node))
+      if (objection !== null && node === this.#self)
+        console.error(`party.collect leaves out this node's own value: accept ${objection}`)
+      return objection === null
+    }
+    const texts = await this.#agree(timeoutMs, (setup) => new Collect(toJson(value), setup, isAccepted))
+    if (texts === null) throw new Refusal('the validators agreed on no set of values')
+    return Object.fromEntries(Object.entries(texts).map(([node, json]) => [node, parseExact(json) as Value]))
+  }
+
+  /** Runs an agreement under the next topic. Returns null if it has no result in time. */
+  async #agree<Choice extends number | string, Result>(
+    timeoutMs: number,
+    start: (options: AgreementOptions) => Agreement<Choice, Result>
+  ): Promise<Result | null> {
     const topic = `${this.#request}.${++this.#round}`
     const endMs = this.#clock.now() + timeoutMs
-    const median = new Median(Number.isFinite(value) ? value : null, {
+    const agreement = start({
       unl: this.#unl,
       self: this.#self,
       absent: this.#absent,
-      unitMs: timeoutMs / MEDIAN_UNITS,
-      say: (vote: Vote) => this.#say(topic, vote)
+      unitMs: timeoutMs / AGREEMENT_UNITS,
+      say: (vote) => this.#say(topic, vote)
     })
-    for (let wakeMs = endMs; median.result === undefined; wakeMs = median.step(this.#clock.now())) {
+    for (let wakeMs = endMs; agreement.result === undefined; wakeMs = agreement.step(this.#clock.now())) {
       if (!(this.#clock.now() < endMs) || this.#used.waitMs >= limits.partyWaitMs) break
       const first = await this.#next(topic, Math.min(wakeMs, endMs))
       if (first === undefined) continue
       for (const { node, json } of [first, ...(this.#inbox.get(topic)?.splice(0) ?? [])])
-        median.take(node, JSON.parse(json))
+        agreement.take(node, JSON.parse(json))
     }
-    this.#absent = new Set(median.silent)
-    if (typeof median.result !== 'number') throw new Refusal('the validators agreed on no number')
-    return median.result
+    this.#absent = new Set(agreement.silent)
+    return agreement.result ?? null
   }
 
   async #exchange(value: unknown, timeoutMs: number, isEnough: (said: string[]) => boolean) {

@@ -18,6 +18,7 @@ class Limits:
     jobs = 1000  # The most scheduled jobs that one ledger runs. The rest wait for the next ledgers, and so do requests.
     party_messages = 4096  # The most messages that one node sends on the party line in a ledger.
     party_message_bytes = 131072  # The most bytes of one message on the party line.
+    party_value_bytes = 64000  # The most bytes of JSON in one value of `party.collect`.
     party_bytes = 4 << 20  # The most bytes that one node sends on the party line in a ledger.
     party_wait_seconds = 15.0  # How long a ledger may wait on the party line in all: half of an execution's time.
     file_bytes = 100 << 20  # The most bytes of one uploaded file.

@@ -6,15 +6,22 @@ A contract uses it to agree on data that differs between nodes, such as a fetche
 
 from __future__ import annotations
 
+import sys
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterator
 
+from .agreement import _Agreement, _finite_of
+from .collect import _Collect
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
-from .median import _Median, _finite_of
+from .median import _Median
 from .running_clock import _running_clock
-from .values import _parse_json, _to_json
+from .values import _parse_json, _refuse_coroutine, _to_json
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
 
 
 class PartyLine:
@@ -23,14 +30,14 @@ class PartyLine:
     Every node must make the same calls in the same order. A call waits at most `timeout` seconds.
     """
 
-    # A median's shortest pause is its timeout divided by this number.
-    _MEDIAN_UNITS = 50
+    # An agreement's unit of time is its timeout divided by this number.
+    _AGREEMENT_UNITS = 50
 
     def __init__(self, line: _DescriptorLine | _Channel | None, unl: list[str], own: str, marks: _Marks | None = None) -> None:
         self._line, self._unl, self._own, self._marks = line, set(unl), own, marks or _Marks({})
         # A test's line has a clock of its own, so that timeouts take no time.
         self._now: Callable[[], float] = getattr(line, "now", _running_clock.now)
-        # The validators that said nothing in the last median.
+        # The validators that said nothing in the last agreement.
         self._absent: set[str] = set()
         # Unread messages by topic. A topic is the number of a request and of a round within it.
         self._inbox: dict[bytes, deque[tuple[str, bytes]]] = defaultdict(deque)
@@ -74,24 +81,53 @@ class PartyLine:
         """
         if value is not None and not hasattr(value, "__float__"):
             raise TypeError(f"a median needs a number or None, not a {type(value).__name__}")
+        own = None if value is None else _finite_of(float(value))
+        median = self._agree(timeout, lambda *options: _Median(own, *options))
+        if median is None:
+            raise Refusal("the validators agreed on no number")
+        return int(median) if median.is_integer() else median
+
+    def collect(self, value: object, *, accept: Callable[[Any, str], bool] | None = None, timeout: float = 10) -> dict[str, Any]:
+        """Sends a value that differs between nodes, such as a signature, and returns the same values on all of them, by validator.
+
+        They come from over two thirds of the validators, and from all on a healthy network. None is forged, even if under a
+        third of the validators lie. A value, which may be any JSON, is left out unless `accept(value, node)` returns True.
+        That function may raise an error. It must change nothing, and give the same verdict on every node.
+        Raises a `Refusal` if the value has more than 64,000 bytes of JSON, or if the validators do not agree in time.
+        """
+
+        def is_accepted(text: str, node: str) -> bool:
+            try:
+                verdict = accept is None or accept(_parse_json(text.encode()), node)
+                objection = None if verdict else f"returned {verdict}"
+            except Exception as error:  # A faulty validator's value may well cause one.
+                verdict, objection = False, f"raised {error!r}"
+            if objection and node == self._own:
+                print(f"party.collect leaves out this node's own value: accept {objection}", file=sys.stderr)
+            return bool(_refuse_coroutine(verdict))
+
+        texts = self._agree(timeout, lambda *options: _Collect(_to_json(value).decode(), *options, accept=is_accepted))
+        if texts is None:
+            raise Refusal("the validators agreed on no set of values")
+        return {node: _parse_json(text.encode()) for node, text in texts.items()}
+
+    def _agree(self, timeout: float, start: Callable[..., _Agreement]) -> Any:
+        """Runs an agreement under the next topic. Returns None if it has no result in time."""
         self._round += 1
         topic, end = b"%d.%d" % (self._request, self._round), self._now() + timeout
-        own = None if value is None else _finite_of(float(value))
 
         def say(vote: object) -> None:
             self._say(topic, vote)
 
-        median, wake = _Median(own, sorted(self._unl), self._own, self._absent, timeout / self._MEDIAN_UNITS, say), end
-        while not median.is_over and self._now() < end and self._waited < Limits.party_wait_seconds:
+        agreement, wake = start(sorted(self._unl), self._own, self._absent, timeout / self._AGREEMENT_UNITS, say), end
+        while not agreement.is_over and self._now() < end and self._waited < Limits.party_wait_seconds:
             message = self._next(topic, min(wake, end))
             while message:
-                median.take(message[0], _parse_json(message[1]))
+                agreement.take(message[0], _parse_json(message[1]))
                 message = self._next(topic, 0)
-            wake = median.step(self._now())
-        self._absent = median.silent()
-        if median.result is None:
-            raise Refusal("the validators agreed on no number")
-        return int(median.result) if median.result.is_integer() else median.result
+            wake = agreement.step(self._now())
+        self._absent = agreement.silent()
+        return agreement.result
 
     def _exchange(self, value: object, timeout: float) -> Iterator[tuple[str, bytes]]:
         self._round += 1

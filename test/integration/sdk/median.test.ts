@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { Median, type Vote } from '../../../src/sdk/node/median.js'
+import type { Vote } from '../../../src/sdk/node/agreement.js'
+import { Median } from '../../../src/sdk/node/median.js'
 import { IS_LONG } from '../../helpers/long.js'
 import { type Plan, runMedian, TIMING } from '../../helpers/median-adversary.js'
 
@@ -15,8 +16,8 @@ function expectAgreement(plan: Plan): number {
   const votesOf = (wanted: string) => validators.flatMap(({ said }) => said.filter(([kind]) => kind === wanted))
   // A second value among these could become a result in a run that goes on differently.
   const results = new Set([...traces.map(({ result }) => result), ...votesOf('done').map((vote) => vote[2])])
-  const isFair = (value: number | null) =>
-    value !== null && Math.min(...values) <= value && value <= Math.max(...values)
+  const isFair = (value: unknown) =>
+    typeof value === 'number' && Math.min(...values) <= value && value <= Math.max(...values)
   const isRight = results.size === 1 && [...results, ...votesOf('echo').map((vote) => vote[2])].every(isFair)
   if (!isRight) expect.fail(`${JSON.stringify(plan)}: the values ${values} gave ${JSON.stringify([...results])}`)
   return Math.max(...traces.map(({ endMs }) => endMs))
