@@ -3,7 +3,8 @@
 //
 //   {"text":"...","signatures":[{"node":"<64 hex>","key":"<64 hex>","signature":"<128 hex>"},...]}
 //
-// A signature is ed25519 over the UTF-8 bytes of the text; at least two thirds of the UNL have signed.
+// A signature is ed25519 over the UTF-8 bytes of the text; a quorum, which is over two thirds of the UNL, has signed.
+// A line that gets an error may be signed all the same: each node has broadcast its signature by then.
 //
 // The key. A contract cannot read its node's secret key, and state/ is the same on every node, so each node's contract
 // makes a key at its first run and keeps it beside the state, in multisig/key.pem. The party line names the node that
@@ -11,15 +12,18 @@
 //
 // One document. The nodes must all write the same bytes, though messages may be late or lost for some of them. So
 // there are two rounds: first everyone sends its signatures, then everyone sends which nodes' signatures it has (by
-// hash). A node's signatures go into the document when two thirds of the UNL say that they have the same ones. No
+// hash). A node's signatures go into the document when a quorum says that it has the same ones. No
 // fixed number of rounds can make this certain when messages get lost. It need not: a node that still arrives at
 // another document is outvoted when the network agrees on the outputs, as with any contract that went wrong on one node.
+// The libraries' `party.collect` takes further rounds where needed, and also withstands validators that lie.
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync, sign, verify } from 'node:crypto'
 import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync, writeSync } from 'node:fs'
 import { Socket } from 'node:net'
 
-/** How long a round waits for nodes that say nothing: they may be down. */
-const ROUND_MS = 1_000
+/** How long a round that has a quorum waits for the other nodes: they may be down. */
+const GRACE_MS = 1_000
+/** How long both rounds together may take. An execution has 30 s. */
+const TIMEOUT_MS = 10_000
 const TEXTS_MAX = 200
 const TEXT_BYTES_MAX = 4_096
 const MESSAGE_BYTES_MAX = 131_072
@@ -112,6 +116,8 @@ function listen(fd, onMessage) {
 class Rounds {
   constructor(list, texts) {
     this.unl = list.unl
+    this.quorum = Math.floor((2 * list.unl.length) / 3) + 1
+    this.endMs = performance.now() + TIMEOUT_MS
     this.texts = texts
     this.writeFd = list.npl[1]
     /** node -> { key, signatures } */
@@ -147,15 +153,15 @@ class Rounds {
     writeSync(this.writeFd, bytes)
   }
 
-  /** Until `isDone()` or the time is over. */
-  wait(isDone) {
+  /** Waits until `isDone()`, for at most `limitMs`, and never past the timeout. */
+  wait(isDone, limitMs = TIMEOUT_MS) {
     return new Promise((resolve) => {
       const finish = () => {
         clearTimeout(timer)
         this.onProgress = () => {}
         resolve()
       }
-      const timer = setTimeout(finish, ROUND_MS)
+      const timer = setTimeout(finish, Math.max(0, Math.min(limitMs, this.endMs - performance.now())))
       this.onProgress = () => isDone() && finish()
       this.onProgress()
     })
@@ -164,25 +170,32 @@ class Rounds {
   async run(privateKey) {
     const signatures = this.texts.map(({ text }) => sign(null, Buffer.from(text), privateKey).toString('hex'))
     this.send({ round: 1, key: rawPublicKey(privateKey), signatures })
-    await this.wait(() => this.signed.size === this.unl.length)
+    await this.wait(() => this.signed.size >= this.quorum)
+    await this.wait(() => this.signed.size === this.unl.length || this.isCaughtUp(), GRACE_MS)
     const has = Object.fromEntries([...this.signed].map(([node, content]) => [node, hashOf(content)]))
     this.send({ round: 2, has })
+    await this.wait(() => this.decide() !== null || this.views.size === this.unl.length)
     // Only from those who spoke: another node is down, or so late that it is left out.
-    await this.wait(() => [...this.signed.keys()].every((node) => this.views.has(node)))
+    await this.wait(() => [...this.signed.keys()].every((node) => this.views.has(node)), GRACE_MS)
     this.socket.destroy()
     return this.decide()
   }
 
+  /** True if a quorum has stopped waiting, and this node has all the signatures that they have. */
+  isCaughtUp() {
+    const named = [...this.views.values()].flatMap((view) => [...view.keys()])
+    return this.views.size >= this.quorum && named.every((node) => this.signed.has(node))
+  }
+
   /** The nodes whose signatures are in the document, sorted; null when too few. */
   decide() {
-    const quorum = Math.floor((2 * this.unl.length) / 3) + 1
     const signers = [...this.unl].sort().filter((node) => {
       const content = this.signed.get(node)
       if (content === undefined) return false
       const hash = hashOf(content)
-      return [...this.views.values()].filter((view) => view.get(node) === hash).length >= quorum
+      return [...this.views.values()].filter((view) => view.get(node) === hash).length >= this.quorum
     })
-    return signers.length >= quorum ? signers : null
+    return signers.length >= this.quorum ? signers : null
   }
 }
 

@@ -150,14 +150,14 @@ describe.each(['off', 'auto'] as const)('examples with the sandbox %s', { timeou
 
   it('multisig gives every node the same document with all signatures', async () => {
     const nodes = [1, 2, 3, 4].map(keyOf)
-    const run = async (alive: number, seq: number, dirs: string[]) => {
+    const run = async (alive: number, seq: number, dirs: string[], lateMs = 0) => {
       const runners = dirs
         .slice(0, alive)
         .map((dir, index) => makeRunner('bin/multisig.mjs', { dir, publicKey: nodes[index] as string }))
       for (const [from, runner] of runners.entries()) {
         runner.onNpl = (message) => {
           for (const other of runners)
-            setImmediate(() => other.deliverNpl({ ...message, sender: nodes[from] as string }))
+            setTimeout(() => other.deliverNpl({ ...message, sender: nodes[from] as string }), from === 0 ? lateMs : 0)
         }
       }
       const execution = makeExecution([['pay 10\nwe agree\n'], [], ['x'.repeat(5_000)]], seq, nodes)
@@ -191,8 +191,8 @@ describe.each(['off', 'auto'] as const)('examples with the sandbox %s', { timeou
     }
     expect(statSync(join(dirs[0] as string, 'multisig/key.pem')).mode & 0o777).toBe(0o600)
     expect(readdirSync(join(dirs[0] as string, 'state'))).toEqual([])
-    // The keys stay; one node down: three of four still sign; with two down nobody does.
-    const three = await run(3, 2, dirs)
+    // The keys stay; one node down: three of four still sign, even if one is slow; with two down nobody does.
+    const three = await run(3, 2, dirs, 2500)
     expect(three[0].signatures).toEqual(documents[0].signatures.slice(0, 3))
     const two = await run(2, 3, dirs)
     expect(two[0]).toEqual({ text: 'pay 10', error: 'too few nodes signed in time: send it again' })
