@@ -60,17 +60,18 @@ export async function rotateAsRoot(nodeDir: string, { folder, keep, holdsKeys, w
   const ofDisk = await asUser(ROOT, () => requireMounted(folder, nodeDir, (work) => asUser(owner, work)))
   return await withCopyLock(nodeDir, () =>
     untilSignal((signal) => {
-      const fill = async (send: Send) => {
+      const fill = async (send: Send, onContents: (made: BackupResult) => void) => {
         const made = await write(send, signal)
         // The checksum becomes a part of the file's name.
         if (made.sha256 !== undefined && (typeof made.sha256 !== 'string' || !/^[0-9a-f]{64}$/.test(made.sha256)))
           throw new CliError('the node has reported an invalid checksum')
-        backup.awaitedBefore = made.awaitedBefore
+        onContents(made)
         return { ...made, notes: [...ofDisk, ...made.notes] }
       }
       // The size decides how many older backups give way, so only what root has counted is believed.
-      const save = (path: string) => writeForCaller(path, { nodeDir, nodeOwner: owner }, fill)
-      const backup: NewBackup = { write: save, isNamedLater: true, holdsKeys, prunes: true, latest }
+      const save: NewBackup['write'] = (path, onContents) =>
+        writeForCaller(path, { nodeDir, nodeOwner: owner }, (send) => fill(send, onContents))
+      const backup: NewBackup = { write: save, holdsKeys, prunes: true, latest }
       return inFolder(folder, (held) =>
         rotateBackups({ folder: held, nodeDir, keep, publicKey, secretKey, uid: owner.uid, signal }, backup)
       )

@@ -29,6 +29,8 @@ export const PENDING = v.object({
   backupId: v.optional(v.string()),
   /** A quick restore from an incomplete backup has begun with this ledger. That backup may have the missing outputs. */
   restoredFrom: v.optional(v.number()),
+  /** The ledgers before this one were pruned on purpose, before `history` was raised. */
+  prunedBefore: v.optional(v.number()),
   /** Some ledgers have come without their outputs. */
   lacksOutputs: v.optional(v.literal(true))
 })
@@ -110,14 +112,35 @@ export class OlderLedgers {
 
   /** Set while an older backup may have what a new one would lack. Rotation ranks backups by this number. */
   get incompleteBefore(): number | undefined {
-    const first = this.wanted === null ? undefined : this.store.first()
+    const isLacking = this.wanted !== null && (this.lacksOutputs || this.#prunedEarlier !== this.store.first())
+    const first = isLacking ? this.store.first() : undefined
     return this.lacksOutputs ? Math.max(first ?? 1, this.#stored?.restoredFrom ?? 1) : first
+  }
+
+  /** Ledgers that have come back no longer count as pruned. */
+  get #prunedEarlier(): number | undefined {
+    const prunedBefore = this.#stored?.prunedBefore
+    return prunedBefore && Math.min(prunedBefore, this.store.first())
+  }
+
+  /** The node does without the ledgers before this one on purpose, under its `history` or an earlier, shorter one. */
+  async findPrunedBefore(): Promise<number> {
+    const { store } = this
+    const first = store.first()
+    if (this.#stored === null) return first
+    const { history } = this.#stored
+    const [base, tip] = [await orNull(store.header(first - 1)), store.tipLink().header]
+    if (base !== null && !covers(history, tip, base)) return first
+    // Only the missing ledgers could say where a time begins. A restored backup has begun no later.
+    const start = typeof history === 'number' ? tip.seq - history + 1 : history === 'full' ? 1 : (this.backupFrom ?? 1)
+    return Math.min(first, Math.max(start, this.#prunedEarlier ?? 1))
   }
 
   get pending(): Pending {
     const from = this.wanted === null ? this.store.first() : (this.#stored?.from ?? 1)
     const { pruningPeer, backupId, restoredFrom, lacksOutputs } = this.#stored ?? {}
-    return { from, pruningPeer, backupFrom: this.backupFrom, backupId, restoredFrom, lacksOutputs }
+    const prunedBefore = this.#prunedEarlier
+    return { from, pruningPeer, backupFrom: this.backupFrom, backupId, restoredFrom, prunedBefore, lacksOutputs }
   }
 
   /** Begins to await the older ledgers that `history` covers. */
@@ -142,7 +165,8 @@ export class OlderLedgers {
 
   /** Call this at each start. A store of an older release has no record, so an upgrade does not count as a raise. */
   async noteSetting(history: History): Promise<void> {
-    if (this.#stored !== null && isRaised(this.#stored.history, history)) await this.expect(history)
+    if (this.#stored !== null && isRaised(this.#stored.history, history))
+      await this.expect(history, { prunedBefore: await this.findPrunedBefore() })
     else await this.#save({ state: 'none', ...this.#stored, history })
   }
 

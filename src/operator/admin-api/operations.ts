@@ -55,6 +55,16 @@ export interface BackupRequest {
   prune?: boolean | undefined
 }
 
+/** What decides whether older backups have something that this one lacks. */
+export interface SavedLedgers {
+  /** Oldest first. */
+  ranges: { first: number; last: number }[]
+  /** The node has pruned the ledgers before this one on purpose. */
+  prunedBefore: number
+  /** Some ledgers have come to the node without their outputs. */
+  lacksOutputs: boolean
+}
+
 export interface BackupResult {
   path: string
   bytes: number
@@ -69,6 +79,8 @@ export interface BackupResult {
   stateRoot: Hash
   /** The backup lacks ledgers or outputs that the node has yet to fetch. This is the N of `-from-N` in its name. */
   awaitedBefore?: number | undefined
+  /** Releases before 0.11 do not report it. */
+  ledgers?: SavedLedgers | undefined
   /** What was left out, in words. */
   notes: string[]
   /** How many backups are kept, if the disk has room for fewer than `keep`. */

@@ -35,9 +35,7 @@ export async function backUp(parts: BackupParts, path: ArchiveTarget, order: Bac
       throw toArchiveError(error, `backups cannot be kept in ${rotation.folder}`)
     })
     const made = await rotateBackups(rotation, {
-      write,
-      isNamedLater: (order.recipients ?? []).length > 0,
-      awaitedBefore: parts.ledgers.older.incompleteBefore,
+      write: (file, onContents) => writeBackup(parts, file, { ...order, onContents }),
       holdsKeys: order.keys !== false,
       prunes: order.prune !== false,
       latest: readBackupStatus(dir).last?.path

@@ -5,7 +5,7 @@
  * - Nothing is deleted, here or there, until all backups that the destination should keep have arrived. Only a full
  *   disk here is an exception: an old backup gives way, because an outage there must not end the backups here too.
  * - The destination keeps its own newest backups, whatever this machine has. So an empty folder here empties nothing.
- * - Only files with this node's names are deleted, and never the newest with its key, or a more complete one.
+ * - Only files with this node's names are deleted, and none that retention.ts spares.
  * - A copy never holds up the next backup, and leaves alone all that were written after its own.
  */
 import { createReadStream } from 'node:fs'
@@ -19,10 +19,12 @@ import { messageOf } from '../../base/util/thrown.js'
 import { contractPaths, loadConfig } from '../../engine/config/index.js'
 import type { BackupResult } from '../admin-api/index.js'
 import { ArchiveError } from './errors.js'
-import { fitsChecksum, isMoreComplete, isOwnEncrypted, readEncryptedName, sortByAge } from './names.js'
+import { fitsChecksum, isOwnEncrypted, readEncryptedName, sortByAge } from './names.js'
 import type { Destination } from './rclone.js'
 import { type CopyRecord, readBackupStatus, readCopyRecord, recordRoom, saveCopyRecord } from './record.js'
+import { askOnce, describeSpared, findSpared } from './retention.js'
 import { listBackups, pruneBackups, type Rotation } from './rotation.js'
+import { StalledToolError } from './tool.js'
 
 /** A nightly job that does start, as under cron, has this long to write its own backup. */
 const OVERDUE_MS = 3_600_000
@@ -155,21 +157,38 @@ class Copying {
       throw new Error('the destination has that file before it was sent, and so leads to the folder itself')
     this.record.verified = this.record.verified.filter((name) => there.has(name))
     const names = [...new Set([...there.keys(), ...here.keys()])].map((name) => ({ name }))
-    const surplus: string[] = []
-    let [kept, hasKeys] = [0, false]
+    const [newest, outdated]: [string[], string[]] = [[], []]
     for (const { name } of sortByAge(names, this.#newest).reverse()) {
-      const holdsKeys = readEncryptedName(name)?.holdsKeys === true
-      if (kept >= rotation.keep && (hasKeys || !holdsKeys) && !isMoreComplete(name, this.#newest)) {
-        if (there.has(name)) surplus.push(name)
-        continue
-      }
       const local = here.get(name)
-      if (local !== undefined && !(await this.#bring(local, there.get(name)))) continue
+      if (newest.length >= rotation.keep) outdated.push(name)
+      else if (local === undefined || (await this.#bring(local, there.get(name)))) newest.push(name)
       if (name === this.#newest) this.record.last = { atMs: Date.now(), seq: made.seq, bytes: made.bytes, path: copy }
-      kept++
-      hasKeys ||= holdsKeys
     }
-    return surplus.reverse()
+    const holdsKey = (name: string) => readEncryptedName(name)?.holdsKeys === true
+    const inDoubt = new Set<string>()
+    const isGood = askOnce(async (name) => {
+      const local = here.get(name)
+      const isSettled = local === undefined || newest.includes(name)
+      if (!(await (isSettled ? this.#verify(name) : this.#bring(local, there.get(name))))) inDoubt.add(name)
+      return !inDoubt.has(name)
+    })
+    const successor = { name: this.#newest, ledgers: made.ledgers, holdsKeys: holdsKey(this.#newest) }
+    const spared = await findSpared(successor, newest.slice(1), outdated, { holdsKey, isGood })
+    made.notes.push(...describeSpared(spared, (name) => `${name} in ${destination.name}`))
+    return outdated.filter((name) => there.has(name) && !spared.has(name) && !inDoubt.has(name)).reverse()
+  }
+
+  /** An old backup may have moved to cold storage, so a failed read must not fail the copy. */
+  async #verify(name: string): Promise<boolean> {
+    const { destination, record } = this
+    if (record.verified.includes(name)) return true
+    const fits = await fitsChecksum(name, destination.read(name)).catch((error: unknown) => {
+      if (this.rotation.signal?.aborted || error instanceof StalledToolError) throw error
+      return false
+    })
+    if (fits) record.verified.push(name)
+    else this.made.notes.push(`${name} does not read back from ${destination.name}: check that storage`)
+    return fits
   }
 
   /** Returns whether the destination has this backup now. One that is damaged here must not hold up all later ones. */

@@ -234,8 +234,10 @@ class Restore {
       const { history } = await loadConfig(this.#dir, { checkFiles: false })
       const { awaited } = manifest
       const backupFrom = awaited?.backupFrom ?? skippedFrom
-      const restoredFrom = awaited && skippedFrom ? first : awaited?.restoredFrom
-      const backupId = awaited ? undefined : manifest.id
+      // A backup is complete if its node awaited only ledgers that it had pruned.
+      const isComplete = !awaited || (!awaited.lacksOutputs && awaited.prunedBefore === (skippedFrom ?? first))
+      const restoredFrom = !isComplete && skippedFrom ? first : awaited?.restoredFrom
+      const backupId = isComplete ? manifest.id : undefined
       await (awaited || backupFrom
         ? store.older.expect(history, {
             ...awaited,

@@ -2,8 +2,7 @@
  * Keeps a node's latest backups in a folder, for `backup --keep`. On a disk that is too small for all of them, a new
  * backup is worth more than an old one. The invariants:
  * - The newest backup that reads back whole is never deleted.
- * - Nor is the newest such backup with the node's key, because one without it cannot bring the validator back.
- * - Nor is one with old ledgers that the new backup lacks, because the node is still fetching them.
+ * - Nor is one that retention.ts spares.
  * - Before the new backup exists, old ones are deleted only if that makes it fit.
  * - Only files with this node's names are deleted, so a folder may hold other files, and other nodes' backups.
  * - No file of the node is opened here, and no link is followed, so root may rotate the backups of another user's node.
@@ -21,18 +20,20 @@ import type { BackupResult } from '../admin-api/index.js'
 import { ArchiveReader } from './archive.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import {
+  type Contents,
   draftName,
   encryptedName,
   fitsChecksum,
+  fullStem,
+  hasStem,
   isInFuture,
-  isMoreComplete,
   isOwn,
   isUnfinished,
-  markOf,
   newStem,
   readEncryptedName,
   sortByAge
 } from './names.js'
+import { askOnce, describeSpared, findSpared, type Place, type Successor } from './retention.js'
 
 export interface Rotation {
   folder: string
@@ -49,12 +50,9 @@ export interface Rotation {
 }
 
 export interface NewBackup {
-  write(path: string): Promise<BackupResult>
-  /** True if only `write` finds out the checksum or `awaitedBefore`, which it then sets. */
-  isNamedLater: boolean
+  /** Must call `onContents` before it throws a ReserveError. */
+  write(path: string, onContents: (contents: Contents) => void): Promise<BackupResult>
   holdsKeys: boolean
-  /** The node has yet to fetch the ledgers before this one. */
-  awaitedBefore?: number | undefined
   /** If false, the caller ends the rotation with `pruneBackups`. */
   prunes: boolean
   /** The path of the last recorded backup. After a wrong clock, the names do not tell which one that is. */
@@ -105,21 +103,26 @@ async function addBackup(
   await syncUpwards(folder)
   await remove(await list(folder, (name) => isUnfinished(name, publicKey, uid)))
   const free = await findFreeStem(rotation)
-  const stem = () => `${free}${markOf(backup.awaitedBefore)}`
   const before = sortByAge(await listBackups(rotation), basename(backup.latest ?? ''))
-  let path = join(folder, backup.isNamedLater ? draftName(free) : `${stem()}.hpb`)
+  let contents: Contents | undefined
+  const write = () => backup.write(join(folder, draftName(free)), (found) => (contents = found))
   let wasShort = false
-  const result = await backup.write(path).catch(async (error: unknown) => {
-    if (!(error instanceof ReserveError) || !(await makeRoom(rotation, before, stem(), error.neededBytes))) throw error
+  const result = await write().catch(async (error: unknown) => {
+    if (!(error instanceof ReserveError) || contents === undefined) throw error
+    // The second attempt may fail too, so a backup with the key must stay whatever this one holds.
+    await makeRoom(
+      rotation,
+      before,
+      { name: fullStem(free, contents), ledgers: contents.ledgers, holdsKeys: false },
+      error
+    )
     wasShort = true
-    return await backup.write(path)
+    return await write()
   })
-  if (backup.isNamedLater) {
-    const { sha256 } = result
-    path = join(folder, sha256 === undefined ? `${stem()}.hpb` : encryptedName(stem(), sha256, backup.holdsKeys))
-    await rename(result.path, path)
-    await syncDir(folder)
-  }
+  const [stem, { sha256 }] = [fullStem(free, result), result]
+  const path = join(folder, sha256 === undefined ? `${stem}.hpb` : encryptedName(stem, sha256, backup.holdsKeys))
+  await rename(result.path, path)
+  await syncDir(folder)
   if (!(await isWhole(path, signal))) {
     await rm(path, { force: true })
     throw new ArchiveError('damaged', `${path} did not read back as it was written: check that disk for faults`)
@@ -137,28 +140,29 @@ export async function pruneBackups(
   made: BackupResult,
   countBefore?: number
 ): Promise<BackupResult> {
-  const { folder, nodeDir, keep, signal } = rotation
+  const { folder, nodeDir, keep } = rotation
   const newest = basename(made.path)
   const older = sortByAge(await listBackups(rotation)).filter(({ name }) => name !== newest)
-  const withKey = (await holdsKey(made.path)) ? undefined : await findLastWithKey(older, signal)
-  const others = older.filter((copy) => copy !== withKey && !isMoreComplete(copy.name, newest))
+  const successor = { name: newest, ledgers: made.ledgers, holdsKeys: await holdsKey(made.path) }
   // The room for the next backup is freed now, because until then the node needs it to grow.
-  const surplus = Math.max(
-    others.filter((copy) => older.indexOf(copy) < older.length + 1 - keep).length,
-    countToFree(others, GROWTH * made.bytes - spareBytes(folder, nodeDir))
-  )
+  const goal = { most: keep - 1, least: 0, bytes: GROWTH * made.bytes - spareBytes(folder, nodeDir) }
+  const { surplus, spared } = await findSurplus(successor, older, placeOf(rotation), goal)
   const diskRatio = await measureDiskRatio(
     rotation,
     made,
-    others.slice(0, surplus).map(({ path }) => path)
+    surplus.map(({ path }) => path)
   )
-  await remove(others.slice(0, surplus))
-  const notes = [...made.notes]
-  if (withKey !== undefined) notes.push(`${withKey.path} is kept, because it is the newest backup with the node's key`)
+  await remove(surplus)
+  const notes = [...made.notes, ...describeSpared(spared, (name) => join(folder, name))]
   const future = older.findLast(({ name }) => isInFuture(name))
   if (future !== undefined)
     notes.push(`${future.path} is dated in the future, so it counts as the oldest: check this machine's clock`)
-  return noteRoom(rotation, { ...made, notes, diskRatio }, older.length + 1 - surplus, countBefore ?? older.length)
+  return noteRoom(
+    rotation,
+    { ...made, notes, diskRatio },
+    older.length + 1 - surplus.length,
+    countBefore ?? older.length
+  )
 }
 
 /**
@@ -179,35 +183,45 @@ function noteRoom({ folder, keep }: Rotation, made: BackupResult, kept: number, 
   return { ...made, notes: [...made.notes.filter((each) => !each.startsWith(start)), note], roomFor: kept }
 }
 
-/** Returns false, and deletes nothing, if the backup cannot fit beside the last good one and the last with the key. */
-async function makeRoom(
-  { folder, nodeDir, signal }: Rotation,
-  copies: Copy[],
-  stem: string,
-  bytes: number
-): Promise<boolean> {
+/** Throws `error`, and deletes nothing, if the backup cannot fit beside the last good one and those that are spared. */
+async function makeRoom(rotation: Rotation, copies: Copy[], made: Successor, error: ReserveError): Promise<void> {
+  const { folder, nodeDir, signal } = rotation
+  const [place, bytes] = [placeOf(rotation), error.neededBytes]
   let good: Copy | undefined
-  for (const copy of copies.toReversed()) if (good === undefined && (await isWhole(copy.path, signal))) good = copy
-  const withKey = good && (await holdsKey(good.path)) ? good : await findLastWithKey(copies, signal)
-  const others = copies.filter((copy) => copy !== good && copy !== withKey && !isMoreComplete(copy.name, stem))
+  for (const copy of copies.toReversed()) if (good === undefined && (await place.isGood(copy.name))) good = copy
   const spare = spareBytes(folder, nodeDir)
-  if (spare + sizeOf(others) < bytes) return false
-  await remove(others.slice(0, countToFree(others, GROWTH * bytes - spare)))
+  const goal = { most: copies.length, least: good ? 1 : 0, bytes: GROWTH * bytes - spare }
+  const { surplus, spared } = await findSurplus(made, sortByAge(copies, good?.name), place, goal)
+  if (spare + sizeOf(surplus) < bytes) {
+    const advice = spared.size > 0 ? ['To make room, move such a backup to another disk'] : []
+    error.message = [error.message, ...describeSpared(spared, (name) => join(folder, name)), ...advice].join('. ')
+    throw error
+  }
+  await remove(surplus)
   for (let polls = 0; polls < FREEING.polls && spareBytes(folder, nodeDir) < bytes; polls++)
     await delay(FREEING.ms, undefined, { signal })
-  return true
 }
 
 const sizeOf = (copies: Copy[]): number => copies.reduce((sum, { bytes }) => sum + bytes, 0)
 
-/** How many of the first copies take `bytes` together, or the number of all. */
-function countToFree(copies: Copy[], bytes: number): number {
-  let freed = 0
-  for (const [count, copy] of copies.entries()) {
-    if (freed >= bytes) return count
-    freed += copy.bytes
+const placeOf = ({ folder, signal }: Rotation): Place => ({
+  holdsKey: askOnce((name) => holdsKey(join(folder, name))),
+  isGood: askOnce((name) => isWhole(join(folder, name), signal))
+})
+
+/** Keeps the last `most` of the copies, or as few as `least` if it takes that to free `bytes`. */
+async function findSurplus(
+  made: Successor,
+  copies: Copy[],
+  place: Place,
+  { most, least, bytes }: Record<'most' | 'least' | 'bytes', number>
+): Promise<{ surplus: Copy[]; spared: Map<string, string> }> {
+  const names = copies.map(({ name }) => name).reverse()
+  for (let count = Math.min(most, names.length); ; count--) {
+    const spared = await findSpared(made, names.slice(0, count), names.slice(count), place)
+    const surplus = copies.slice(0, copies.length - count).filter(({ name }) => !spared.has(name))
+    if (count <= least || sizeOf(surplus) >= bytes) return { surplus, spared }
   }
-  return copies.length
 }
 
 /** Whoever can write to the folder can swap a backup for a link or a named pipe at any moment. */
@@ -246,17 +260,11 @@ export async function holdsKey(path: string): Promise<boolean> {
   return /"keys":(true|false)/.exec(await readHead(path, HEAD_BYTES))?.[1] === 'true'
 }
 
-async function findLastWithKey(copies: Copy[], signal: AbortSignal | undefined): Promise<Copy | undefined> {
-  for (const copy of copies.toReversed())
-    if ((await holdsKey(copy.path)) && (await isWhole(copy.path, signal))) return copy
-  return undefined
-}
-
 /** Two backups of one second would have no order. */
 async function findFreeStem({ folder, publicKey, uid }: Rotation): Promise<string> {
   for (;;) {
     const stem = newStem(publicKey, uid)
-    if (!(await readdir(folder)).some((name) => name.startsWith(stem))) return stem
+    if (!(await readdir(folder)).some((name) => hasStem(name, stem))) return stem
     await delay(1000 - (Date.now() % 1000))
   }
 }

@@ -4,7 +4,7 @@
  * - Only a complete file that has passed its checksum is sent.
  * - A snapshot counts only once it has been read back with that file's SHA-256.
  * - A backup is deleted, here or there, only if it has such a snapshot besides, or `keep` newer backups have one.
- * - The newest backup with the node's key stays. A failure to send deletes no older backup.
+ * - A backup that retention.ts spares stays. A failure to send deletes no older backup.
  */
 import { createReadStream } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -12,8 +12,9 @@ import { basename } from 'node:path'
 import { messageOf } from '../../base/util/thrown.js'
 import type { BackupResult } from '../admin-api/index.js'
 import { type CopiedBackup, type CopyOrder, type CopySteps, recordCopy, withNewBackup } from './copies.js'
-import { isMoreComplete, readEncryptedName, sha256Of, sortByAge } from './names.js'
+import { readEncryptedName, sha256Of, sortByAge } from './names.js'
 import { type CopyRecord, recordRoom } from './record.js'
+import { askOnce, describeSpared, findSpared } from './retention.js'
 import { holdsKey, isWhole, listBackups, measureDiskRatio, type Rotation } from './rotation.js'
 import { StalledToolError } from './tool.js'
 
@@ -82,23 +83,28 @@ class Sending {
     record.last = { atMs: Date.now(), seq: made.seq, bytes: made.bytes, path: copy }
 
     const names = [...new Set([...there.map(({ name }) => name), ...here.keys()])].filter((name) => name !== newest)
-    const [kept, ids, paths]: [Snapshot[], string[], string[]] = [[first], [], []]
+    const snapshotsOf = (name: string) => there.filter((each) => each.name === name)
+    /** Null for a backup that is needed and has no good snapshot. All that there is of it stays. */
+    const good = new Map<string, Snapshot | null>()
+    const isGood = askOnce(async (name) => {
+      good.set(name, (await this.#findGood(snapshotsOf(name))) ?? (await this.#send(here.get(name))) ?? null)
+      return good.get(name) !== null
+    })
+    const hasKey = (name: string) =>
+      snapshotsOf(name).some((each) => each.holdsKeys) || (here.has(name) && holdsKey(here.get(name) as string))
+    const [kept, outdated]: [string[], string[]] = [[], []]
     for (const { name } of sortByAge(names.map((name) => ({ name }))).reverse()) {
-      const [snapshots, path] = [there.filter((each) => each.name === name), here.get(name)]
-      const holdsKeys = snapshots.some((each) => each.holdsKeys) || (path !== undefined && (await holdsKey(path)))
-      if (
-        kept.length < rotation.keep ||
-        isMoreComplete(name, newest) ||
-        (holdsKeys && !kept.some((each) => each.holdsKeys))
-      ) {
-        const good = (await this.#findGood(snapshots)) ?? (await this.#send(path))
-        if (good === undefined) continue
-        kept.push(good)
-      }
-      ids.push(...snapshots.filter((each) => each !== kept.at(-1)).map(({ id }) => id))
-      if (path !== undefined) paths.push(path)
+      if (kept.length + 1 >= rotation.keep) outdated.push(name)
+      else if (await isGood(name)) kept.push(name)
     }
-    return { copy, ids, paths }
+    const successor = { name: newest, ledgers: made.ledgers, holdsKeys: first.holdsKeys }
+    const spared = await findSpared(successor, kept, outdated, { holdsKey: hasKey, isGood })
+    made.notes.push(...describeSpared(spared, (name) => (good.get(name) ? `snapshot ${good.get(name)?.id}` : name)))
+
+    const staying = new Set([...kept, ...spared.keys()].map((name) => good.get(name)))
+    const settled = names.filter((name) => good.get(name) !== null)
+    const ids = settled.flatMap(snapshotsOf).flatMap((each) => (staying.has(each) ? [] : each.id))
+    return { copy, ids, paths: settled.flatMap((name) => here.get(name) ?? []) }
   }
 
   async #findGood(snapshots: Snapshot[]): Promise<Snapshot | undefined> {

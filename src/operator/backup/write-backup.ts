@@ -27,6 +27,7 @@ import {
 } from '../../engine/config/index.js'
 import type { LedgerStore } from '../../engine/ledger/index.js'
 import type { Pending } from '../../engine/ledger/older.js'
+import type { KeptRange } from '../../engine/ledger/ranges.js'
 import { type PinnedState, StateError, type StateStore } from '../../engine/state/index.js'
 import { checkLinkTarget } from '../../engine/state/tree/tree.js'
 import { describeAwaited } from '../admin-api/history-words.js'
@@ -36,6 +37,7 @@ import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, w
 import { ArchiveError, toArchiveError } from './errors.js'
 import { findLastSound, type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
 import { OBSERVERS_MAX, savedMetas } from './metas.js'
+import type { Contents } from './names.js'
 import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
 import { checkBackupFolder } from './place.js'
 import { PrivateFiles } from './private-files.js'
@@ -65,6 +67,8 @@ export interface BackupOptions extends LedgerProgress, ProgramCheck {
   recipients?: string[] | undefined
   /** The observers that are connected to a running node. */
   observers?: PublicKey[] | undefined
+  /** Is called even if the backup then turns out not to fit on its disk. */
+  onContents?(contents: Contents): void
 }
 
 /** JSON of the manifest frame. */
@@ -161,6 +165,12 @@ async function writePinned(
   const last = Math.max(seq, closed)
   const keys = options.keys ?? true
   const awaitedBefore = ledgers.older.incompleteBefore
+  const { lacksOutputs, wanted, pending } = ledgers.older
+  const ranges: KeptRange[] = []
+  const contents: Contents = {
+    ledgers: { ranges, prunedBefore: await ledgers.older.findPrunedBefore(), lacksOutputs },
+    ...(awaitedBefore && { awaitedBefore })
+  }
   const networkId = (await ledgers.header(0))?.networkId as Hash
   const config = await loadConfig(dir, { checkFiles: false, needsKey: keys })
   // They are listed before the file exists, which may come to lie among them.
@@ -176,12 +186,12 @@ async function writePinned(
       keys,
       privateFiles: keys,
       observers,
-      ...(awaitedBefore && { awaited: ledgers.older.pending })
+      ...((awaitedBefore || wanted) && { awaited: pending })
     }
     await archive.write(BACKUP_FRAMES.manifest, Buffer.from(JSON.stringify(manifest)))
     await writeConfigEntry(archive, dir, keys)
     const notes: string[] = []
-    const lacking = describeAwaited(ledgers.older.wanted === null ? 1 : ledgers.first())
+    const lacking = describeAwaited(wanted === null ? 1 : ledgers.first())
     if (awaitedBefore) notes.push(`it lacks ${lacking}: keep the backups that have them`)
     if (last > seq) {
       notes.push(
@@ -199,8 +209,11 @@ async function writePinned(
     pinned.release()
     notes.push(...(keys ? await privateFiles.write(archive) : privateFiles.describeAbsence()))
     notes.unshift(...(await findFilesOutside(config, privateFiles)))
-    notes.push(...(await writeEarlier(archive, ledgers, options)))
-    await writeLedgerFrames(archive, ledgers, { first: Math.min(ledgers.first(), last + 1), last }, options)
+    notes.push(...(await writeEarlier(archive, ledgers, options, ranges)))
+    const first = Math.min(ledgers.first(), last + 1)
+    await writeLedgerFrames(archive, ledgers, { first, last }, options)
+    if (first <= last) ranges.push({ first, last })
+    options.onContents?.(contents)
     for (const name of savedMetas((await ledgers.configAt(seq + 1))?.unl ?? [])) {
       const value = name === WEBHOOKS_META ? webhooks : await ledgers.getMeta(name)
       if (value === null) continue
@@ -221,14 +234,22 @@ async function writePinned(
     ...place,
     stateRoot: root,
     notes: written.result,
-    ...(awaitedBefore && { awaitedBefore }),
+    ...contents,
     ...(privateEntries > 0 && { privateEntries }),
     ...(sha256 && { sha256 })
   }
 }
 
-/** Writes the ledgers that are kept before gaps. No peer can repair them, so damage there must not prevent all backups. */
-async function writeEarlier(archive: ArchiveWriter, ledgers: LedgerStore, options: BackupOptions): Promise<string[]> {
+/**
+ * Writes the ledgers that are kept before gaps, and adds them to `saved`. No peer can repair them, so damage there must
+ * not prevent all backups.
+ */
+async function writeEarlier(
+  archive: ArchiveWriter,
+  ledgers: LedgerStore,
+  options: BackupOptions,
+  saved: KeptRange[]
+): Promise<string[]> {
   const notes: string[] = []
   const { signal } = options
   for (const { first, last } of ledgers.earlier()) {
@@ -241,6 +262,7 @@ async function writeEarlier(archive: ArchiveWriter, ledgers: LedgerStore, option
     if (sound < first) continue
     await archive.write(BACKUP_FRAMES.earlier, new Uint8Array())
     await writeLedgerFrames(archive, range, { first, last: sound }, options)
+    saved.push({ first, last: sound })
   }
   return notes
 }

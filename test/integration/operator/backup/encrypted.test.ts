@@ -187,14 +187,6 @@ describe('copies', () => {
     expect([listHere(), listThere()]).toEqual([made, made])
   })
 
-  it('keep a complete backup while the node awaits old ledgers', async () => {
-    const complete = await nameOf(night(1))
-    vi.spyOn(node.ledgers.older, 'wanted', 'get').mockReturnValue({ first: 1, last: 1 })
-    await night(1)
-    const kept = [complete, await nameOf(night(1))]
-    expect([listHere(), listThere()]).toEqual([kept, kept])
-  })
-
   it('succeed beside a damaged older backup, and where nothing may be deleted', async () => {
     const first = await nameOf(night(2))
     fault = 'put'

@@ -151,13 +151,3 @@ it('writes the next backup itself if a copy takes over a day', async () => {
   await night()
   expect([written.length, fs.readdirSync(folder)]).toEqual([2, written])
 })
-
-it('keeps a complete snapshot while the node awaits old ledgers', async () => {
-  await night()
-  const awaited = vi.spyOn(node.ledgers.older, 'wanted', 'get').mockReturnValue({ first: 1, last: 1 })
-  for (let count = 0; count <= KEEP; count++) await night()
-  expect(repository.listGood()).toEqual([written[0], ...written.slice(-KEEP)])
-  awaited.mockRestore()
-  await night()
-  expect(repository.listGood()).toEqual(written.slice(-KEEP))
-})

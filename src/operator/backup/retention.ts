@@ -1,0 +1,116 @@
+/**
+ * Decides which old backups are spared, for a folder, a destination of rclone and a restic repository alike.
+ *
+ * A newer backup need not hold more. After a quick restore or a join, it lacks old ledgers. After the restore of an old
+ * backup, or in a new directory, it lacks recent ones. To spare every backup that has any of them would fill the disk.
+ * So besides the newest backups, the one that has most of what they lack is spared, and so is the last with the key.
+ *
+ * Ledgers that the node has pruned on purpose are not lacking. Ledgers are compared by the numbers in the backups' names,
+ * and a backup is read only if the decision rests on it, which on an ordinary night it does not.
+ */
+import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../engine/ledger/ranges.js'
+import type { SavedLedgers } from '../admin-api/operations.js'
+import { readMark, readRanges } from './names.js'
+
+/** The backup to which others give way. */
+export interface Successor {
+  name: string
+  holdsKeys: boolean
+  /** Absent if a node of release 0.10 or earlier has written it. */
+  ledgers: SavedLedgers | undefined
+}
+
+export interface Place {
+  holdsKey(name: string): boolean | Promise<boolean>
+  /** True if the backup reads back whole. */
+  isGood(name: string): Promise<boolean>
+}
+
+/** Reading a backup takes long, and the rule may ask about one several times. */
+export function askOnce<T>(ask: (name: string) => Promise<T>): (name: string) => Promise<T> {
+  const answers = new Map<string, Promise<T>>()
+  return (name) => {
+    const answer = answers.get(name) ?? ask(name)
+    answers.set(name, answer)
+    return answer
+  }
+}
+
+/**
+ * Returns those of the `outdated` backups that must stay, each with the reason. Both lists begin with the newest.
+ *
+ * @param newest the backups that stay anyway, besides `made`
+ */
+export async function findSpared(
+  made: Successor,
+  newest: string[],
+  outdated: string[],
+  place: Place
+): Promise<Map<string, string>> {
+  const spared = new Map<string, string>()
+  if (outdated.length === 0) return spared
+  const spare = (name: string | undefined, reason: string) => {
+    if (name !== undefined && outdated.includes(name)) spared.set(name, reason)
+  }
+  const all = [...newest, ...outdated]
+  if (!made.holdsKeys) {
+    const withKey = await findFirst(all, async (name) => (await place.holdsKey(name)) && place.isGood(name))
+    spare(withKey, "it is the newest backup with the node's key")
+  }
+
+  // If only damaged backups have what is lacking, one of them is still better than none.
+  const pick = async (ranked: string[]) => (await findFirst(ranked, place.isGood)) ?? ranked[0]
+  const kept = [made.name]
+  const adds = (name: string) => findExtra(made, kept, name).answers.length > 0
+  if (outdated.some(adds))
+    for (const name of [...newest, ...spared.keys()]) if (adds(name) && (await place.isGood(name))) kept.push(name)
+  const best = await pick(rank(made, kept, outdated.filter(adds)))
+  if (best !== undefined) {
+    const { ledgers } = findExtra(made, kept, best)
+    const what = ledgers.length > 0 ? `has the ledgers ${describeRanges(ledgers)}` : 'may have old answers and events'
+    spare(best, `it ${what}, which the newer backups lack`)
+  }
+
+  // The names of release 0.10 have only the mark, so its backups cannot compete by their ledgers.
+  const fuller = all.filter((name) => readMark(name) < readMark(made.name)).sort(byMark)
+  if (fuller.some((name) => readRanges(name) === null)) {
+    const fullest = (await pick(fuller)) as string
+    if (readRanges(fullest) === null) spare(fullest, 'it may have old ledgers, which the newer backups lack')
+  }
+  return spared
+}
+
+export const describeSpared = (spared: Map<string, string>, show: (name: string) => string): string[] =>
+  [...spared].map(([name, reason]) => `${show(name)} is kept, because ${reason}`)
+
+const byMark = (a: string, b: string): number => readMark(a) - readMark(b)
+
+/**
+ * Returns the ledgers that a backup adds to the `kept` ones, and those whose answers it may add, which include the former.
+ * No name says which answers are missing, but a backup with a lower mark may have more of them.
+ */
+function findExtra({ ledgers }: Successor, kept: string[], name: string): Record<'ledgers' | 'answers', KeptRange[]> {
+  const wanted = subtractRanges(readRanges(name) ?? [], [{ first: 0, last: (ledgers?.prunedBefore ?? 1) - 1 }])
+  const beyond = (others: string[]) =>
+    others.reduce((left, each) => subtractRanges(left, readRanges(each) ?? []), wanted)
+  const asFull = kept.filter((each) => !ledgers?.lacksOutputs || byMark(each, name) <= 0)
+  return { ledgers: beyond(kept), answers: beyond(asFull) }
+}
+
+/** Puts the backup that adds most first. Equal ones keep their order. */
+function rank(made: Successor, kept: string[], names: string[]): string[] {
+  return names
+    .map((name) => ({ name, ...findExtra(made, kept, name) }))
+    .sort(
+      (a, b) =>
+        countLedgers(b.ledgers) - countLedgers(a.ledgers) ||
+        byMark(a.name, b.name) ||
+        countLedgers(b.answers) - countLedgers(a.answers)
+    )
+    .map(({ name }) => name)
+}
+
+async function findFirst(names: string[], isMeant: (name: string) => Promise<boolean>): Promise<string | undefined> {
+  for (const name of names) if (await isMeant(name)) return name
+  return undefined
+}

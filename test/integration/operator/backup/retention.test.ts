@@ -1,0 +1,301 @@
+/**
+ * Which backups give way, over drawn sequences of changed histories, restores, new directories and full disks. The stores,
+ * backups and restores are real. The oracle notes each backup's ledgers one by one, and reads no name.
+ */
+import { hash, randomBytes } from 'node:crypto'
+import fs from 'node:fs'
+import { basename, join } from 'node:path'
+import { generateIdentity, identityToRecipient } from 'age-encryption'
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
+import { ledgerHashOf } from '../../../../src/base/codec/index.js'
+import type { Genesis, Ledger } from '../../../../src/base/model/index.js'
+import { measureDisk } from '../../../../src/base/system/disk-room.js'
+import { contractPaths, createContractDir, loadConfig } from '../../../../src/engine/config/index.js'
+import { encodeLinkRecord, type LedgerLink, LedgerStore } from '../../../../src/engine/ledger/index.js'
+import { StateStore } from '../../../../src/engine/state/index.js'
+import { backUpAndCopy, type CopySteps } from '../../../../src/operator/backup/copies.js'
+import { backUp, restoreBackup } from '../../../../src/operator/backup/index.js'
+import { backUpToRepository, type Snapshot } from '../../../../src/operator/backup/snapshots.js'
+import { FIRST_SEED, IS_LONG } from '../../../helpers/long.js'
+import { quickDir } from '../../../helpers/quick-dir.js'
+import { Random } from '../../../sim/random.js'
+import { certify, log, makeConfig, makeLedger, SIGNERS } from '../../../unit/engine/ledger/chain.js'
+
+vi.setConfig({ testTimeout: 300_000 })
+
+const KINDS = ['folder', 'rclone', 'restic'] as const
+const identity = await generateIdentity()
+const recipients = [await identityToRecipient(identity)]
+const signers = SIGNERS.slice(0, 1)
+const config = makeConfig(signers)
+
+/** A lone validator's ledger, which costs only one signature. */
+function nextOf(last: LedgerLink): Ledger {
+  const ledger = makeLedger(last)
+  const header = { ...ledger.header, support: 1, proposals: ledger.header.proposals.slice(0, 1) }
+  return { ...ledger, header, hash: ledgerHashOf(header) }
+}
+
+afterEach(() => {
+  vi.restoreAllMocks()
+  vi.useRealTimers()
+})
+
+/** A node with its folder of backups, and the place to which it copies them. */
+class Site {
+  readonly root = fs.mkdtempSync(join(quickDir(), 'hp-retention-'))
+  readonly folder = join(this.root, 'backups')
+  readonly far = join(this.root, 'far')
+  readonly dir = join(this.root, 'node')
+  ledgers!: LedgerStore
+  state!: StateStore
+  history: number | 'full' = 'full'
+  /** No `history` that this directory has had and left asks for the ledgers before this one. */
+  givenUpBefore = 1
+  roomBytes = 2 ** 30
+  readonly made = new Map<string, { seqs: Set<number>; history: number | 'full'; givenUpBefore: number }>()
+  readonly #snapshots = new Map<string, Snapshot>()
+  #genesis: Genesis | undefined
+
+  constructor(readonly kind: (typeof KINDS)[number]) {}
+
+  async create(stateBytes = 10): Promise<this> {
+    for (const path of [this.folder, this.far]) fs.mkdirSync(path)
+    await createContractDir(this.dir, { binary: '/bin/cat', unl: config.unl })
+    fs.writeFileSync(join(this.dir, 'state/data'), randomBytes(stateBytes))
+    const real = fs.statfsSync(this.root)
+    const unit = measureDisk(this.root).totalBytes / real.blocks
+    vi.spyOn(fs, 'statfsSync').mockImplementation((path) => {
+      const spare = path === this.folder ? this.roomBytes - this.sizeOf(fs.readdirSync(path)) : 2 ** 30
+      return { ...real, blocks: 2 ** 40 / unit, bavail: (2 ** 29 + spare) / unit }
+    })
+    await this.#open()
+    onTestFinished(() => this.#close().then(() => fs.rmSync(this.root, { recursive: true })))
+    return this
+  }
+
+  async #open(): Promise<void> {
+    const [paths, { history }] = [contractPaths(this.dir), this]
+    fs.writeFileSync(paths.config, JSON.stringify({ ...JSON.parse(fs.readFileSync(paths.config, 'utf8')), history }))
+    this.state = await StateStore.open({ stateDir: paths.state, metaDir: paths.snapshot, log })
+    await this.state.commit((await this.state.scan()).root)
+    this.ledgers = await LedgerStore.open(paths.ledgers, { log, history })
+    this.#genesis ??= {
+      contractId: (await loadConfig(this.dir)).contractId,
+      config,
+      stateRoot: this.state.committedRoot
+    }
+    if (this.ledgers.getGenesis() === null) await this.ledgers.putGenesis(this.#genesis)
+    await this.ledgers.older.noteSetting(history)
+    await this.ledgers.pruneToHistory()
+  }
+
+  async #close(): Promise<void> {
+    await Promise.all([this.state.close(), this.ledgers.close()])
+  }
+
+  get wantedFrom(): number {
+    const { history, ledgers } = this
+    const start = history === 'full' ? 1 : ledgers.tip().seq - history + 1
+    return Math.max(this.givenUpBefore, Math.min(start, ledgers.first()))
+  }
+
+  sizeOf = (names: string[]) => names.reduce((sum, name) => sum + fs.statSync(join(this.folder, name)).size, 0)
+  /** Where the backups are kept in the end. */
+  get place(): string {
+    return this.kind === 'folder' ? this.folder : this.far
+  }
+  list = (place = this.place) => fs.readdirSync(place).sort()
+
+  async grow(count: number): Promise<void> {
+    let last = this.ledgers.tipLink()
+    const run = Array.from({ length: count }, () => {
+      const ledger = nextOf(last)
+      last = ledger
+      return { ledger, certificate: certify(ledger, signers) }
+    })
+    await this.ledgers.appendAll(run, { sync: false })
+    await this.ledgers.pruneToHistory()
+  }
+
+  /** As when all peers have pruned the next ledgers. */
+  async skip(count: number): Promise<void> {
+    let last = nextOf(this.ledgers.tipLink())
+    for (let done = 1; done < count; done++) last = nextOf(last)
+    const start = { milestones: [], base: encodeLinkRecord(last, certify(last, signers), config.unl) }
+    await (this.ledgers.tip().seq === 0 ? this.ledgers.startFrom(start) : this.ledgers.skipTo(start))
+  }
+
+  async setHistory(history: number | 'full'): Promise<void> {
+    await this.#close()
+    this.history = history
+    await this.#open()
+  }
+
+  async restore(name: string, quick = false): Promise<void> {
+    await this.#close()
+    fs.rmSync(this.dir, { recursive: true })
+    await restoreBackup(join(this.place, name), this.dir, { quick, identities: [identity] })
+    const { history, givenUpBefore } = this.made.get(name) ?? this
+    Object.assign(this, { history, givenUpBefore })
+    await this.#open()
+  }
+
+  async beginAnew(): Promise<void> {
+    await this.#close()
+    fs.rmSync(contractPaths(this.dir).ledgers, { recursive: true })
+    this.givenUpBefore = 1
+    await this.#open()
+  }
+
+  listLedgers(): Set<number> {
+    const ranges = [...this.ledgers.earlier(), { first: this.ledgers.first(), last: this.ledgers.tip().seq }]
+    return new Set(ranges.flatMap(({ first, last }) => Array.from({ length: last - first + 1 }, (_, at) => first + at)))
+  }
+
+  async night(keep: number): Promise<string> {
+    vi.setSystemTime(Date.now() + 86_400_000)
+    const name = basename((await this.#backUp(keep)).path)
+    this.made.set(name, { seqs: this.listLedgers(), history: this.history, givenUpBefore: this.givenUpBefore })
+    return name
+  }
+
+  #backUp(keep: number) {
+    const { kind, folder, dir, far } = this
+    const write = () =>
+      backUp(this, folder, { keep, prune: kind === 'folder', ...(kind === 'rclone' && { recipients }) })
+    if (kind === 'folder') return write()
+    const steps: CopySteps = { write, untilSignal: (work) => work(new AbortController().signal) }
+    const destination = {
+      name: 'far:',
+      list: async () => this.list().map((name) => ({ name, bytes: fs.statSync(join(far, name)).size })),
+      put: async (path: string, name: string) => fs.copyFileSync(path, join(far, name)),
+      read: (name: string) => fs.createReadStream(join(far, name)),
+      remove: async (name: string) => fs.rmSync(join(far, name))
+    }
+    if (kind === 'rclone') return backUpAndCopy(dir, { folder, keep, open: () => destination }, steps)
+    const repository = {
+      name: 'restic:far',
+      list: async () => this.list().map((id) => this.#snapshots.get(id) as Snapshot),
+      put: async (path: string, facts: Omit<Snapshot, 'id'>) => {
+        this.#snapshots.set(facts.name, { ...facts, id: facts.name })
+        await destination.put(path, facts.name)
+        return facts.name
+      },
+      hash: async (id: string) => hash('sha256', fs.readFileSync(join(far, id))),
+      remove: async (ids: string[]) => void (await Promise.all(ids.map(destination.remove)))
+    }
+    return backUpToRepository(dir, { folder, keep, open: async () => repository }, steps)
+  }
+}
+
+/** Returns the outcomes that the rule allows, if the node's next backup and the last `count` of `before` are the newest. */
+function predict(site: Site, before: string[], count: number): string[][] {
+  const newest = before.slice(Math.max(0, before.length - count))
+  const seqsOf = (name: string) => [...(site.made.get(name)?.seqs ?? [])]
+  const [held, from] = [new Set([...site.listLedgers(), ...newest.flatMap(seqsOf)]), site.wantedFrom]
+  const worths = before.map((name) => seqsOf(name).filter((seq) => seq >= from && !held.has(seq)).length)
+  const best = before.filter((_, at) => worths[at] === Math.max(1, ...worths))
+  return best.length === 0 ? [newest] : best.map((name) => [name, ...newest])
+}
+
+const SEEDS = Array.from({ length: IS_LONG ? 12 : 1 }, (_, at) => FIRST_SEED + at)
+
+it.for(SEEDS.flatMap((seed) => KINDS.map((kind) => [kind, seed] as const)))(
+  'keeps the newest backups, and the one that best holds what they lack: %s, seed %i',
+  async ([kind, seed]) => {
+    const [site, random] = [await new Site(kind).create(), new Random(3 * seed + KINDS.indexOf(kind))]
+    const changes = {
+      none: async () => {},
+      history: () => {
+        site.givenUpBefore = site.wantedFrom
+        return site.setHistory(random.pick([200, 280, 'full', 'full'] as const))
+      },
+      restore: () => site.restore(site.list()[0] as string),
+      'quick restore': () => site.restore(random.pick(site.list()), true),
+      'new directory': () => site.beginAnew(),
+      gap: () => site.skip(random.between(20, 200))
+    }
+    const keep = random.between(1, 3)
+    const story = [`keep ${keep}`]
+    await site.grow(300)
+    await site.night(keep)
+    for (const [what, change] of [1, 2, 3, 4].flatMap(() => random.shuffle(Object.entries(changes)))) {
+      await change()
+      await site.grow(random.between(1, 60))
+      const [here, there, isFull] = [site.list(site.folder), site.list(site.far), random.chance(0.3)]
+      site.roomBytes = isFull ? site.sizeOf(here) * (0.8 + random.fraction()) : 2 ** 30
+      const made = await site.night(keep).catch((error: Error & { neededBytes: number }) => error)
+      story.push(`${what}, history ${site.history}${isFull ? ', full disk' : ''}: ${made}`)
+      const why = story.join('\n')
+      const older = (place: string) => site.list(place).filter((name) => name !== made)
+      if (made instanceof Error) {
+        const needed = here.filter((name) => made.message.includes(name) || name === here.at(-1))
+        expect(predict(site, here, 1), why).toContainEqual(needed)
+        expect(site.sizeOf(needed) + made.neededBytes, why).toBeGreaterThan(site.roomBytes)
+        expect([older(site.folder), older(site.far)], why).toEqual([here, there])
+        continue
+      }
+      expect(site.list(), why).toContain(made)
+      if (kind !== 'folder') expect(predict(site, there, keep - 1), why).toContainEqual(older(site.far))
+      // On a full disk, fewer backups count as the newest, both before the new one is written and afterwards.
+      const thin = (names: string[], counts: number[]) => counts.flatMap((count) => predict(site, names, count))
+      const allowed = isFull
+        ? thin(here, [1, 2, 3, 4]).flatMap((left) => thin(left, [0, 1, 2].slice(0, keep)))
+        : predict(site, here, keep - 1)
+      expect(kind === 'restic' ? [[]] : allowed, why).toContainEqual(older(site.folder))
+    }
+  }
+)
+
+it('goes on with room for two backups after a raise of the history, also once restored', async () => {
+  const site = await new Site('folder').create(500_000)
+  await site.setHistory(200)
+  await site.grow(230)
+  site.roomBytes = 2.5 * site.sizeOf([await site.night(14)])
+  await site.grow(20)
+  await site.setHistory('full')
+  for (let count = 0; count < 3; count++) expect([await site.night(14)]).toEqual(site.list())
+  await site.restore(site.list()[0] as string)
+  expect([site.ledgers.older.wanted?.last, await site.ledgers.older.findPrunedBefore()]).toEqual([50, 51])
+})
+
+it('names a spared backup that leaves no room, and lets it go once the node has its ledgers', async () => {
+  const site = await new Site('folder').create(500_000)
+  await site.grow(20)
+  const full = await site.night(14)
+  site.roomBytes = 2.5 * site.sizeOf([full])
+  await site.beginAnew()
+  await site.night(14)
+  await site.grow(5)
+  await expect(site.night(14)).rejects.toThrow(`${full} is kept, because it has the ledgers 6 to 20`)
+  await site.grow(15)
+  expect([await site.night(14)]).toEqual(site.list())
+})
+
+it.for(KINDS)('does not rely on a damaged backup for the lacking ledgers: %s', async (kind) => {
+  const site = await new Site(kind).create()
+  await site.grow(20)
+  const [, good, ...damaged] = [await site.night(4), await site.night(4), await site.night(4), await site.night(4)]
+  for (const name of damaged) fs.truncateSync(join(site.place, name), 999)
+  if (kind !== 'folder')
+    for (const lost of [site.folder, contractPaths(site.dir).lastCopy]) fs.rmSync(lost, { recursive: true })
+  await site.beginAnew()
+  await site.night(2)
+  expect(site.list()[0]).toBe(good)
+})
+
+it('spares one backup with a name of release 0.10, and only while old ledgers are lacking', async () => {
+  const site = await new Site('folder').create()
+  await site.grow(270)
+  const old = [await site.night(2), await site.night(2)].map((name) => {
+    const oldName = name.replace('-1to270', '')
+    fs.renameSync(join(site.folder, name), join(site.folder, oldName))
+    return oldName
+  })
+  await site.restore(old[1] as string, true)
+  await site.night(1)
+  expect([old[1], await site.night(1)]).toEqual(site.list())
+  await site.restore(old[1] as string)
+  expect([await site.night(1)]).toEqual(site.list())
+})
