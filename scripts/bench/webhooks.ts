@@ -111,7 +111,7 @@ async function drain(project: string): Promise<void> {
 async function hang(): Promise<void> {
   let calls = 0
   const url = await listen(() => calls++)
-  const contest = new Contest(nodes, undefined, prepareProcess())
+  const contest = new Contest({ size: nodes }, prepareProcess())
   try {
     const seats: Seat[] = []
     for (const name of ['hanging', 'none']) {

@@ -12,7 +12,7 @@ import { once, setMaxListeners } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Cluster, System } from '../rival/cluster.js'
+import type { Cluster, Site, System } from '../rival/cluster.js'
 import { Loads } from '../rival/loads.js'
 import { orderOf, type Reading } from './statistics.js'
 
@@ -35,6 +35,9 @@ export interface Player {
   leave?(): Promise<void>
 }
 
+/** What all networks of a contest have in common. With `isFrozen: false`, they stay awake between their turns. */
+export type Layout = Omit<Site, 'dir' | 'ended' | 'fail'>
+
 export interface Seat {
   network: Network
   player: Player
@@ -55,8 +58,7 @@ export class Contest {
 
   /** @param firstRound lets each start have other seeds */
   constructor(
-    readonly size: number,
-    readonly delayMs: number | undefined,
+    readonly layout: Layout,
     interrupted: AbortSignal,
     firstRound = 0
   ) {
@@ -81,8 +83,7 @@ export class Contest {
     const dir = await mkdtemp(join(tmpdir(), 'hp-p2p-bank-'))
     this.#dirs.push(dir)
     const fail = (error: Error): void => this.#fail(name, error)
-    const { size, delayMs } = this
-    const cluster = await system({ dir, size, delayMs, isFrozen: true, ended: this.#over.signal, fail })
+    const cluster = await system({ dir, isFrozen: true, ...this.layout, ended: this.#over.signal, fail })
     const network = { name, cluster, loads: new Loads(cluster, this.#signal) }
     this.#networks.push(network)
     await this.run(network, async () => {
@@ -103,6 +104,7 @@ export class Contest {
         Promise.reject(this.#signal.reason)
       )
       const result = await Promise.race([work(), failed])
+      if (this.layout.isFrozen === false) return result
       signalAll(network, 'SIGSTOP')
       // The kernel would otherwise write this network's pages during another's turn.
       execFileSync('sync', ['--file-system', tmpdir()])

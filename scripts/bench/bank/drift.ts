@@ -44,7 +44,7 @@ const cache = new Cache(resolve(values.cache))
 const program = values.application === undefined ? cache.application() : resolve(values.application)
 const options = { binary: cache.cometbft(), program, accounts: 100_000, window: 64 }
 
-const contest = new Contest(SIZE, undefined, prepareProcess())
+const contest = new Contest({ size: SIZE }, prepareProcess())
 try {
   const network = await contest.enter(
     'comet-bank',

@@ -1,10 +1,11 @@
 /** The rows of the bank benchmark: on which networks each runs, and what one turn does. */
 import { setTimeout as delay } from 'node:timers/promises'
+import { Random } from '../../../test/sim/random.js'
 import { usageOf } from '../processes.js'
 import { type Cluster, connectInTurn, type User } from '../rival/cluster.js'
 import { CROWD, PAUSE_MS } from '../rival/loads.js'
 import { drawArrivals, offer } from './arrivals.js'
-import type { Network, Player } from './contest.js'
+import type { Layout, Network, Player } from './contest.js'
 
 export const RIVALS = ['comet-bank', 'cometbft'] as const
 export type Rival = (typeof RIVALS)[number]
@@ -21,8 +22,8 @@ export interface Scene {
   isDelayed?: boolean
   /** The last validator is killed before the first turn. */
   hasOneDown?: boolean
-  /** The number of validators, whatever the command line says. */
-  size?: number
+  /** It holds whatever the command line says. */
+  layout?: Partial<Layout>
 }
 
 export interface Row {
@@ -47,10 +48,24 @@ const ONE_DOWN: Scene = { isDelayed: true, hasOneDown: true }
 const SQLITE_200_MB = { sqliteAccounts: 1_000_000 }
 const SQLITE_1_GB = { sqliteAccounts: 5_000_000 }
 
+/** One-way delays: between validators of one region, and to the nodes outside it. */
+export const NEAR_MS = 5
+export const HALFWAY_MS = 50
+export const FAR_MS = 120
+
+const placedAt = (delaysMs: number[], observers = 0): Scene => ({
+  isDelayed: true,
+  layout: { size: delaysMs.length, delayMs: NEAR_MS, distancesMs: delaysMs.map((ms) => ms - NEAR_MS), observers }
+})
+const THREE_NEAR = [NEAR_MS, NEAR_MS, NEAR_MS]
+const OBSERVED = placedAt([...THREE_NEAR, NEAR_MS, HALFWAY_MS, FAR_MS], 2)
+
 const BANK: Rival[] = ['comet-bank']
 
 const RATE = 'a second'
 const CPU = 'CPU time for one answer, ms'
+export const P99 = '99th percentile, ms'
+const SPORADIC_PAUSE_MS = { least: 500, most: 2000 }
 const LONE_TURN_MS = 600
 const TRANSFERS_TURN_MS = 1500
 const READS_TURN_MS = 600
@@ -66,13 +81,13 @@ const TRANSFERS_BEFORE_KILL = 64
 
 /**
  * One user sends transfers one by one. The first answer does not count, because it meets a network that has just woken.
- * The user moves on to the next node in each round, since CometBFT answers sooner at the node that proposes.
+ * Unless `node` is given, the user moves on to the next node in each round, since CometBFT answers sooner at the node that proposes.
  */
 const loneUser =
-  (pauseMs: number, { hasOneDown }: Scene = {}) =>
+  (pauseMs: number, { hasOneDown }: Scene = {}, node?: number) =>
   ({ cluster, loads }: Network): Player =>
   async (round) => {
-    const user = await cluster.connect(round % (hasOneDown ? cluster.size - 1 : cluster.size))
+    const user = await cluster.connect(node ?? round % (hasOneDown ? cluster.size - 1 : cluster.size))
     await loads.oneByOne(user, 0)
     const { p50Ms, meanMs, maxMs, cpuMs, count } = await loads.oneByOne(user, LONE_TURN_MS + pauseMs, pauseMs)
     user.close()
@@ -135,9 +150,22 @@ const atRandom =
         const arrivals = drawArrivals(round, perSecond, ARRIVALS_LEAD_IN_MS + ARRIVALS_TURN_MS)
         const all = await offer(users, arrivals)
         const waits = all.slice(arrivals.filter((time) => time < ARRIVALS_LEAD_IN_MS).length)
-        return { 'median, ms': { waits, share: 0.5 }, '99th percentile, ms': { waits, share: 0.99 } }
+        return { 'median, ms': { waits, share: 0.5 }, [P99]: { waits, share: 0.99 } }
       }
     )
+
+/** A turn is a pause and one transfer, at another node in each round. */
+const sporadic: Load = ({ cluster, loads }) =>
+  playerWith(
+    cluster,
+    () => connectInTurn(cluster.size, cluster.connect),
+    async (users, round) => {
+      const pauseMs = new Random(round).between(SPORADIC_PAUSE_MS.least, SPORADIC_PAUSE_MS.most)
+      const { maxMs } = await loads.oneByOne(users[round % users.length] as User, 0, pauseMs)
+      const waits = [maxMs]
+      return { 'median, ms': { waits, share: 0.5 }, [P99]: { waits, share: 0.99 }, 'slowest, ms': { waits, share: 1 } }
+    }
+  )
 
 interface Crowd {
   connect(cluster: Cluster, count: number): Promise<User[]>
@@ -221,7 +249,17 @@ const WITH_ONE_DOWN = { scene: ONE_DOWN, warmUp: { seconds: 5, load: aloneWithOn
 const pausedWith = (size: number): Row => ({
   ...PAUSED,
   title: `Latency from idle, with ${size} validators`,
-  scene: { size }
+  scene: { layout: { size } }
+})
+
+const pausedAt = (title: string, scene: Scene, node: number): Row => ({
+  ...PAUSED,
+  title: `Latency from idle, at ${title}`,
+  scene,
+  playerOf: loneUser(PAUSE_MS, scene, node),
+  warmUp: { seconds: 2, load: alone },
+  seconds: 5,
+  rivals: scene.layout?.observers ? [] : BANK
 })
 
 /** A scene's rows run in this order, so that a crowd's transfers do not weigh on the rows of a lone user. */
@@ -295,6 +333,19 @@ export const ROWS = {
   },
   'next-delay': { ...NEXT, title: 'Latency, back to back, with distant validators', scene: DELAYED },
   'paused-delay': { ...PAUSED, title: 'Latency from idle, with distant validators', scene: DELAYED },
+  far: pausedAt(`a validator that is ${FAR_MS} ms away`, placedAt([...THREE_NEAR, FAR_MS]), 3),
+  'far-50': pausedAt(`a validator that is ${HALFWAY_MS} ms away`, placedAt([...THREE_NEAR, HALFWAY_MS]), 3),
+  observer: pausedAt(`an observer that is ${FAR_MS} ms away`, OBSERVED, 5),
+  'observer-50': pausedAt(`an observer that is ${HALFWAY_MS} ms away`, OBSERVED, 4),
+  sporadic: {
+    ...ANSWER,
+    title: 'Latency of requests that come seconds apart, with distant validators',
+    // A freeze would hide what a node does by the clock. An idle CometBFT would take the others' CPU time.
+    scene: { isDelayed: true, layout: { isFrozen: false } },
+    playerOf: sporadic,
+    seconds: 300,
+    rivals: []
+  },
   'sqlite-200mb': {
     ...BATCHES,
     title: 'Throughput (transfers/s) in batches, Python with SQLite of 200 MB',

@@ -51,7 +51,9 @@ async function playRow(contest: Contest, networks: readonly Network[], name: Row
     await contest.play(warming, 1000 * warmUp.seconds * plan.warmUpScale * networks.length)
     if (warming !== seats) await contest.leave(warming)
   }
-  const turns = await contest.play(seats, 1000 * seconds * plan.scale * networks.length)
+  // For networks that stay awake, the others' turns are part of their own time.
+  const shares = contest.layout.isFrozen === false ? 1 : networks.length
+  const turns = await contest.play(seats, 1000 * seconds * plan.scale * shares)
   await contest.leave(seats)
   return turns
 }
@@ -64,7 +66,7 @@ async function playRow(contest: Contest, networks: readonly Network[], name: Row
 export async function measureStart(plan: Plan, number: number): Promise<Start['rows']> {
   const { scene, tell } = plan
   const delayMs = scene.isDelayed ? plan.delayMs : undefined
-  const contest = new Contest(scene.size ?? plan.size, delayMs, plan.interrupted, number * ROUNDS_APART)
+  const contest = new Contest({ size: plan.size, delayMs, ...scene.layout }, plan.interrupted, number * ROUNDS_APART)
   const entered = new Map<string, Network>()
   const rows: Start['rows'] = {}
   try {

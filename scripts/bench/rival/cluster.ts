@@ -51,8 +51,10 @@ export interface Site {
   size: number
   /** All bytes between two nodes are to take so long, each way. */
   delayMs?: number | undefined
-  /** For each node, what all its links take beyond `delayMs`. Only hp-p2p's networks on Linux support it. */
+  /** For each node, what all its links take beyond `delayMs`. It needs Linux. */
   distancesMs?: number[]
+  /** So many of the last nodes are observers. Only hp-p2p's networks support it. */
+  observers?: number
   /** The network is frozen while others have their turns. */
   isFrozen?: boolean
   /** Aborts once the measurement is over. */

@@ -122,7 +122,7 @@ export async function createCometNetwork(
   binary: string,
   appOf: (home: string) => Promise<Application>
 ): Promise<CometNetwork> {
-  const { dir, size, delayMs } = site
+  const { dir, size, delayMs, distancesMs = [] } = site
   const command = (...args: string[]): string => execFileSync(binary, args, { encoding: 'utf8', stdio: 'pipe' }).trim()
   command('testnet', '--home', dir, '--v', String(size), '--o', dir, '--populate-persistent-peers=false')
   const nodes = userUrls(await findFreePorts(size)).map((url, index) => {
@@ -133,16 +133,18 @@ export async function createCometNetwork(
     }
     return { home, address, rpc: host, p2p: Number(port) + 1, id: command('show-node-id', '--home', home) }
   })
+  const children: ChildProcess[] = []
   const dialled = await delayPorts(
     site,
-    nodes.map(({ p2p }) => p2p)
+    nodes.map(({ p2p }) => p2p),
+    () => nodes.map((_, index) => children[index]?.pid ?? null)
   )
   for (const [index, node] of nodes.entries()) {
     const peers = nodes.map(({ id }, other) => `${id}@${HOST}:${dialled[other]}`).toSpliced(index, 1)
     configure(join(node.home, 'config/config.toml'), {
       ...SETTINGS,
       ...(site.isFrozen && WHILE_FROZEN),
-      ...(delayMs === undefined ? {} : timeoutsFor(delayMs)),
+      ...(delayMs === undefined ? {} : timeoutsFor(delayMs + Math.max(0, ...distancesMs))),
       'rpc.laddr': `tcp://${node.rpc}`,
       'p2p.laddr': `tcp://${HOST}:${node.p2p}`,
       'p2p.persistent_peers': peers.join()
@@ -150,7 +152,6 @@ export async function createCometNetwork(
   }
   const apps = await Promise.all(nodes.map(({ home }) => appOf(home)))
   const nodeAt = (index: number) => nodes[index] as (typeof nodes)[number]
-  const children: ChildProcess[] = []
   const kill = async (child?: ChildProcess): Promise<void> => {
     if (child?.kill('SIGKILL')) await once(child, 'exit')
   }

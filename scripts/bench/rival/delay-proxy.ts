@@ -3,7 +3,7 @@
  * whose work would make it late.
  *
  * Its arguments are the delay in ms, and pairs of `PORT:TARGET_PORT`. It tells its parent once it listens, and ends with it.
- * With `ask` in place of the delay, the parent gives one for each connection.
+ * With `ask` in place of the delay, the parent gives one for each connection, or null to refuse it.
  */
 import { on, once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
@@ -11,7 +11,7 @@ import { HOST } from '../../../src/cli/devnet/ports.js'
 
 const [delay, ...routes] = process.argv.slice(2)
 
-async function askDelay(callerPort: number | undefined, target: number): Promise<number> {
+async function askDelay(callerPort: number | undefined, target: number): Promise<number | null> {
   process.send?.({ callerPort, target })
   for await (const [reply] of on(process, 'message'))
     if (reply.callerPort === callerPort && reply.target === target) return reply.delayMs
@@ -31,7 +31,7 @@ async function listen(route: string): Promise<void> {
   const server = createServer({ noDelay: true }, async (caller) => {
     caller.on('error', () => {})
     const delayMs = delay === 'ask' ? await askDelay(caller.remotePort, target) : Number(delay)
-    if (caller.destroyed) return
+    if (delayMs === null || caller.destroyed) return void caller.destroy()
     const callee = connect({ host: HOST, port: target, noDelay: true })
     pass(caller, callee, delayMs)
     pass(callee, caller, delayMs)

@@ -25,8 +25,10 @@ export async function delayPorts(site: Site, ports: number[], pids = (): (number
   proxy.on('error', fail).on('exit', () => fail(new Error('the delaying proxy has ended')))
   await once(proxy, 'message', { signal: ended })
   proxy.on('message', async ({ callerPort, target }: { callerPort: number; target: number }) => {
-    const caller = (await findSocketOwner(callerPort, pids())) ?? -1
-    if (proxy.connected) proxy.send({ callerPort, target, delayMs: delayBetween(site, caller, ports.indexOf(target)) })
+    const caller = await findSocketOwner(callerPort, pids())
+    // An unknown caller must dial again, because a guess could give a distant node a short link.
+    const delayMs = caller === null ? null : delayBetween(site, caller, ports.indexOf(target))
+    if (proxy.connected) proxy.send({ callerPort, target, delayMs })
   })
   return ports.map((port) => port + PROXY_OFFSET)
 }

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { createKeyPair, Signer } from '../../../dist/base/crypto/index.js'
-import { parseConfigText, readConfigText, writeConfig } from '../../../dist/engine/config/index.js'
+import { loadConfig, parseConfigText, readConfigText, writeConfig } from '../../../dist/engine/config/index.js'
 import { adminPost, adminRequest } from '../../../dist/operator/admin-api/index.js'
 import { HOST, userUrls } from '../../../src/cli/devnet/ports.js'
 import { type Cluster, INPUT_BYTES, nextInput, openSocket, type Site, type User } from './cluster.js'
@@ -56,7 +56,9 @@ export async function createDevnet(
   const detours = await detoursOf(site, configs, () =>
     dirs.map((_, node) => (nodes[node]?.isAlive ? nodes[node].pid : null))
   )
-  for (const [index, dir] of dirs.entries()) await writeConfig(dir, { ...configs[index], ...detours[index], sandbox })
+  const roles = site.observers ? { unl: await readUnl(dirs.slice(0, -site.observers)) } : {}
+  for (const [index, dir] of dirs.entries())
+    await writeConfig(dir, { ...configs[index], ...detours[index], ...roles, sandbox })
   const urls = userUrls(network)
   let keys: string[] | undefined
   const readKeys = async (): Promise<string[]> =>
@@ -92,6 +94,11 @@ export async function createDevnet(
       await Promise.all(nodes.map((node) => node.stop()))
     }
   }
+}
+
+async function readUnl(dirs: string[]): Promise<string[]> {
+  const configs = await Promise.all(dirs.map((dir) => loadConfig(dir, { checkFiles: false })))
+  return configs.map(({ keys }) => keys.publicKey).sort()
 }
 
 /** Returns, for each node, the keys of hp.cfg that lead its peers through the site's delay. */
