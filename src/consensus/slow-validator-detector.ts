@@ -26,7 +26,7 @@ const BYTES_PER_TICK = 16_384
 const DEFERRED_MAX = 50
 /** The punctual ledgers that end a probation. Their number doubles with each relapse. */
 const TERM_MIN = 4
-const TERM_MAX = 64
+export const TERM_MAX = 64
 /** This many ledgers without a relapse halve the next probation. */
 const FORGIVEN_AFTER = 32
 /** A validator that has voted within this many ledgers is up. */

@@ -27,7 +27,7 @@ export interface PeerRowSources {
 }
 
 function describeConnection(peer: Peer) {
-  const { connection } = peer.primary
+  const { connection, minLatencyMs } = peer.primary
   const address = connection.remoteAddr.toString()
   const relay = isRelayed(address) ? relayOf(address) : null
   const { latencyMs, status } = peer
@@ -40,6 +40,7 @@ function describeConnection(peer: Peer) {
     transport: transportName(address),
     direction: connection.direction,
     latencyMs,
+    ...(minLatencyMs !== undefined && { minLatencyMs }),
     clockOffsetMs: Math.round(peer.clockOffsetMs + (latencyMs ?? 0) / 2),
     agent: status.agent,
     wireVersion: newestOf(peer.hello),

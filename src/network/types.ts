@@ -123,6 +123,8 @@ export interface PeerInfo {
   direction: 'inbound' | 'outbound' | null
   /** Round trip. */
   latencyMs: number | null
+  /** The shortest round trip on the connection in use, once one is measured. */
+  minLatencyMs?: number
   /** The peer's clock minus ours, as of its hello, good to about half a round trip. */
   clockOffsetMs: number | null
   agent: string | null

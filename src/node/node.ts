@@ -76,6 +76,7 @@ import { DEFAULT_LIMITS as NETWORK_LIMITS, openNetwork } from '../network/index.
 import type { AdminSource } from '../operator/admin-api/index.js'
 import { CutOffWatch } from '../operator/diagnosis/cut-off.js'
 import { OwnNonVotingReasons } from '../operator/diagnosis/own-non-voting-reasons.js'
+import { Lateness } from '../operator/diagnosis/slow-validators.js'
 import { serveOperator } from '../operator/index.js'
 import type { NodeView } from '../operator/node-view.js'
 import { checkProposalSafety } from '../operator/quorum-guard.js'
@@ -417,6 +418,7 @@ async function assemble(
     approvals,
     wire,
     nonVotingReasons,
+    lateness: new Lateness(),
     invitations,
     guests,
     integrations,

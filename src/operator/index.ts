@@ -27,6 +27,7 @@ export async function serveOperator(node: NodeView, lock: NodeLock, lifecycle: L
   const watches = [new StandstillWatch(node, log), new TimeWatch(node, log), node.nonVotingReasons]
   const timer = setInterval(() => {
     for (const watch of watches) watch.poll()
+    node.lateness.poll(node)
   }, WATCH_MS)
   signal.addEventListener('abort', () => {
     clearInterval(timer)

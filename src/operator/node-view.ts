@@ -41,6 +41,7 @@ import type { Gateway } from '../users/server/service/gateway.js'
 import type { Webhooks } from '../users/webhooks/service/webhooks.js'
 import type { QuorumStatus } from './admin-api/index.js'
 import type { OwnNonVotingReasons } from './diagnosis/own-non-voting-reasons.js'
+import type { Lateness } from './diagnosis/slow-validators.js'
 
 /** The parts of a running node that operators see. */
 export interface NodeView {
@@ -61,6 +62,7 @@ export interface NodeView {
   readonly integrations: IntegrationStore
   readonly webhooks: Webhooks
   readonly nonVotingReasons: OwnNonVotingReasons
+  readonly lateness: Lateness
   readonly wire: WireUpgrade
   readonly state: StateStore
   readonly log: Logger

@@ -158,10 +158,11 @@ export class Liveness {
 
   async #ping(peer: Peer): Promise<number> {
     const { limits, tasks } = this.#parts
-    const { connection } = peer.primary
+    const link = peer.primary
     const deadline = new Deadline(limits.pingTimeoutMs, tasks.signal).allowing(() => slackOf(peer))
     peer.pingedMs ??= activeNow()
-    peer.latencyMs = await pingConnection(connection, deadline.signal).finally(() => deadline.clear())
+    peer.latencyMs = await pingConnection(link.connection, deadline.signal).finally(() => deadline.clear())
+    link.minLatencyMs = Math.min(link.minLatencyMs ?? peer.latencyMs, peer.latencyMs)
     peer.pingedMs = undefined
     peer.lastHeardMs = activeNow()
     return peer.latencyMs

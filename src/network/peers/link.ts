@@ -36,6 +36,8 @@ export interface Link {
   /** Both times are of `activeNow`. */
   openedMs: number
   verifiedMs: number | null
+  /** The shortest round trip of a ping. */
+  minLatencyMs?: number
   helloStarted: boolean
   /** The connection is being closed, and nothing more is accepted from it. */
   isLeaving: boolean

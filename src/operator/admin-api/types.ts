@@ -75,6 +75,12 @@ export interface Finding {
   remedy: string
 }
 
+/** A validator that ledgers do not wait for. */
+export interface SlowValidator extends Finding {
+  /** It is set if no fault is known: the validator is far away, or has not been late for long. */
+  explanation?: 'distant' | 'recent'
+}
+
 /** A validator that does not vote. */
 export interface Absentee extends Finding {
   /** Other validators reach an `unreachable` validator, and none reaches one that is `down`. A `frozen` one is connected. */
@@ -134,7 +140,7 @@ export interface NodeStatus {
   /** The validators that do not vote, which may include this node. Older nodes do not send this field. */
   notVoting?: Absentee[]
   /** The validators that ledgers do not wait for, which may include this node. Older nodes do not send this field. */
-  slow?: Finding[]
+  slow?: SlowValidator[]
   peers: number
   /** Connections of users to this node. */
   users: number

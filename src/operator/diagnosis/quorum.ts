@@ -17,8 +17,8 @@ export function examineQuorum(status: NodeStatus, ownAbstention?: string): Docto
   return [
     ...(resilience ? [examineVotes(status, resilience), ...examineSurvival(status, resilience, nameOf)] : []),
     ...notVoting.map(absent),
-    ...slow.map(({ publicKey: subject, found, remedy }) =>
-      raise('validator-slow', `${nameOf(subject)} ${found}`, remedy, { subject })
+    ...slow.map(({ publicKey: subject, found, remedy, explanation }) =>
+      raise('validator-slow', `${nameOf(subject)} ${found}`, remedy, { subject, ...(explanation && { state: 'note' }) })
     )
   ]
 }

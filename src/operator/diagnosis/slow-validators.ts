@@ -1,48 +1,130 @@
 /**
- * Describes slow validators for `status` and `doctor`, each with a remedy. Consensus marks a validator as slow when its
- * messages keep arriving late, and stops waiting for it. This file only reports that.
+ * Explains to `status` and `doctor` why ledgers do not wait for a validator. Consensus calls it slow whenever its
+ * messages come late, and takes it back only after a probation, which is counted in ledgers and so lasts minutes in a
+ * quiet network. A warning is due only if neither distance nor a past outage explains that. Those two get a note.
  */
 
 import type { PublicKey } from '../../base/model/index.js'
-import type { Absentee, Finding } from '../admin-api/index.js'
+import { TERM_MAX } from '../../consensus/slow-validator-detector.js'
+import type { Absentee, SlowValidator } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 
-type View = Pick<NodeView, 'driver' | 'network' | 'publicKey' | 'startedAtMs' | 'catchUp'>
+type View = Pick<NodeView, 'chain' | 'driver' | 'network' | 'publicKey' | 'startedAtMs' | 'catchUp' | 'lateness'>
 
 const TAKEN_BACK = 'the others wait for it again once it keeps up'
+const SKIP_RELAY = 'forward its port for peers, so that it needs no relay'
+const SPEED_UP = 'give it more CPU time, a faster disk or a better link'
 
-/** A node that starts gets its peers' messages late, or not at all. */
+/** A node that starts or returns gets its peers' messages late, or not at all. */
 const SETTLING_MS = 15_000
+/** A round trip makes a validator late if it exceeds the quorum's by about a tick of consensus. */
+const FARTHER = { leastMs: 10, share: 1 / 4 }
 
 /** False while this node's own start or backlog would make healthy validators look slow or silent. */
 export const canJudgePace = ({ startedAtMs, catchUp }: Pick<NodeView, 'startedAtMs' | 'catchUp'>): boolean =>
   !catchUp.active && Math.abs(Date.now() - startedAtMs) > SETTLING_MS
 
-/** Lists the slow validators, except those already reported as not voting for another reason than lag. */
-export function findSlow(node: View, notVoting: readonly Absentee[]): Finding[] {
-  if (!canJudgePace(node)) return []
-  const isExplained = (key: PublicKey): boolean =>
-    notVoting.some(({ publicKey, cause }) => publicKey === key && cause !== 'lagging')
-  return node.driver.slowValidators.filter((key) => !isExplained(key)).map((key) => describeSlow(node, key))
+/** A time in which a validator counts as slow. A new connection ends it, and a short break does not. */
+interface Period {
+  connectedSince: number | null
+  firstMs: number
+  lastMs: number
+  /** The ledgers since it has had time to settle. */
+  ledgers: number
 }
 
-function describeSlow(node: View, publicKey: PublicKey): Finding {
+/** Tracks for how long each validator has counted as slow. */
+export class Lateness {
+  readonly #periods = new Map<PublicKey, Period>()
+  #seq = 0
+
+  /** Called each second. */
+  poll(node: View): void {
+    const nowMs = performance.now()
+    const { tip, slowValidators } = node.driver
+    for (const key of canJudgePace(node) ? slowValidators : []) {
+      const { connectedSince } = node.network.peer(key)
+      const period = this.#periods.get(key)
+      if (period === undefined || period.connectedSince !== connectedSince)
+        this.#periods.set(key, { connectedSince, firstMs: nowMs, lastMs: nowMs, ledgers: 0 })
+      else if (nowMs - period.firstMs > SETTLING_MS) period.ledgers += tip.seq - this.#seq
+    }
+    for (const [key, period] of this.#periods) {
+      if (slowValidators.includes(key)) period.lastMs = nowMs
+      else if (nowMs - period.lastMs > SETTLING_MS) this.#periods.delete(key)
+    }
+    this.#seq = tip.seq
+  }
+
+  /** True if even the longest probation would have ended by now, had the validator been on time. */
+  persists(key: PublicKey): boolean {
+    return (this.#periods.get(key)?.ledgers ?? 0) > TERM_MAX
+  }
+}
+
+/** Lists the slow validators, except those already reported as not voting for another reason than lag. */
+export function findSlow(node: View, notVoting: readonly Absentee[]): SlowValidator[] {
+  if (!canJudgePace(node)) return []
+  return node.driver.slowValidators.flatMap((key) => {
+    const absence = notVoting.find(({ publicKey }) => publicKey === key)
+    if (absence !== undefined && absence.cause !== 'lagging') return []
+    const persists = node.lateness.persists(key)
+    const distanceMs = absence === undefined ? findDistanceMs(node, key) : null
+    // A node cannot see how far the others are from each other, so it first waits whether it is taken back.
+    if (distanceMs !== null && (persists || key !== node.publicKey)) return describeDistant(node, key, distanceMs)
+    return persists ? describeSlow(node, key) : describeRecent(key, distanceMs)
+  })
+}
+
+/**
+ * Returns the validator's round trip if that can explain its lateness. For this node, it is that to the nearest quorum.
+ * Only a link's shortest round trip counts, because an overloaded node also answers pings late.
+ */
+function findDistanceMs({ chain, driver, network, publicKey }: View, key: PublicKey): number | null {
+  const trips = chain.agreed.unl.flatMap((each) => (each === publicKey ? [] : (network.peer(each).minLatencyMs ?? [])))
+  const quorumMs = Math.max(0, ...trips.sort((a, b) => a - b).slice(0, driver.quorum - 1))
+  const tripMs = key === publicKey ? quorumMs : (network.peer(key).minLatencyMs ?? 0)
+  // Only a node that takes part in the ledgers knows the round trips among those that do.
+  const usualMs = driver.isValidator && !driver.slowValidators.includes(publicKey) ? quorumMs : 0
+  return tripMs - usualMs >= Math.max(FARTHER.leastMs, FARTHER.share * usualMs) ? Math.round(tripMs) : null
+}
+
+function describeDistant(node: View, publicKey: PublicKey, distanceMs: number): SlowValidator {
+  const { relayed } = node.network.peer(publicKey)
+  return {
+    publicKey,
+    explanation: 'distant',
+    found: `is far away${formatLink(distanceMs, relayed)}: ledgers close without its proposals, and it still votes and serves its users`,
+    remedy: relayed ? SKIP_RELAY : 'nothing needs repair, unless `hp-p2p status` on another validator warns of it'
+  }
+}
+
+function describeRecent(publicKey: PublicKey, distanceMs: number | null): SlowValidator {
+  const or = distanceMs === null ? '' : `, or is far away${formatLink(distanceMs, false)}`
+  return {
+    publicKey,
+    explanation: 'recent',
+    found: `has just returned or was held up${or}: for now, ledgers do not wait for it`,
+    remedy: `nothing needs repair yet; ${TAKEN_BACK}`
+  }
+}
+
+function describeSlow(node: View, publicKey: PublicKey): SlowValidator {
   if (publicKey === node.publicKey) {
     return {
       publicKey,
       found: 'is slow: ledgers close without its proposals, and its users wait longer',
-      remedy: `compare the time of its executions and its round trips (\`hp-p2p peers\`) with those of the others, and give it more CPU time, a faster disk or a better link; ${TAKEN_BACK}`
+      remedy: `compare the time of its executions and its round trips (\`hp-p2p peers\`) with those of the others, and ${SPEED_UP}; ${TAKEN_BACK}`
     }
   }
   const { relayed, latencyMs } = node.network.peer(publicKey)
-  const link =
-    latencyMs === null ? '' : ` (round trip ${Math.round(latencyMs)} ms${relayed ? ', through a relay' : ''})`
-  const help = relayed
-    ? 'forward its port for peers, so that it needs no relay'
-    : 'give it more CPU time, a faster disk or a better link'
   return {
     publicKey,
-    found: `is slow: its proposals or votes keep coming late, so this node does not wait for it${link}`,
-    remedy: `run \`hp-p2p doctor\` on that node, and ${help}; ${TAKEN_BACK}`
+    found: `is slow: its proposals or votes keep coming late, so this node does not wait for it${formatLink(latencyMs, relayed)}`,
+    remedy: `run \`hp-p2p doctor\` on that node, and ${relayed ? SKIP_RELAY : SPEED_UP}; ${TAKEN_BACK}`
   }
+}
+
+function formatLink(roundTripMs: number | null, relayed: boolean | null): string {
+  return roundTripMs === null ? '' : ` (round trip ${Math.round(roundTripMs)} ms${relayed ? ', through a relay' : ''})`
 }

@@ -98,7 +98,7 @@ function listMembers(node: NodeView, admin: AdminSource, activity: Activity, sta
       ...{ publicKey, connected, synced, seq, relayed, relay, transport, latencyMs, unreached },
       isSelf: self,
       isValidator: role === 'validator',
-      isSlow: slow.some((finding) => finding.publicKey === publicKey),
+      isSlow: slow.some((finding) => finding.publicKey === publicKey && finding.explanation === undefined),
       absence: notVoting.find((absentee) => absentee.publicKey === publicKey)?.cause ?? null,
       participation: activity.participation.get(publicKey) ?? []
     }

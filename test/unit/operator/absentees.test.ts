@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { findAbsentees } from '../../../src/operator/diagnosis/absentees.js'
 import { OwnNonVotingReasons } from '../../../src/operator/diagnosis/own-non-voting-reasons.js'
+import { examineQuorum } from '../../../src/operator/diagnosis/quorum.js'
 import { findSlow } from '../../../src/operator/diagnosis/slow-validators.js'
 import { createRig, key, SELF, synced, TIP, unlOf } from './operator-rig.js'
 
@@ -95,6 +96,20 @@ it('names slow validators, which still count as voting, but not one that has jus
     { publicKey: key(1), remedy: expect.stringContaining('more CPU time') },
     { found: expect.stringContaining('310 ms, through a relay'), remedy: expect.stringContaining('forward its port') }
   ])
+})
+
+it('tells distance by the shortest round trip beside that of the quorum, and only notes it', async () => {
+  const { node, driver, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  driver.slowValidators = [key(3)]
+  const judge = (usualMs: number, last: (typeof facts)[string]) => {
+    Object.assign(facts, { [key(1)]: { minLatencyMs: usualMs }, [key(2)]: { minLatencyMs: usualMs }, [key(3)]: last })
+    const [check] = examineQuorum({ slow: findSlow(node, []) } as never)
+    return `${check?.state}: ${check?.found}; ${check?.advice}`
+  }
+  expect(judge(10, { minLatencyMs: 240 })).toMatch(/^note: .* far away \(round trip 240 ms\).*nothing needs repair/)
+  expect(judge(10, { minLatencyMs: 240, relayed: true })).toMatch(/^note: .*forward its port/)
+  expect(judge(10, { minLatencyMs: 11, latencyMs: 240 })).toMatch(/^warning: .*more CPU time/)
+  expect(judge(230, { minLatencyMs: 240 })).toMatch(/^warning: .*more CPU time/)
 })
 
 it('a node notifies its peers when its reasons for not voting change, though no ledger closes', () => {

@@ -93,6 +93,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     backfill: { holes: { list: [] as Hole[], knownUntil: TIP } },
     invitations: { revoke: async () => 0 },
     nonVotingReasons: { current: [] as NonVotingReason[] },
+    lateness: { persists: (): boolean => true },
     startedAtMs: 0,
     catchUp: { active: false },
     executor: { diverged: null },
