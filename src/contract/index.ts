@@ -22,6 +22,8 @@ export type {
   ExecutionOutcome,
   ExecutionUser,
   NplMessage,
+  PartyLineUse,
+  PartyLineWait,
   PeerChanges,
   ProcessBound,
   ReceivedNplMessage,

@@ -16,12 +16,13 @@ import { HotPocketInterface } from './hotpocket/run.js'
 import { type ContractLimits, checkLimits } from './limits.js'
 import { EarlyPartyMessages } from './party-line/early-messages.js'
 import { PartyLine } from './party-line/party-line.js'
+import { PartyLineWaits } from './party-line/waits.js'
 import { buildEnvironment } from './process/command.js'
 import { DiskUsage } from './process/disk-usage.js'
 import { OrphanReaper } from './process/orphan-reaper.js'
 import { RunMarker } from './process/run-marker.js'
 import { RESIDENT_PARTY_LINE, ResidentInterface } from './resident/run.js'
-import { AgreedWorld, type WorldLack } from './run/agreed-world.js'
+import { AgreedWorld, adapterOf, type WorldLack } from './run/agreed-world.js'
 import { findBudget, RequestClock } from './run/marks.js'
 import { programVariables } from './run/program-variables.js'
 import { pythonVariables } from './run/python.js'
@@ -60,7 +61,6 @@ interface Finished {
 
 interface Current {
   execution: Execution
-  line: PartyLine
   supervisor: Supervisor
   done: Promise<ExecutionOutcome>
 }
@@ -71,6 +71,8 @@ export class ContractRunner {
   onNpl: (message: NplMessage, to?: PublicKey) => void = () => {}
   /** The node sets this to hear which peers a `hotpocket` contract asks for. */
   onPeerChanges: (changes: PeerChanges) => void = () => {}
+  /** The node sets this to its newest ledger. The results of all earlier ones are agreed. */
+  tipSeq: () => number = () => 0
   readonly #options: RunnerOptions
   readonly #tools: RunTools
   readonly #marker: RunMarker
@@ -83,10 +85,12 @@ export class ContractRunner {
   readonly #env: Record<string, string>
   readonly #earlyMessages: EarlyPartyMessages
   readonly #finished = new BoundedMap<string, Finished>(FINISHED_MAX)
+  readonly #waits = new PartyLineWaits({ tipSeq: () => this.tipSeq(), hasTraffic: () => this.#earlyMessages.bytes > 0 })
   #limits: ContractLimits
   #connected: () => PublicKey[] = () => []
   #current: Current | null = null
-  #lastSeq: number | null = null
+  /** The line of the current execution, once its contract has started. */
+  #line: PartyLine | null = null
   #hasUsedPartyLine = false
   #isStopped = false
   #faultsLoggedMs = Number.NEGATIVE_INFINITY
@@ -226,11 +230,12 @@ export class ContractRunner {
     const line = this.#openLine(execution)
     const supervisor = this.#supervise(execution)
     const done = this.#run(execution, supervisor, line)
-    this.#current = { execution, line, supervisor, done }
+    this.#current = { execution, supervisor, done }
     try {
       const outcome = await done
       if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
-      if (outcome.status === 'failed' && outcome.undo === undefined) this.#logFailure(execution, outcome)
+      if (outcome.status === 'failed' && outcome.undo === undefined && !outcome.party?.isAbandoned)
+        this.#logFailure(execution, outcome)
       this.#logFaults(execution, outcome)
       if (this.#options.readOnly === undefined)
         for (const note of [this.#tools.lateWriteWarning, this.#tools.lostWrites]) note.follow(execution)
@@ -240,6 +245,7 @@ export class ContractRunner {
       throw this.#isStopped ? new ContractError('stopped', 'the contract was stopped') : error
     } finally {
       line.finish()
+      this.#line = null
       this.#hasUsedPartyLine ||= line.sentMessages > 0
       this.#finished.set(keyOf(execution), { count: line.sentMessages, answered: new Set() })
       this.#current = null
@@ -268,14 +274,18 @@ export class ContractRunner {
     const added = { ...traced, ...programVariables(program ?? options) }
     const spec = { binary, args, programHash: program?.hash, dir: options.dir, env, limits: this.#limits, ...added }
     const onStarted = () => {
-      this.#lastSeq = execution.seq
-      for (const message of this.#earlyMessages.take(execution.seq, execution.lcl)) partyLine.receive(message)
+      this.#line = partyLine
+      for (const message of this.#earlyMessages.begin(execution.seq, execution.lcl)) partyLine.receive(message)
     }
     const hasUsedPartyLine = this.#hasUsedPartyLine
     const clock = budget && new RequestClock(execution, budget, () => partyLine.sentMessages > 0)
     const tools = this.#tools
     const context = { options, tools, spec, execution, supervisor, partyLine, clock, hasUsedPartyLine, onStarted }
+    const hasLine = options.readOnly === undefined && adapterOf(program ?? options) === null
+    const watched = hasLine ? this.#waits.watch(execution, partyLine, clock) : null
+    if (watched !== null) supervisor.checkIdle = watched.poll
     const result = await this.#runInterface(context)
+    const party = watched?.finish(result.reason)
     let failure: 'crash' | 'limit' | null = null
     if (result.reason !== null) failure = supervisor.failure === null ? 'crash' : 'limit'
     const report = clock?.report(failure)
@@ -284,7 +294,8 @@ export class ContractRunner {
       ...(report && { report, costs: clock?.costs }),
       ...(clock?.jobs && { jobs: clock.jobs }),
       ...(clock?.overrun && { overrun: clock.overrun }),
-      ...(clock?.mayBeInherited(failure) && { mayBeInherited: true }),
+      ...(party && { party }),
+      ...(clock?.mayBeInherited(failure) && !party?.isAbandoned && { mayBeInherited: true }),
       ...(supervisor.faults.length > 0 && { faults: supervisor.faults }),
       status: result.reason === null ? 'ok' : 'failed',
       durationMs: performance.now() - startMs,
@@ -315,13 +326,10 @@ export class ContractRunner {
     if (this.#isStopped || message.sender === this.#options.publicKey) return
     const current = this.#current
     const isCurrent = message.seq === current?.execution.seq && message.lcl === current.execution.lcl
-    if (isCurrent && this.#lastSeq === message.seq) {
-      current.line.receive(message)
-      return
-    }
+    this.#earlyMessages.add(message)
     const finished = this.#finished.get(keyOf(message))
-    if (finished === undefined) this.#earlyMessages.add(message, this.#lastSeq)
-    else this.#answerEnd(finished, message)
+    if (isCurrent) this.#line?.receive(message)
+    else if (finished !== undefined) this.#answerEnd(finished, message)
   }
 
   /** Kills the running contract with all its processes, and waits until they have exited. Idempotent. */

@@ -160,6 +160,25 @@ export interface ExecutionOutcome {
   /** Party line messages and bytes that our contract sent. */
   nplMessages: number
   nplBytesSent: number
+  /** Present if the result may depend on the party line. */
+  party?: PartyLineUse
+}
+
+export interface PartyLineUse {
+  /** The other nodes had probably finished without this one, so another result than theirs is expected. */
+  isLate: boolean
+  /** The node has killed the contract, which still waited after the result was agreed. */
+  isAbandoned: boolean
+  /** The long wait in which the execution failed, or the longest one of a successful execution. */
+  wait?: PartyLineWait | undefined
+}
+
+export interface PartyLineWait {
+  ms: number
+  /** The validators from which no data had come. */
+  silent: PublicKey[]
+  /** Those that had sent fewer messages than our contract. */
+  behind: PublicKey[]
 }
 
 /** The peers that a contract asks for, as unchecked `host:port`. */

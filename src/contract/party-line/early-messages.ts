@@ -1,10 +1,10 @@
 import type { Hash, PublicKey } from '../../base/model/index.js'
 import type { ReceivedNplMessage } from '../types.js'
 
-/** A faster peer is at most two executions ahead, and every second ledger may need no execution. */
-const AHEAD_MAX = 4
-/** This bound keeps a sender that is far ahead from crowding out other senders. */
-const LEDGERS_OF_SENDER = 2
+/** A node that is further behind copies the state, and goes on with the newest ledger. */
+const LEDGERS_OF_SENDER = 64
+/** A healthy peer is at most two executions ahead. No other sender can displace these. */
+const LEDGERS_RESERVED = 2
 const SENDERS_MAX = 256
 const MESSAGES_MAX = 65_536
 
@@ -12,6 +12,7 @@ interface Waiting {
   seq: number
   lcl: Hash
   bytes: number
+  hasEnd: boolean
   messages: ReceivedNplMessage[]
 }
 
@@ -24,12 +25,15 @@ export interface EarlyMessageLimits {
 }
 
 /**
- * Buffers the party line messages of faster nodes for ledgers that our contract has not started yet. The runner takes
- * them out when it starts that ledger. The buffer is bounded for each sender and in total.
+ * Buffers the party line messages that our contract may still need: those of later ledgers, and those of the current
+ * one, which may be executed again. The buffer is bounded for each sender and in total. It drops the oldest ledgers
+ * first, however far this node is behind, because only the newest let it execute with the others again.
  */
 export class EarlyPartyMessages {
   readonly #limits: EarlyMessageLimits
   readonly #senders = new Map<PublicKey, Waiting[]>()
+  /** The last ledger whose execution began. */
+  #currentSeq = -1
   #bytes = 0
   #messages = 0
 
@@ -41,26 +45,28 @@ export class EarlyPartyMessages {
     return this.#bytes
   }
 
-  /** Returns false if the message is dropped. `currentSeq` is the last ledger whose execution began, or null. */
-  add(message: ReceivedNplMessage, currentSeq: number | null): boolean {
+  /** Returns false if the message is dropped. */
+  add(message: ReceivedNplMessage): boolean {
     const { seq, lcl, sender } = message
-    if (currentSeq !== null && (seq <= currentSeq || seq > currentSeq + AHEAD_MAX)) return false
     const size = message.end === true ? 0 : message.data.length
-    if (this.#messages >= MESSAGES_MAX || this.#bytes + size > this.#limits.totalBytes) return false
+    if (seq < this.#currentSeq || !this.#makeRoom(size)) return false
     let ledgers = this.#senders.get(sender)
     if (ledgers === undefined) {
       if (this.#senders.size >= SENDERS_MAX) return false
       ledgers = []
       this.#senders.set(sender, ledgers)
     }
-    let waiting = ledgers.find((entry) => entry.seq === seq && entry.lcl === lcl)
+    let waiting = ledgers.findLast((entry) => entry.seq === seq && entry.lcl === lcl)
     if (waiting === undefined) {
       if (ledgers.length >= LEDGERS_OF_SENDER) this.#forget(ledgers.shift() as Waiting)
-      waiting = { seq, lcl, bytes: 0, messages: [] }
+      waiting = { seq, lcl, bytes: 0, hasEnd: false, messages: [] }
       ledgers.push(waiting)
+      ledgers.sort((a, b) => a.seq - b.seq)
     }
     const { senderMessages, senderBytes } = this.#limits
     if (waiting.messages.length >= senderMessages || waiting.bytes + size > senderBytes) return false
+    if (message.end === true && waiting.hasEnd) return false
+    waiting.hasEnd ||= message.end === true
     waiting.bytes += size
     waiting.messages.push(message)
     this.#bytes += size
@@ -68,23 +74,35 @@ export class EarlyPartyMessages {
     return true
   }
 
-  /** Removes and returns the messages for this ledger. Messages for older ledgers or another hash are dropped. */
-  take(seq: number, lcl: Hash): ReceivedNplMessage[] {
-    const taken: ReceivedNplMessage[] = []
+  /** Returns the messages for this ledger. Messages for older ledgers or another hash are dropped. */
+  begin(seq: number, lcl: Hash): ReceivedNplMessage[] {
+    this.#currentSeq = seq
+    const found: ReceivedNplMessage[] = []
     for (const [sender, ledgers] of this.#senders) {
-      const later: Waiting[] = []
+      const kept: Waiting[] = []
       for (const waiting of ledgers) {
-        if (waiting.seq > seq) {
-          later.push(waiting)
-          continue
-        }
-        this.#forget(waiting)
-        if (waiting.seq === seq && waiting.lcl === lcl) taken.push(...waiting.messages)
+        const isCurrent = waiting.seq === seq && waiting.lcl === lcl
+        if (isCurrent) found.push(...waiting.messages)
+        if (isCurrent || waiting.seq > seq) kept.push(waiting)
+        else this.#forget(waiting)
       }
-      if (later.length === 0) this.#senders.delete(sender)
-      else this.#senders.set(sender, later)
+      if (kept.length === 0) this.#senders.delete(sender)
+      else this.#senders.set(sender, kept)
     }
-    return taken
+    return found
+  }
+
+  /** Drops what the contract has already got, and then the oldest ledgers of the sender that has the most. */
+  #makeRoom(size: number): boolean {
+    while (this.#messages >= MESSAGES_MAX || this.#bytes + size > this.#limits.totalBytes) {
+      const all = [...this.#senders.values()]
+      const most = Math.max(LEDGERS_RESERVED + 1, ...all.map(({ length }) => length))
+      const ledgers =
+        all.find(([first]) => first?.seq === this.#currentSeq) ?? all.find(({ length }) => length === most)
+      if (ledgers === undefined) return false
+      this.#forget(ledgers.shift() as Waiting)
+    }
+    return true
   }
 
   #forget(waiting: Waiting): void {

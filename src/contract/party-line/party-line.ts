@@ -11,7 +11,7 @@ import type { Writable } from 'node:stream'
 import type { Hash, PublicKey } from '../../base/model/index.js'
 import { activeNow, setActiveTimeout } from '../../base/util/active-clock.js'
 import type { ContractLimits } from '../limits.js'
-import type { NplMessage, ReceivedNplMessage } from '../types.js'
+import type { NplMessage, PartyLineWait, ReceivedNplMessage } from '../types.js'
 import type { MessageEvents } from './message-channel.js'
 import { SenderOrder } from './sender-order.js'
 
@@ -81,6 +81,30 @@ export class PartyLine implements MessageEvents {
 
   get sentBytes(): number {
     return this.#sentBytes
+  }
+
+  /** True once data has come from another node. */
+  get hasHeard(): boolean {
+    return this.#receivedBytes > 0
+  }
+
+  /** False on the only validator. */
+  get hasOthers(): boolean {
+    return this.#senders.size > 1
+  }
+
+  /** True while a read of the contract could block. */
+  get isOpen(): boolean {
+    return this.#openStream !== null && this.#toContract?.writableEnded !== true
+  }
+
+  /** Returns the validators for which our contract may be waiting. */
+  findSilent(): Omit<PartyLineWait, 'ms'> {
+    const others = [...this.#senders].filter(([key]) => key !== this.#options.self)
+    return {
+      silent: others.filter(([, { bytes }]) => bytes === 0).map(([key]) => key),
+      behind: others.filter(([, { bytes, next }]) => bytes > 0 && next < this.#sentMessages).map(([key]) => key)
+    }
   }
 
   /** The stream carries framed messages to the contract. It is opened on first use, because most contracts get none. */

@@ -8,12 +8,15 @@ const FIRST_POLL_MS = 15
 const POLL_EVERY_MS = 50
 /** A longer gap between two polls means that the machine was paused. That is no time of the program. */
 const GAP_MS_MAX = 1000
+/** An idle program uses at most this share of a core, plus the rounding of the kernel's two counters. */
+const IDLE_SHARE = 0.05
+const IDLE_SLACK_MS = 20
 
 export interface WatchdogOptions {
   processes: Processes
   limits: ContractLimits
-  /** Returns the reason when the execution is past another limit; `pids` are its processes. */
-  check: (pids: readonly number[]) => string | null
+  /** Returns the reason when the execution is past another limit; `pids` are its processes, idle for `idleMs`. */
+  check: (pids: readonly number[], idleMs: number) => string | null
   /** Called at most once; the watchdog has stopped. */
   onLimit: (reason: string) => void
 }
@@ -32,6 +35,8 @@ export class Watchdog {
   #isStopped = false
   /** The CPU time of the live processes at the last poll, and when that was measured. */
   #cpu = { seconds: 0, measuredMs: performance.now() }
+  /** The same, when the processes were last seen busy. */
+  #busy = this.#cpu
 
   constructor(options: WatchdogOptions) {
     this.#options = options
@@ -61,6 +66,7 @@ export class Watchdog {
   #tick(): void {
     const nowMs = performance.now()
     this.#deadlineMs += Math.max(0, nowMs - this.#polledMs - GAP_MS_MAX)
+    if (nowMs - this.#polledMs > GAP_MS_MAX) this.#busy = { ...this.#busy, measuredMs: nowMs }
     this.#polledMs = nowMs
     let reason: string | null = null
     try {
@@ -89,7 +95,14 @@ export class Watchdog {
     if (residentBytes > limits.memoryBytes) void this.#weigh(pids)
     if (cpuSeconds > limits.cpuSeconds) return `CPU time limit of ${limits.cpuSeconds} s`
     if (tmpBytes > limits.tmpBytes) return `limit of ${limits.tmpBytes} bytes in /tmp`
-    return check(pids)
+    return check(pids, this.#measureIdle(cpuSeconds, totals.measuredMs))
+  }
+
+  #measureIdle(seconds: number, measuredMs = performance.now()): number {
+    const passedMs = Math.max(0, measuredMs - this.#busy.measuredMs)
+    if (1000 * Math.abs(seconds - this.#busy.seconds) <= IDLE_SLACK_MS + IDLE_SHARE * passedMs) return passedMs
+    this.#busy = { seconds, measuredMs }
+    return 0
   }
 
   get #memoryReason(): string {

@@ -177,6 +177,12 @@ export class RequestClock {
     return reason
   }
 
+  /** Whether the running request waits for the party line or an adapted server. Undefined outside requests. */
+  get isWaiting(): boolean | undefined {
+    const kind = this.#last?.kind
+    return kind === KINDS.wait || kind === KINDS.request ? kind === KINDS.wait : undefined
+  }
+
   /** Reads the last mark, once the program has exited or is suspended. */
   finish(): void {
     this.#read()

@@ -52,6 +52,8 @@ export interface SupervisorOptions {
 export class Supervisor {
   /** What the library of the last program has reported. */
   faults: ProgramFault[] = []
+  /** Hears at each poll how long the program has been idle, and may return a reason to kill it. */
+  checkIdle: (idleMs: number) => string | null = () => null
   readonly #options: SupervisorOptions
   /** Null unless the contract's processes may be alive. */
   #contract: RunningContract | null = null
@@ -154,7 +156,7 @@ export class Supervisor {
     const watchdog = new Watchdog({
       processes: contract,
       limits,
-      check: (pids) => this.#check(channels, limits, pids),
+      check: (pids, idleMs) => this.#check(channels, limits, pids) ?? this.checkIdle(idleMs),
       onLimit: (reason) => this.kill(reason)
     })
     try {

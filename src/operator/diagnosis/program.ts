@@ -13,8 +13,12 @@ import { describeExecution } from '../admin-api/execution-words.js'
 import type { DoctorCheck, Duty, NodeStatus } from '../admin-api/index.js'
 import { describeUnmetNeeds } from '../deploys.js'
 import type { NodeView } from '../node-view.js'
+import { CATALOGUE } from './catalogue.js'
 import { check, raise } from './check.js'
 import { adviseOnSandbox, examineCalls } from './failing-calls.js'
+
+/** Timing explains a single difference on the party line, but hardly this many in a row. */
+const PARTY_LINE_DIFFERENCES = 3
 
 export const toFaultChecks = (reports: FaultReport[]): DoctorCheck[] =>
   reports.map(({ found, remedy, isDestructive }) =>
@@ -44,8 +48,17 @@ function examineReads(node: NodeView): DoctorCheck[] {
 /** The last execution does not show a difference for long: the node copies the agreed state, and an idle ledger agrees. */
 function examineResults({ lastDifference }: NodeStatus, dir: string): DoctorCheck[] {
   if (!lastDifference) return []
-  const { seq, isVoid } = lastDifference
+  const { seq, isVoid, partyLineStreak } = lastDifference
   const found = `${isVoid ? "the validators' results" : "this node's result"} last differed in ledger ${seq}`
+  if (partyLineStreak !== undefined)
+    return [
+      raise(
+        'results-differ',
+        `${found}, which used the party line (${partyLineStreak} in a row)`,
+        "a late node or message may explain this; if it recurs, compare the nodes' software, and run `hp-p2p check` on the project",
+        { state: partyLineStreak < PARTY_LINE_DIFFERENCES ? 'note' : 'warning' }
+      )
+    ]
   const advice = `change no other validator's software until \`hp-p2p replay ${shellWord(dir)} --seq ${seq}\` has explained it`
   return [raise('results-differ', found, advice)]
 }
@@ -71,12 +84,18 @@ function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
   if (missing !== null)
     return raise('interpreter-missing', `the contract cannot start: ${missing}`, null, { breaks: [...breaks, 'reads'] })
   const failures = executor.failures.streak
+  const { note, usedSeq } = executor.partyLine
+  const adviseOnSilence = (seq: number) =>
+    note?.kind === 'silent' && note.seq === seq
+      ? `${CATALOGUE['party-line-silent'].remedy}; else read \`hp-p2p logs\``
+      : null
   if (failures !== null) {
     const found = describeFailures(failures, contractPaths(config.dir).log)
     return raise(
       'contract-fails',
       found,
       describeUnmetNeeds(node) ??
+        adviseOnSilence(failures.lastSeq) ??
         'read `hp-p2p logs`; if the program is at fault, `hp-p2p doctor` says how to replace it',
       { breaks: node.reads.failure === null ? breaks : [...breaks, 'reads'] }
     )
@@ -85,14 +104,20 @@ function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
   const { seq, agreement = 'agreed' } = lastExecution
   const found = `last run for ledger ${seq}: ${describeExecution(lastExecution)}`
   if (lastExecution.status === 'ok' && agreement === 'agreed') return check('contract', 'ok', found)
+  // A replay lacks the party line's messages. Other checks judge whether a differing result is expected there.
+  if (seq === usedSeq && (lastExecution.status === 'ok' || agreement === 'outvoted'))
+    return check('contract', 'note', found)
+  if (seq === usedSeq) return raise('execution-failed', found, adviseOnSilence(seq) ?? 'read `hp-p2p logs`')
   return raise('execution-failed', found, `\`hp-p2p replay ${shellWord(config.dir)} --seq ${seq}\` runs it again`)
 }
 
 export function examineProgram(node: NodeView, status: NodeStatus): DoctorCheck[] {
   const unmet = describeUnmetNeeds(node)
+  const { note } = node.executor.partyLine
   return [
     examineContract(node, status),
     ...examineResults(status, node.config.dir),
+    ...(note === null ? [] : [raise(`party-line-${note.kind}`, note.text)]),
     ...(unmet === null ? [] : [raise('grant-missing', unmet)]),
     ...examineCalls(node, 'requests'),
     ...examineReads(node),

@@ -148,35 +148,40 @@ export const contractTargets = [
     }),
     0.3
   ),
-  target('waiting-room', 'party line messages wait for their ledger within bounds and are handed out once', () => ({
-    shape: 'bytes',
-    errors: [],
-    seeds: [Uint8Array.of(0, 1, 8, 4, 0, 2, 8, 9, 1, 0, 8, 0), Uint8Array.of(0, 1, 9, 90, 0, 1, 10, 90, 0, 1, 8, 90)],
-    run: (input) => {
-      const room = new EarlyPartyMessages({ senderMessages: 100, senderBytes: 200, totalBytes: 500 })
-      let added = 0
-      let taken = 0
-      let current: number | null = null
-      for (const steps = new Steps(input); !steps.isOver; ) {
-        const kind = steps.next() % 3
-        const sender = UNL[steps.next() % 4] as string
-        const seq = wide(steps.next())
-        const size = steps.next()
-        const message: ReceivedNplMessage = { sender, seq, lcl: LCL, ordinal: 0, data: new Uint8Array(size) }
-        if (kind < 2) added += room.add(message, current) ? 1 : 0
-        else {
-          const waiting = room.take(seq, LCL)
-          claim(
-            waiting.every((each) => each.seq === seq),
-            'a message of another ledger was handed out'
-          )
-          taken += waiting.length
-          if (Number.isSafeInteger(seq)) current = Math.max(current ?? 0, seq)
+  target(
+    'waiting-room',
+    'party line messages wait for their ledger within bounds and are handed out once a run',
+    () => ({
+      shape: 'bytes',
+      errors: [],
+      seeds: [Uint8Array.of(0, 1, 8, 4, 0, 2, 8, 9, 1, 0, 8, 0), Uint8Array.of(0, 1, 9, 90, 0, 1, 10, 90, 0, 1, 8, 90)],
+      run: (input) => {
+        const room = new EarlyPartyMessages({ senderMessages: 100, senderBytes: 200, totalBytes: 500 })
+        const added = new Set<ReceivedNplMessage>()
+        let taken = 0
+        for (const steps = new Steps(input); !steps.isOver; ) {
+          const kind = steps.next() % 3
+          const sender = UNL[steps.next() % 4] as string
+          const seq = wide(steps.next())
+          const size = steps.next()
+          const message: ReceivedNplMessage = { sender, seq, lcl: LCL, ordinal: 0, data: new Uint8Array(size) }
+          if (kind < 2 && room.add(message)) added.add(message)
+          if (kind === 2) {
+            const waiting = room.begin(seq, LCL)
+            taken += waiting.length
+            claim(
+              waiting.every((each) => each.seq === seq),
+              'a message of another ledger was handed out'
+            )
+            claim(
+              new Set(waiting.filter((each) => added.has(each))).size === waiting.length,
+              'more was handed out than came in'
+            )
+          }
+          claim(room.bytes >= 0 && room.bytes <= 500, `${room.bytes} bytes wait`)
         }
-        claim(room.bytes >= 0 && room.bytes <= 500, `${room.bytes} bytes wait`)
-        claim(taken <= added, 'more was handed out than came in')
+        return `${Math.min(added.size, 3)} ${Math.min(taken, 3)}`
       }
-      return `${Math.min(added, 3)} ${Math.min(taken, 3)}`
-    }
-  }))
+    })
+  )
 ]

@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import type { ContractRunner, NplMessage } from '../../../src/contract/index.js'
+import { describeFailure } from '../../../src/engine/replication/execution/failures.js'
 import { NEEDS_LINUX, TRUE } from '../../helpers/needs.js'
 import { fixture, keyOf, makeExecution, makeRunner, textOf, until } from '../../unit/contract/helpers.js'
 
@@ -43,6 +44,40 @@ const seenBy = (text: string) =>
     word ?? size
   ])
 const execution = (seq = 1) => makeExecution([['x']], seq, NODES)
+
+describe('a contract that waits on the party line', { timeout: 60_000 }, () => {
+  const start = (script: string, execTimeoutMs = 30_000) =>
+    makeRunner('/bin/bash', { args: ['-c', script], publicKey: NODES[0] as string, limits: { execTimeoutMs } })
+  const hear = (runner: ContractRunner, seq: number, node: number, ordinal = 0) =>
+    runner.deliverNpl({ seq, lcl: execution(seq).lcl, sender: NODES[node] as string, ordinal, data: Buffer.from('x') })
+
+  it('gets the messages that came while the node was far behind, also in a second run', async () => {
+    const runner = start('exec 4>&-; cat <&3 >&6')
+    await runner.execute(execution(1))
+    for (let seq = 2; seq <= 200; seq++) hear(runner, seq, 1)
+    for (const seq of [190, 200, 200])
+      expect(textOf(await runner.execute(execution(seq)))).toBe(`Length: 1\nPubkey: ${NODES[1]}\n\nx`)
+  })
+
+  it.each(['printf x >&4; cat <&3', 'cat <&3'])('is abandoned once its result is agreed: %s', async (script) => {
+    const runner = start(script)
+    hear(runner, 2, 1)
+    runner.tipSeq = () => 2
+    expect((await runner.execute(execution(1))).party).toEqual({ isLate: true, isAbandoned: true })
+  })
+
+  it('names the silent validators at its timeout, but not in the reason that users get', async () => {
+    const runner = start('printf x >&4; printf y >&4; cat <&3', 4000)
+    for (const ordinal of [0, 1]) hear(runner, 1, 1, ordinal)
+    hear(runner, 1, 2)
+    const outcome = await runner.execute(execution())
+    expect(outcome.reason).toBe('wall time limit of 4000 ms')
+    expect(outcome.party?.wait).toMatchObject({ silent: [NODES[3]], behind: [NODES[2]] })
+    expect(describeFailure(outcome)).toMatch(
+      /4000 ms; it waited \S+ s on the party line, where nothing came from validator/
+    )
+  })
+})
 
 describe('the party line', { timeout: 60_000 }, () => {
   it('brings every message to every contract, the sender included, whole and in order', async () => {

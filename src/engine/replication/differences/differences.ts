@@ -3,6 +3,9 @@
  * validators for their results, compares them with its own, and logs which file or output differs. It also keeps its
  * own recent results, so that peers can make the same comparison.
  *
+ * Timing alone can change a result that depends on the party line. Such a report lasts only until the next of these
+ * results is agreed, and a node that knows that it was late makes none.
+ *
  * The comparison only feeds the log and the status report, and never affects consensus or the state. See "Comparing
  * results" in protocols/sync.md.
  */
@@ -44,6 +47,8 @@ const TIMEOUTS = { firstByteMs: 5000, totalMs: 10_000 }
 const SETTLE_WAIT_MS = 2000
 const SETTLE_POLL_MS = 50
 const OWN_SIDE = 'this node'
+const PARTY_LINE_HINT =
+  'the execution used the party line, so a late node or message may explain this; if it recurs, run `hp-p2p check` on the project'
 
 export interface DifferencesOptions {
   config: NodeConfig
@@ -54,6 +59,11 @@ export interface DifferencesOptions {
   peers: PeerChoice
   log: Logger
   signal: AbortSignal
+}
+
+interface Streak {
+  count: number
+  last: DifferenceStatus | null
 }
 
 /** Both sides of the comparison: `settling` records and reports this node's results, and `serve` answers peers. */
@@ -68,13 +78,24 @@ export class Differences {
   #judged: { seq: number; agreement: Agreement } | null = null
   #isReporting = false
   #last: DifferenceStatus | null = null
+  /** The executions with the party line that have differed since one was agreed, and the last report on them. */
+  #onPartyLine: Streak = { count: 0, last: null }
+  #excusedSeq: number | null = null
 
   constructor(options: DifferencesOptions) {
     this.#options = options
   }
 
   get last(): DifferenceStatus | null {
-    return this.#last
+    if (this.#last !== null) return this.#last
+    const { last, count } = this.#onPartyLine
+    return last && { ...last, partyLineStreak: count }
+  }
+
+  /** Withdraws the report on a ledger for whose party line this node has turned out to be late. */
+  excuse(seq: number): void {
+    this.#excusedSeq = seq
+    if (this.#last?.seq === seq) this.#last = null
   }
 
   /** Returns undefined unless `seq` is the last ledger that this node has executed and seen settled. */
@@ -101,7 +122,7 @@ export class Differences {
     const { state, log } = this.#options
     const { seq } = run.ledger.header
     this.#judged = { seq, agreement: agreementOf(run, agreed) }
-    if (run.lacksOutputs) return
+    if (run.lacksOutputs || run.party?.isAbandoned) return
     const isAgreed = isSame(run.result, agreed)
     const before = state.committedTree
     const result = this.#createResult({
@@ -118,9 +139,13 @@ export class Differences {
       log.debug({ err: error }, `the result of ledger ${seq} could not be compared`)
     if (!isAgreed) await result.save(state.stateDir).catch(logFailure)
     this.#keep(seq, result, !isAgreed)
-    if (isAgreed || this.#isReporting || !this.#reports.take()) return
+    if (isAgreed && run.party !== undefined) this.#onPartyLine = { count: 0, last: null }
+    if (isAgreed || run.party?.isLate) return
+    const streak = run.party === undefined ? null : this.#onPartyLine
+    if (streak !== null) streak.count++
+    if (this.#isReporting || !this.#reports.take()) return
     this.#isReporting = true
-    void this.#report(seq, result, agreed, isConfirmed(run.result, agreed))
+    void this.#report(seq, result, agreed, isConfirmed(run.result, agreed), streak)
       .catch(logFailure)
       .finally(() => {
         this.#isReporting = false
@@ -158,18 +183,32 @@ export class Differences {
     return result
   }
 
-  /** @param isDropped the validators agreed on the state of `own`, but on no outputs */
-  async #report(seq: number, own: LocalResult, agreed: AgreedResult, isDropped: boolean): Promise<void> {
+  /**
+   * @param isDropped the validators agreed on the state of `own`, but on no outputs
+   * @param streak gets the report if the execution used the party line
+   */
+  async #report(
+    seq: number,
+    own: LocalResult,
+    agreed: AgreedResult,
+    isDropped: boolean,
+    streak: Streak | null
+  ): Promise<void> {
     const { config, log, signal } = this.#options
     const isVoid = agreed.status === 'void'
     const found =
       (await this.#compareWithPeers(seq, own)) ??
       (isVoid || isDropped ? await describeOwn(own) : await this.#describeOutvoted(seq, own, agreed))
-    if (signal.aborted) return
+    if (signal.aborted || seq === this.#excusedSeq) return
     let headline = `${OWN_SIDE} was outvoted on ledger ${seq}`
     if (isVoid) headline = `the results of ledger ${seq} differ, so it is void: its changes and outputs are discarded`
     if (isDropped) headline = `the outputs of ledger ${seq} differ, so they are dropped; its state is kept`
     const lines = [headline, ...found, `usual causes: ${USUAL_CAUSES}, another program`]
+    if (streak !== null) {
+      streak.last = { seq, isVoid, lines: [...lines, PARTY_LINE_HINT] }
+      for (const line of streak.last.lines) log.warn({ seq }, line)
+      return
+    }
     const hint = `to find the cause: hp-p2p replay ${shellWord(config.dir)} --seq ${seq}`
     this.#last = { seq, isVoid, lines: [...lines, hint] }
     for (const line of lines) log.warn({ seq }, line)

@@ -55,7 +55,7 @@ export interface ExecutorOptions extends Pick<CoordinatedRestartOptions, 'networ
   answers: Answers
   fastForward: FastForward
   /** Sees each run before it is committed or rolled back. */
-  differences?: { settling(run: Run, agreed: LedgerHeader['result']): Promise<void> }
+  differences?: { settling(run: Run, agreed: LedgerHeader['result']): Promise<void>; excuse(seq: number): void }
   /** Notified of each ledger while the state that it builds on is the committed one. */
   checkpoints?: { executing(header: LedgerHeader): void }
   /** Hears from each new run when the next scheduled job is due. */

@@ -7,7 +7,7 @@
  * - If the agreed result is this node's, the state is committed and the users are answered.
  * - If the execution failed, was void (no result had enough support) or will be retried, the state is rolled back.
  * - If another result was agreed, the ledger is executed once more. If it still differs, the state is copied from
- *   peers.
+ *   peers. After a run that used the party line, the copy comes first, because the other nodes no longer answer there.
  *
  * Each step thus settles run N - 1 and then executes ledger N. At most one run is unsettled, and a ledger only runs on
  * the state that its header names. Users may be answered before the settlement, but only when consensus reports the
@@ -28,6 +28,7 @@ import { lostIn, spentIn } from './costs.js'
 import type { ExecutionObserver, ExecutorOptions, LastExecution } from './executor-options.js'
 import { describeRetry, Failures } from './failures.js'
 import { LedgerRuns } from './ledger-runs.js'
+import { PartyLineNotes } from './party-line-notes.js'
 import { commitIfAgreed, findFirstToExecute, findUncommittedRun } from './resume.js'
 import { describeResult, isConfirmed, isSame, mayCommit, type Run } from './run.js'
 import { isStateError } from './state-repair.js'
@@ -39,6 +40,7 @@ const REPAIR_RETRY_MS = 2000
 export class Executor implements LedgerListener {
   readonly failures = new Failures()
   readonly agreedState: AgreedState
+  readonly partyLine: PartyLineNotes
   observer: ExecutionObserver | null = null
   /** True if the network has agreed with the last settled run of the contract here. */
   isInAgreement = false
@@ -61,6 +63,7 @@ export class Executor implements LedgerListener {
   constructor(options: ExecutorOptions) {
     this.#options = options
     this.agreedState = new AgreedState(options.state)
+    this.partyLine = new PartyLineNotes(options.log)
     this.#signal = options.lifecycle.signal
     this.#coordinatedRestart = new CoordinatedRestart({ ...options, signal: this.#signal })
     this.#runs = new LedgerRuns(options, this.#coordinatedRestart, this)
@@ -178,7 +181,9 @@ export class Executor implements LedgerListener {
     const ledger = backlog.take(seq) ?? (await this.#read(seq))
     if (ledger === null) return await this.#awaitAgreedState(unanswered)
     backlog.began()
-    if (!(await this.#settle(ledger))) return await this.#awaitAgreedState(unanswered)
+    const settled = await this.#settle(ledger)
+    if (settled === 'copied') return
+    if (!settled) return await this.#awaitAgreedState(unanswered)
     this.agreedState.committed(ledger)
     this.#options.checkpoints?.executing(ledger.header)
     await this.#options.stateRepair.noteSettled(backlog)
@@ -188,6 +193,7 @@ export class Executor implements LedgerListener {
     if (run === null) await pause(REPAIR_RETRY_MS, this.#signal)
     else {
       this.#options.jobClock?.executed(run)
+      this.partyLine.executed(run)
       this.#report(run)
     }
   }
@@ -238,8 +244,12 @@ export class Executor implements LedgerListener {
     if (ledger.header.seq === ledgers.tip().seq) pending.usersAnswered()
   }
 
-  /** Applies what `next` agrees on to the run before it. @returns false when the agreed state must be copied */
-  async #settle(next: Ledger): Promise<boolean> {
+  /**
+   * Applies what `next` agrees on to the run before it.
+   *
+   * @returns false when the agreed state must be copied, and 'copied' when a copy has already advanced the backlog
+   */
+  async #settle(next: Ledger): Promise<boolean | 'copied'> {
     const { state, stateRepair, answers, log } = this.#options
     const agreed = next.header.result
     const run = this.#unsettled
@@ -247,7 +257,7 @@ export class Executor implements LedgerListener {
     if (stateRepair.isDamaged) return false
     if (run === null) return state.committedRoot === agreed.stateRoot
     await this.#options.differences?.settling(run, agreed)
-    const { ledger, result, reason } = run
+    const { ledger, result, reason, party } = run
     const { seq } = ledger.header
     this.#options.pending.costs.record(lostIn(run, next.header))
     if (!run.isSkipped) this.isInAgreement = isConfirmed(result, agreed)
@@ -260,7 +270,7 @@ export class Executor implements LedgerListener {
       await answers.give({ status: 'repeated', ledger })
       return stateRepair.rollBack()
     }
-    if (!run.isSkipped && !isSame(result, agreed)) await stateRepair.reread()
+    if (!run.isSkipped && !party?.isLate && !isSame(result, agreed)) await stateRepair.reread()
     if (stateRepair.isDamaged) return false
     if (agreed.status === 'void') {
       if (reason === null) this.failures.failed(seq, 'void: the nodes did not agree on a result')
@@ -276,7 +286,8 @@ export class Executor implements LedgerListener {
         { event: LOG_EVENT.outputsDropped },
         `the outputs of ledger ${seq} are dropped: the nodes agreed on its state, and not on its outputs`
       )
-    if (!isConfirmed(result, agreed)) {
+    if (party?.isLate && !isConfirmed(result, agreed)) this.#excuse(seq)
+    else if (!isConfirmed(result, agreed)) {
       const ours = describeResult(result)
       const theirs = describeResult(agreed)
       log.warn({ event: LOG_EVENT.outvoted }, `our result of ledger ${seq} (${ours}) is not the agreed one (${theirs})`)
@@ -287,12 +298,26 @@ export class Executor implements LedgerListener {
     if (agreed.status === 'failed')
       await answers.give({ status: 'failed', ledger, reason: reason ?? 'failed on most nodes' })
     if (agreed.status === 'failed' || !isRolledBack) return isRolledBack
+    if (party !== undefined) {
+      if (await this.#fastForwardTo(seq)) return 'copied'
+      if (state.committedRoot !== ledger.header.result.stateRoot) return false
+    }
     // A limit, a crash or an outside write to the state may have hit this node alone, so one retry is worthwhile.
     const retry = await orNull(this.#runs.execute(ledger, true))
+    if (retry?.party !== undefined) this.partyLine.usedSeq = seq
+    // A record does not say whether its run used the party line.
+    if ((run.isResumed || party?.isLate) && retry?.party !== undefined) this.#excuse(seq)
     if (retry !== null && (await this.#commit(retry, agreed))) return true
     await stateRepair.rollBack()
     await this.#coordinatedRestart.ask(seq)
     return false
+  }
+
+  /** A node that is late for the party line is expected to fail, or to get another result. */
+  #excuse(seq: number): void {
+    this.partyLine.missed(seq)
+    this.failures.excuse(seq)
+    this.#options.differences?.excuse(seq)
   }
 
   /** Commits a run and answers its users. @returns false when it is not agreed, or its files have changed since */

@@ -7,6 +7,7 @@ import { hasWork } from '../../../base/codec/index.js'
 import type { Ledger } from '../../../base/model/index.js'
 import { standsForJobs } from '../../../base/model/jobs.js'
 import type { ExecutionOutcome } from '../../../contract/index.js'
+import { describeWait } from './party-line-notes.js'
 
 /** The failed and void executions since the contract last worked. */
 export interface FailureStreak {
@@ -27,13 +28,21 @@ const MANY = 3
 export class Failures {
   #hasWorked = false
   #streak: FailureStreak | null = null
+  /** The streak without its last ledger. */
+  #before: FailureStreak | null = null
   #mayBeInputs = false
 
   /** A ledger that is reported twice counts once, with the later reason. */
   failed(seq: number, reason: string, isOnInput = false): void {
     this.#mayBeInputs &&= isOnInput
     const { count, firstSeq, lastSeq } = this.#streak ?? { count: 0, firstSeq: seq, lastSeq: null }
+    if (seq !== lastSeq) this.#before = this.#streak
     this.#streak = { count: seq === lastSeq ? count : count + 1, firstSeq, lastSeq: seq, reason }
+  }
+
+  /** Takes back the failure of this ledger, which says nothing about the contract. */
+  excuse(seq: number): void {
+    if (this.#streak?.lastSeq === seq) this.#streak = this.#before
   }
 
   worked(): void {
@@ -57,11 +66,12 @@ export class Failures {
 export const failedOnInput = ({ header }: Ledger, { report }: ExecutionOutcome): boolean =>
   hasWork(header) && !(report?.suspect && standsForJobs(report.suspect))
 
-/** Describes a failure for the operator: its reason, and the request that was running. */
-export function describeFailure({ reason, report }: ExecutionOutcome): string {
+/** Describes a failure for the operator: its reason, the request that was running, and what it waited for. */
+export function describeFailure({ reason, report, party }: ExecutionOutcome): string {
+  const wait = party?.wait ? `; it ${party.isLate ? 'was late for the party line' : describeWait(party.wait)}` : ''
   const { suspect } = report ?? {}
-  if (suspect !== undefined && standsForJobs(suspect)) return `${reason ?? 'failed'}, in a scheduled job`
-  return `${reason ?? 'failed'}${suspect ? `, in message ${suspect.index + 1} of the user ${suspect.user}` : ''}`
+  if (suspect !== undefined && standsForJobs(suspect)) return `${reason ?? 'failed'}, in a scheduled job${wait}`
+  return `${reason ?? 'failed'}${suspect ? `, in message ${suspect.index + 1} of the user ${suspect.user}` : ''}${wait}`
 }
 
 /** Says why the inputs of ledger `seq` run again. @param next the ledger that has decided so */

@@ -95,7 +95,9 @@ export class LedgerRuns {
       run = await this.#runContract(ledger, agreed, installed, isAgreed)
     // The state must be durable before its record, because a restart trusts the record.
     if (run.result.status === 'ok') run = await this.#preserve(run)
-    await ledgers.executions.finish(ledger, run.result, run.outputs)
+    // An abandoned run is no result, and a restart must not take it for one.
+    if (run.party?.isAbandoned) await ledgers.executions.withdraw(ledger)
+    else await ledgers.executions.finish(ledger, run.result, run.outputs)
     this.unfinished = null
     await this.#coordinatedRestart.askOnArrival(ledger.header)
     return run
@@ -114,7 +116,7 @@ export class LedgerRuns {
   }
 
   async #runContract(ledger: Ledger, agreed: ConsensusConfig, installed: Installed, isAgreed: boolean): Promise<Run> {
-    const { config, runner, lifecycle, log } = this.#options
+    const { config, runner, stateRepair, lifecycle, log } = this.#options
     const { seq } = ledger.header
     const startMs = performance.now()
     const renewal = runner.needsCoordinatedRestart && (await this.#coordinatedRestart.isDue(ledger)) && { renews: true }
@@ -131,6 +133,11 @@ export class LedgerRuns {
     if (outcome instanceof ContractError) {
       log.error(`the contract could not be run for ledger ${seq}: ${outcome.message}`)
       return await this.#undo(ledger, 'the contract could not be started', performance.now() - startMs, outcome.message)
+    }
+    if (outcome.party?.isAbandoned) {
+      await stateRepair.rollBack()
+      // Users get this reason only if the network has agreed on a failure.
+      return { ...failedRun(ledger, 'failed on most nodes'), party: outcome.party }
     }
     const run = withReport(await this.#conclude(ledger, agreed, outcome, isAgreed), outcome)
     if (!runner.needsCoordinatedRestart || !hasWork(ledger.header) || (this.runsServer && !renewal)) return run

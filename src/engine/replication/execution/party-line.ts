@@ -38,6 +38,7 @@ export function connectPartyLine({ networkId, signer, ledgers, chain, runner, ne
     deliver: (message) => runner.deliverNpl(message)
   })
   runner.onNpl = (message, to) => bridge.send(message, to)
+  runner.tipSeq = () => ledgers.tip().seq
   runner.setNplPeers(() => peers.validators())
   network.onGossip('npl', (bytes, from) => bridge.receive(bytes, from))
   return bridge

@@ -38,6 +38,7 @@ export interface Run {
   sqliteVersion?: string | undefined
   costs?: ExecutionOutcome['costs']
   jobs?: ExecutionOutcome['jobs']
+  party?: ExecutionOutcome['party']
 }
 
 export function skippedRun(ledger: Ledger): Run {
@@ -58,8 +59,13 @@ function unchanged({ header }: Ledger, status: ExecutionResult['status']): Execu
  * it to isolate a bad request (protocols/retries.md).
  */
 export function withReport(run: Run, outcome: ExecutionOutcome): Run {
-  const { report, costs, jobs } = outcome
-  return { ...run, ...(report && { result: { ...run.result, report }, costs }), ...(jobs && { jobs }) }
+  const { report, costs, jobs, party } = outcome
+  return {
+    ...run,
+    ...(report && { result: { ...run.result, report }, costs }),
+    ...(jobs && { jobs }),
+    ...(party && { party })
+  }
 }
 
 /** The run of a successful execution that has left the state with this root. */

@@ -2,6 +2,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { outputsRootOf } from '../../../../src/base/codec/index.js'
 import { createKeyPair } from '../../../../src/base/crypto/index.js'
 import type { AgreedResult } from '../../../../src/base/model/index.js'
+import type { PartyLineUse } from '../../../../src/contract/index.js'
 import { Differences, type DifferencesOptions } from '../../../../src/engine/replication/differences/differences.js'
 import { remoteResult } from '../../../../src/engine/replication/differences/wire.js'
 import type { RequestHandler } from '../../../../src/network/index.js'
@@ -34,13 +35,19 @@ async function openNode(options: { peer?: Ask; before?: Files; sharesResults?: b
     keys,
     network,
     differences,
+    agreedOn: (output: string): AgreedResult => ({
+      ...VOID,
+      status: 'ok',
+      stateRoot: state.committedRoot,
+      outputsRoot: outputsRootOf(outputsOf(output))
+    }),
     askAs: (from: string) => (request: Uint8Array) => handler(request, from, signal) as Promise<Uint8Array>,
     report: async () => (await waitUntil('a report', () => differences.last)).lines.slice(1, -2).join('\n'),
-    async run(output: string, files: Files = {}, agreed = VOID, reason: string | null = null) {
+    async run(output: string, files: Files = {}, agreed = VOID, reason: string | null = null, party?: PartyLineUse) {
       const outputs = outputsOf(output)
       const roots = { stateRoot: await write(files), outputsRoot: outputsRootOf(outputs) }
       const result = { ...VOID, ...roots, status: 'ok' as const }
-      await differences.settling({ ledger: makeLedger(ZERO), result, outputs, reason, isSkipped: false }, agreed)
+      await differences.settling({ ledger: makeLedger(ZERO), result, outputs, reason, isSkipped: false, party }, agreed)
       await state.rollback()
     }
   }
@@ -53,6 +60,33 @@ async function compare(own: Files, other: Files, before: Files = {}): Promise<st
   await node.run('same', own)
   return await node.report()
 }
+
+describe('a result that depends on the party line', () => {
+  const ON_TIME = { isLate: false, isAbandoned: false }
+
+  it('is reported unless the node was late, without a replay, and only until another is agreed', async () => {
+    const { run, report, agreedOn, differences, network } = await openNode()
+    await run('mine', {}, agreedOn('agreed'), null, { ...ON_TIME, isLate: true })
+    expect(network.request).not.toHaveBeenCalled()
+    for (const partyLineStreak of [1, 2, 3]) {
+      await run('mine', {}, agreedOn('agreed'), null, ON_TIME)
+      await run('idle', {}, agreedOn('idle'))
+      await report()
+      expect(differences.last).toMatchObject({ partyLineStreak })
+    }
+    expect(differences.last?.lines.join()).not.toContain('replay')
+    await run('agreed', {}, agreedOn('agreed'), null, ON_TIME)
+    expect(differences.last).toBeNull()
+  })
+
+  it('neither hides nor ends the report on another result', async () => {
+    const { run, report, agreedOn, differences } = await openNode()
+    await run('mine')
+    await report()
+    for (const output of ['mine', 'agreed']) await run(output, {}, agreedOn('agreed'), null, ON_TIME)
+    expect(differences.last?.lines.at(-1)).toContain('replay')
+  })
+})
 
 describe('a report of what differs', () => {
   it('finds the byte deep in a large file that only one node changed, after both rolled back', async () => {

@@ -242,6 +242,39 @@ describe('a few ledgers that were missed', () => {
   })
 })
 
+describe('an execution that was late for the party line', () => {
+  /** The first run of ledger 1 fails, and the network has gone on to ledger 5. */
+  async function fallBehind(isAbandoned: boolean, fakes: Partial<Fakes> = {}) {
+    const rig = new Rig(fakes)
+    onTestFinished(() => rig.lifecycle.stop())
+    const party = { isLate: true, isAbandoned }
+    const outcome = { status: 'failed', reason: 'exit code 1', durationMs: 0, party } as ExecutionOutcome
+    const execute = vi.spyOn(rig.options.runner, 'execute').mockResolvedValueOnce(outcome)
+    const differed = vi.fn()
+    rig.executor.observer = { executed: () => {}, differed }
+    await vi.waitFor(() => expect(execute).toHaveBeenCalled(), { timeout: 20_000 })
+    rig.closeTo(5)
+    await rig.waitUntilIdle()
+    expect(rig.settled).toMatchObject([1, 2, 3, 4].map((seq) => ({ status: 'ok', outputs: answerOf(seq) })))
+    expect(differed).not.toHaveBeenCalled()
+    expect(rig.executor.failures.streak).toBeNull()
+    expect(rig.executor.partyLine.note).toMatchObject({ kind: 'late', seq: 1 })
+    return { rig, execute }
+  }
+
+  it.each([true, false])('is followed by a copy, and raises no alarm (abandoned: %s)', async (isAbandoned) => {
+    const { rig } = await fallBehind(isAbandoned)
+    expect([rig.copied, rig.executed]).toEqual([[rootAfter(4)], [5]])
+    expect(rig.withdraw).toHaveBeenCalledTimes(Number(isAbandoned))
+  })
+
+  it('runs again, to its end, if no peer has the state', async () => {
+    const { rig, execute } = await fallBehind(true, { copyState: async () => false })
+    expect(rig.executed).toEqual([1, 2, 3, 4, 5])
+    expect(execute.mock.calls[1]).toMatchObject([{ seq: 1, isUntimed: true }])
+  })
+})
+
 describe('the first failure after a restart', () => {
   /** Ledger 1 was executed before the restart. Each later one runs now, and the last of them fails. */
   async function failAt(seq: number) {

@@ -1,0 +1,80 @@
+import { PassThrough } from 'node:stream'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { DEFAULT_LIMITS as limits } from '../../../src/contract/limits.js'
+import { PartyLine } from '../../../src/contract/party-line/party-line.js'
+import { PartyLineWaits } from '../../../src/contract/party-line/waits.js'
+import type { Processes } from '../../../src/contract/process/process-group.js'
+import { Watchdog } from '../../../src/contract/process/watchdog.js'
+import { keyOf } from './helpers.js'
+
+beforeEach(() => void vi.useFakeTimers())
+afterEach(() => void vi.useRealTimers())
+
+const [SELF, HEARD, SILENT] = [keyOf(1), keyOf(2), keyOf(3)]
+const LATE = {
+  runMs: 1000,
+  agreedAfterMs: 0,
+  cpuShare: 0.01,
+  sends: true,
+  hears: true,
+  closes: false,
+  isUntimed: false,
+  members: [SELF, HEARD, SILENT],
+  isWaiting: undefined as boolean | undefined
+}
+const ON_TIME = { agreedAfterMs: Number.POSITIVE_INFINITY }
+
+/** Returns a function that plays one execution under the real watchdog. */
+function openNode() {
+  let agreedAtMs = 0
+  const waits = new PartyLineWaits({ tipSeq: () => (performance.now() >= agreedAtMs ? 2 : 1), hasTraffic: () => false })
+  return (changes: Partial<typeof LATE> = {}) => {
+    const scene = { ...LATE, ...changes, seq: 1, lcl: keyOf(9) }
+    const startMs = performance.now()
+    agreedAtMs = startMs + scene.agreedAfterMs
+    const line = new PartyLine({ ...scene, self: SELF, limits, connected: () => [], send: () => {}, onLimit: () => {} })
+    line.start(() => new PassThrough())
+    if (scene.sends) line.onMessage(Buffer.from('x'), 1)
+    if (scene.hears) line.receive({ ...scene, sender: HEARD, ordinal: 0, data: Buffer.from('x') })
+    if (scene.closes) line.onClosed()
+    const { poll, finish } = waits.watch(scene, line, scene)
+    const measure = () => ({ count: 1, cpuSeconds: (scene.cpuShare * (performance.now() - startMs)) / 1000 })
+    const onLimit = vi.fn()
+    const processes = { measure } as unknown as Processes
+    const watchdog = new Watchdog({ processes, limits, check: (_, idleMs) => poll(idleMs), onLimit })
+    vi.advanceTimersByTime(scene.runMs)
+    watchdog.stop()
+    return finish(onLimit.mock.lastCall?.[0] ?? null)
+  }
+}
+
+it.each([
+  ['its result is not agreed', ON_TIME],
+  ['it ends soon after the agreement', { agreedAfterMs: 800 }],
+  ['it computes', { cpuShare: 0.3 }],
+  ['nobody uses the line', { sends: false, hears: false }],
+  ['its reading side has ended', { closes: true }],
+  ['its library waits for something else', { isWaiting: false }],
+  ['it is the repetition after a failed copy', { isUntimed: true }],
+  ['it runs on the only validator', { members: [SELF] }]
+])('an execution is not abandoned if %s', (_, changes) => {
+  expect(openNode()(changes)?.isAbandoned).not.toBe(true)
+})
+
+it('a contract that always waits a second gets the time to finish, until the node is in step', () => {
+  const run = openNode()
+  const abandoned = [LATE, LATE, LATE, LATE, ON_TIME, LATE].map((scene) => run(scene)?.isAbandoned)
+  expect(abandoned).toEqual([true, true, false, false, false, true])
+})
+
+it('a node that hears nobody never waits longer', () => {
+  const run = openNode()
+  for (let count = 0; count < 10; count++) expect(run({ hears: false })?.isAbandoned).toBe(true)
+})
+
+it('a wait names the silent validators, also if a library only listens, and a busy contract names none', () => {
+  const run = openNode()
+  expect(run(ON_TIME)).toMatchObject({ isLate: false, wait: { silent: [SILENT], behind: [] } })
+  expect(run({ ...ON_TIME, sends: false, hears: false, isWaiting: true })?.wait?.silent).toEqual([HEARD, SILENT])
+  expect(run({ ...ON_TIME, cpuShare: 1, runMs: 40_000 })).toEqual({ isLate: false, isAbandoned: false })
+})
