@@ -15,6 +15,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   idle: () => import('./idle.js'),
   load: () => import('./load/index.js'),
   memory: () => import('./memory.js'),
+  multisig: () => import('./multisig/index.js'),
   office: () => import('./office/index.js'),
   publish: () => import('./bank/publish.js'),
   rival: () => import('./rival/index.js'),
