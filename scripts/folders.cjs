@@ -37,13 +37,14 @@ const layers = {
     }
   },
   'src/base': {
-    order: ['model', 'util', ['crypto', 'system', 'logs', 'net', 'compat'], 'codec'],
+    order: ['model', 'util', ['crypto', 'system', 'logs', 'net', 'compat'], ['codec', 'leveldb']],
     jobs: {
       model: "The domain's types, and the wire versions",
       util: 'Helpers for files, errors, JSON, text, collections and rates',
       crypto: 'BLAKE3 and ed25519',
       system: 'Every call into the C library, what this platform can do, and the lock on a node directory',
       logs: 'Log formats and the log of commands; reads, follows and expires log files',
+      leveldb: "Guards a LevelDB's files against deletion and truncation",
       net: 'Outgoing TCP connections: HTTP proxies and Happy Eyeballs',
       compat: 'Recognises which release a contract library or an adapter is from',
       codec: 'Canonical protobuf, hashes and signing'
@@ -177,14 +178,14 @@ const limits = {
   'base/model': { nothingBut: '' },
   'base/codec': { only: 'base/crypto' },
   consensus: { nothingBut: `base/model ${FORMATS}` },
-  network: { only: `${FORMATS} base/net` },
+  network: { only: `${FORMATS} base/net base/leveldb` },
   contract: { only: `${FORMATS} base/logs/log-times base/system base/compat` },
   'contract/native': { nothingBut: '' },
   sdk: { nothingBut: 'node:' },
   'engine/config': {
     only: `${FORMATS} contract/limits contract/sandbox/types contract/hotpocket/patch network/limits`
   },
-  'engine/ledger': { only: `${FORMATS} base/system consensus` },
+  'engine/ledger': { only: `${FORMATS} base/system base/leveldb consensus` },
   'engine/state': { only: `${FORMATS} base/system` },
   'engine/mempool': { only: FORMATS },
   'engine/compare': { only: `${FORMATS} engine/state` },

@@ -6,6 +6,7 @@
 import { join } from 'node:path'
 import type { PrivateKey } from '@libp2p/interface'
 import { LevelDatastore } from 'datastore-level'
+import type { LevelFileGuard } from '../base/leveldb/file-guard.js'
 import { messageOf } from '../base/util/thrown.js'
 import { AddressBook } from './addresses/address-book.js'
 import { toPrivateKey } from './addresses/peer-id.js'
@@ -44,20 +45,22 @@ import { PeerScores } from './scores.js'
 import { SelfInfo } from './self-info.js'
 import type { NetworkOptions } from './types.js'
 
-export type Parts = Awaited<ReturnType<typeof buildParts>>
+export type Parts = Awaited<ReturnType<typeof buildParts>> & { files: LevelFileGuard }
 
 /** Opens the peer store and builds the network on it. Nothing listens or dials yet, and a failure leaves nothing open. */
 export async function assemble(options: NetworkOptions): Promise<Parts> {
   const { keyPair, dataDir, log } = options
   const privateKey = toPrivateKey(keyPair)
   const store = new LevelDatastore(join(dataDir, 'peers'))
+  let files: LevelFileGuard | undefined
   try {
-    await openPeerStore(store, log).catch((cause: unknown) => {
+    files = await openPeerStore(store, log).catch((cause: unknown) => {
       const words = `cannot open the peer store in ${dataDir}: ${messageOf(cause)}`
       throw new NetworkError('store-failed', words, { cause })
     })
-    return await buildParts(createContext(options), store, privateKey)
+    return { ...(await buildParts(createContext(options), store, privateKey)), files }
   } catch (error) {
+    await files?.close()
     await store.close().catch(() => {})
     throw error
   }

@@ -97,6 +97,11 @@ export class Network {
     log.info({ addresses: this.addresses(), peerId: this.peerId }, 'the peer port is open')
   }
 
+  /** Guards the files of the peer store. */
+  get files(): Parts['files'] {
+    return this.#parts.files
+  }
+
   /** Closes every connection and the peer store, and waits for background tasks. It is idempotent. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop()
@@ -113,6 +118,7 @@ export class Network {
     await endpoint.node.stop()
     await book.close()
     await bans.close()
+    await this.files.close()
     await store.close().catch(() => {})
     events.clear()
   }

@@ -41,6 +41,7 @@ import { ProposalFetcher } from '../engine/replication/fetch/proposal-fetcher.js
 import { serve } from '../engine/replication/fetch/services.js'
 import { serveState } from '../engine/replication/fetch/state-copy.js'
 import { serveVotedUntil, VotedUntilPoll } from '../engine/replication/fetch/voted-until.js'
+import { FileWatch } from '../engine/replication/file-watch.js'
 import { Forwarding } from '../engine/replication/forwarding/forwarding.js'
 import { Backfill } from '../engine/replication/history/backfill.js'
 import { Checkpoints } from '../engine/replication/history/checkpoints.js'
@@ -154,6 +155,7 @@ async function assemble(
   clock.connect(network)
   disk.recoveries.connect(network)
   lifecycle.onStop('network', () => network.stop())
+  const files = new FileWatch({ config, disk, delivered, network, integrations, lifecycle, log })
   const peers = new PeerChoice(network, chain, log, signal)
   const base = {
     config,
@@ -411,6 +413,7 @@ async function assemble(
     genesis,
     startedAtMs,
     strayErrors,
+    files,
     recoveries: disk.recoveries,
     forks,
     restoreGate,

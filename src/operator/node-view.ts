@@ -19,6 +19,7 @@ import type { Backlog } from '../engine/replication/execution/backlog.js'
 import type { Executor } from '../engine/replication/execution/executor.js'
 import type { StateRepair } from '../engine/replication/execution/state-repair.js'
 import type { PeerChoice } from '../engine/replication/fetch/peer-choice.js'
+import type { FileWatch } from '../engine/replication/file-watch.js'
 import type { Backfill } from '../engine/replication/history/backfill.js'
 import type { CatchUp } from '../engine/replication/history/catch-up.js'
 import type { ForkWatch } from '../engine/replication/history/fork-watch.js'
@@ -67,6 +68,7 @@ export interface NodeView {
   readonly state: StateStore
   readonly log: Logger
   readonly startedAtMs: number
+  readonly files: Pick<FileWatch, 'rescued' | 'failures' | 'lostTables'>
   readonly strayErrors: Pick<StrayErrors, 'count' | 'last'>
   /** Aborted when the node stops. */
   readonly signal: AbortSignal

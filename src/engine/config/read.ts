@@ -17,6 +17,7 @@ import { contractPaths } from './paths.js'
 import { isJsonObject, showValue, WrongValue } from './specs.js'
 
 const KEY_HINT = 'put it back, or if this node never had a key, `hp-p2p rekey <dir>` makes a key pair'
+const LOST_HINT = 'put a copy of it back, or `hp-p2p restore` a backup into a new folder and take its cfg/hp.cfg'
 
 /** This limit is far above the size of any real hp.cfg. */
 const MAX_FILE_BYTES = 1024 * 1024
@@ -83,8 +84,7 @@ export async function readConfigText(dir: string): Promise<{ text: string; mode:
       const text = decodeText(await file.readFile())
       // A save on a full disk leaves this behind, and no edit brings the secret key back.
       if (text.trim() === '') {
-        const remedy = 'put a copy of it back, or `hp-p2p restore` a backup into a new folder and take its cfg/hp.cfg'
-        throw configError('not-json', null, `hp.cfg is empty: ${remedy}`)
+        throw configError('not-json', null, `hp.cfg is empty: ${LOST_HINT}`)
       }
       return { text, mode: info.mode & 0o777 }
     })
@@ -93,6 +93,8 @@ export async function readConfigText(dir: string): Promise<{ text: string; mode:
     const code = errorCodeOf(error)
     if (code === 'ENOENT') {
       await refuseHalfMoved(dir)
+      if ((await statOrNull(contractPaths(dir).ledgers)) !== null)
+        throw configError('file-missing', null, `${path} does not exist, though the node has run: ${LOST_HINT}`)
       const why = `${contractPaths(dir).dir} is not a node directory (\`hp-p2p new\` creates one)`
       throw configError('file-missing', null, (await explainProject(dir)) ?? `${path} does not exist: ${why}`)
     }

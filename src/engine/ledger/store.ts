@@ -88,6 +88,7 @@ export class LedgerStore extends LedgerReader {
     // A command that only reads must leave the store as it is.
     if (this.#isMarked) await this.#exclusive(() => this.db.write([op], { sync: false }))
   })
+  readonly files = this.db.files
   readonly older: OlderLedgers = new OlderLedgers(this)
   /** Called after `putOutputs` has stored the outputs of a ledger. */
   onOutputs = (_seq: number): void => {}

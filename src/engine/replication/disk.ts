@@ -23,6 +23,7 @@ import { LedgerStore } from '../ledger/index.js'
 import { StateStore } from '../state/index.js'
 import { Chain } from './driver/chain.js'
 import { Journal, type JournalRecord, openJournalFile } from './driver/journal.js'
+import type { DiskJournalFile } from './driver/journal-file.js'
 import { abstentionAfterLoss, noteJournal } from './driver/journal-note.js'
 import { restoreResultFromFile } from './driver/journaled-result.js'
 import { readTip } from './driver/read-chain.js'
@@ -44,6 +45,7 @@ export interface Disk {
   recoveries: Recoveries
   networkId: Hash
   journal: Journal
+  journalFile: DiskJournalFile
   journalRecords: JournalRecord[]
   /** The last ledger at the start. */
   tip: LedgerTip
@@ -106,7 +108,7 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const { tip, knownFrom } = await readTip(ledgers, log)
   if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', mayVoteFrom: knownFrom })
   const opened = { lock, aside, ledgers, chain, recoveries, state, runner, genesis, networkId }
-  return { ...opened, journal, journalRecords: records, tip, knownFrom, abstentionReasons }
+  return { ...opened, journal, journalFile: file, journalRecords: records, tip, knownFrom, abstentionReasons }
 }
 
 function logKeyAccess({ contract }: NodeConfig, log: Logger): void {

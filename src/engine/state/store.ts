@@ -16,6 +16,7 @@ import path from 'node:path'
 import type { Logger } from 'pino'
 import type { Hash } from '../../base/model/index.js'
 import type { WrittenFile } from '../../base/system/file-writes.js'
+import type { FileLoss } from '../../base/system/watched-file.js'
 import { LOG_EVENT } from '../../base/util/log-events.js'
 import { isUnreadable, StateError, toStateError } from './disk/errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
@@ -73,6 +74,7 @@ export class StateStore {
   readonly #directory: StateDirectory
   #queue: Promise<unknown> = Promise.resolve()
   #closed = false
+  readonly #losses: FileLoss[] = []
 
   private constructor(
     options: StateStoreOptions,
@@ -201,7 +203,8 @@ export class StateStore {
   /** Makes the scanned state durable, whether it is agreed or not. Throws StateError 'changing' if it has changed since. */
   preserve(): Promise<void> {
     return this.#run('writing the state to the disk', async () => {
-      await this.#snapshot.preserve(this.#directory.scanned(this.#directory.scannedRoot))
+      do await this.#snapshot.preserve(this.#directory.scanned(this.#directory.scannedRoot))
+      while (await this.#rescueJournal())
       this.#timer.synced(this.#snapshot.lagBytes)
     })
   }
@@ -392,6 +395,29 @@ export class StateStore {
     })
   }
 
+  /** Replaces the journal if another process has deleted or truncated it. Returns the losses since the last call. */
+  async rescue(): Promise<FileLoss[]> {
+    // Every call begins with the rescue.
+    if (this.#snapshot.findJournalLoss() !== null) await this.#run('replacing the state journal', async () => {})
+    return this.#losses.splice(0)
+  }
+
+  /** Returns true if the journal was lost. */
+  async #rescueJournal(): Promise<boolean> {
+    const loss = this.#snapshot.findJournalLoss()
+    if (loss === null) return false
+    const { preservedRoot } = this
+    await this.#snapshot.replaceJournal()
+    this.#losses.push(loss)
+    if (preservedRoot === undefined || preservedRoot !== this.#directory.scannedRoot) return true
+    // A result that is too large for memory, or older than this process, is read from the state directory again.
+    await this.#snapshot.preserve(this.#directory.scanned(preservedRoot)).catch((error: unknown) => {
+      // A commit reports a changed directory itself, and a rollback must go on.
+      if (!(error instanceof StateError && error.code === 'changing')) throw error
+    })
+    return true
+  }
+
   /** Waits for running calls, saves the index and closes the files. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return
@@ -410,11 +436,14 @@ export class StateStore {
 
   #run<T>(doing: string, work: () => Promise<T>): Promise<T> {
     if (this.#closed) return Promise.reject(new StateError('io', `${doing}: the state is closed`))
-    const result = this.#queue.then(work).catch((error: unknown) => {
-      // The watcher may have noted entries as checked whose results are now lost.
-      this.#watcher?.reset()
-      throw toStateError(error, doing)
-    })
+    const result = this.#queue
+      .then(() => this.#rescueJournal())
+      .then(work)
+      .catch((error: unknown) => {
+        // The watcher may have noted entries as checked whose results are now lost.
+        this.#watcher?.reset()
+        throw toStateError(error, doing)
+      })
     this.#queue = result.catch(() => undefined)
     return result
   }

@@ -9,6 +9,8 @@ import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import type { LevelDatastore } from 'datastore-level'
 import type { Logger } from 'pino'
+import { undoCleanup } from '../../base/leveldb/before-open.js'
+import { LevelFileGuard } from '../../base/leveldb/file-guard.js'
 import { makeDirs } from '../../base/util/files.js'
 import { SetAside } from '../../base/util/set-aside.js'
 
@@ -19,7 +21,7 @@ const OPENING = 'opening'
 const CRASHES_MAX = 2
 
 /** The node can do without the store's contents, so a damaged store is set aside, and an empty one begun. */
-export async function openPeerStore(store: LevelDatastore, log: Logger): Promise<void> {
+export async function openPeerStore(store: LevelDatastore, log: Logger): Promise<LevelFileGuard> {
   const level = store.db as unknown as Level
   const path = level.location
   const mark = join(path, OPENING)
@@ -31,14 +33,16 @@ export async function openPeerStore(store: LevelDatastore, log: Logger): Promise
     )
     // On a full disk this attempt goes uncounted.
     await appendFile(mark, '.').catch(() => {})
+    await undoCleanup(path, log)
     const damage =
       crashes < CRASHES_MAX ? await openWhole(level) : `${crashes} processes in a row ended while they opened it`
-    if (damage === null) return
+    if (damage === null) return await LevelFileGuard.open(level)
     await level.close()
     await requireUnused(path)
     const why = `the peer store was damaged and has been reset: known addresses and bans are lost (${damage})`
     await new SetAside(path, log).move('peers', path, why)
     await level.open()
+    return await LevelFileGuard.open(level)
   } catch (error) {
     throw causeOf(error)
   } finally {

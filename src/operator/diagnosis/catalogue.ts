@@ -193,6 +193,13 @@ const STATE = {
 const LEDGERS = {
   'ledger-damaged': problem('ledgers', 'a stored ledger is damaged',
     'see "A damaged ledger store" in docs/recovery.md'),
+  'ledgers-lost': problem('ledgers', 'the only validator has lost its newest ledgers',
+    'keep this directory; start an observer that has them, `hp-p2p restore` a backup, or begin a new network from state/: see "Deleted files" in docs/recovery.md',
+    { breaks: ['requests', 'reads', 'votes'] }),
+  'file-rescued': warning('files', 'a file of the running node was deleted or truncated, and its data was saved',
+    'exclude cfg/, hist/ and state/ from cleanups and log rotation: only log/ holds logs'),
+  'file-lost': problem('files', 'a file of the running node is lost, and cannot be written again',
+    'remove the named cause before you stop the node, which may have the only copy and keeps trying'),
   'ledger-unreadable': problem('ledgers', 'the ledger store cannot be opened or read',
     'keep its files, and remove the named cause',
     { onDemand: true }),

@@ -37,6 +37,7 @@ export function markConsequences(checks: DoctorCheck[], isIsolated: boolean, spa
     ['interpreter-missing', [...CALLS, 'results-differ', 'diverged', 'state-copying']],
     ['contract-fails', [...CALLS, 'grant-missing']],
     ['requests-fail', ['reads-fail', 'execution-failed']],
+    ['ledgers-lost', ['diverged', 'not-voting', 'reads-fail', ...QUORUM]],
     ['diverged', ['not-voting', 'reads-fail']],
     ['no-quorum', isIsolated ? PEERS : []],
     ['stalled', isIsolated ? PEERS : []],

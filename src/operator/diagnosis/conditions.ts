@@ -18,6 +18,7 @@ import { examineFileSystem, examineWarnings, recheckSecret } from './files.js'
 import { examineGaps, examineOutputs } from './history.js'
 import { examineLost } from './ledgers.js'
 import { examineLimits } from './limits.js'
+import { examineLostFiles } from './lost-files.js'
 import { examineMachine } from './machine.js'
 import { explainIsolation, explainMissing } from './missing-peers.js'
 import { examineNetwork } from './network.js'
@@ -56,6 +57,7 @@ export function runChecks(node: NodeView, status: NodeStatus, standstill = findS
     ...examineLimits(node, status.backup),
     ...excuseBadInputs(examineProgram(node, status), node.executor.failures.onInputsSince, status.lastDifference?.seq),
     ...examineLost(node.scrub.lost),
+    ...examineLostFiles(node),
     ...examineOutputs(node.backfill.status),
     ...examineGaps(node.ledgers),
     ...examineSurroundings(node.runner),

@@ -54,6 +54,12 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
   Object.entries({
     'operator/admin-api/index': { createAdminServer, AdminError, rethrowAsAdminError },
     'base/system/directory-lock': { acquireNodeLock },
+    // The simulated LevelDB has no files.
+    'base/leveldb/before-open': { undoCleanup: async () => {} },
+    'base/leveldb/file-guard': {
+      LevelFileGuard: { open: async () => ({ write: (write: () => unknown) => write(), close: () => {} }) }
+    },
+    'engine/replication/file-watch': { FileWatch: class {} },
     'base/logs/command-log': { commandLog: () => ({}) },
     'engine/config/index': { ...settings, contractPaths, isDeployed, findOriginalRoot },
     'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },

@@ -10,6 +10,9 @@ import { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
 import type { Key } from 'interface-datastore'
 import type { Logger } from 'pino'
+import { undoCleanup } from '../../../base/leveldb/before-open.js'
+import { LevelFileGuard } from '../../../base/leveldb/file-guard.js'
+import { LOST, logsWithSpares } from '../../../base/leveldb/file-names.js'
 import { measureDisk } from '../../../base/system/disk-room.js'
 import { syncDir } from '../../../base/util/durable-file.js'
 import { exists, makeDirs } from '../../../base/util/files.js'
@@ -19,7 +22,7 @@ import { LedgerStoreError, REMEDY_DAMAGED } from '../errors.js'
 import { seqDigits } from '../keys.js'
 import { checkAfterEarlyEnds, forgetEarlyEnds } from './early-ends.js'
 import { holdsOnlyCutLogs, keepDamagedLogs } from './log-files.js'
-import { emptyDamagedBlocks, LOST } from './sstable-repair.js'
+import { emptyDamagedBlocks } from './sstable-repair.js'
 
 /** This file records that LevelDB failed to compact a damaged table, and refuses writes. LevelDB ignores the file. */
 const UNMERGED = 'unmerged'
@@ -56,6 +59,7 @@ export class LedgerDb {
   /** True if files were damaged, and the database was opened without their unreadable parts. */
   readonly wasMended: boolean
   readonly aside: SetAside
+  readonly files: LevelFileGuard
   /** See `blockingReads` of `LedgerStoreOptions`. */
   blockingReads = false
   readonly #level: ClassicLevel<string, Uint8Array>
@@ -63,7 +67,14 @@ export class LedgerDb {
   #failed: LedgerStoreError | null = null
   #withNextWrite: WriteOp | null = null
 
-  private constructor(path: string, level: ClassicLevel<string, Uint8Array>, wasMended: boolean, aside: SetAside) {
+  private constructor(
+    path: string,
+    level: ClassicLevel<string, Uint8Array>,
+    wasMended: boolean,
+    aside: SetAside,
+    files: LevelFileGuard
+  ) {
+    this.files = files
     this.path = path
     this.aside = aside
     this.wasMended = wasMended
@@ -73,7 +84,7 @@ export class LedgerDb {
 
   /** Opens the database, and sets damaged files aside. @throws LedgerStoreError 'locked', 'damaged' or 'io' */
   static async open(path: string, log: Logger): Promise<LedgerDb> {
-    let isDamaged = await checkFiles(path)
+    let isDamaged = await checkFiles(path, log)
     try {
       isDamaged = (await checkAfterEarlyEnds(path)) || isDamaged
       await keepDamagedLogs(path)
@@ -99,10 +110,10 @@ export class LedgerDb {
       const isCutShort = !isDamaged && (await holdsOnlyCutLogs(join(path, LOST)).catch(fail))
       const why = isCutShort
         ? 'The last write to the ledger store was cut short, as by a full disk or a power cut. The store continues without it'
-        : 'Files of the ledger store were damaged: check the disk for faults. The store continues with what could be read'
+        : 'Files of the ledger store were damaged: check the disk for faults, unless a cleanup has hit them. The store continues with what could be read'
       await aside.move('ledger-files', join(path, LOST), why).catch(fail)
     }
-    return new LedgerDb(path, level, isDamaged, aside)
+    return new LedgerDb(path, level, isDamaged, aside, await LevelFileGuard.open(level).catch(fail))
   }
 
   /** Adds `op` to the next batch, and makes that batch durable. Neither can then be on disk without the other. */
@@ -182,7 +193,7 @@ export class LedgerDb {
     if (added !== null) return await this.write([added, ...ops], { sync: true })
     const batch = ops.map((op) => ({ ...op, key: op.key.toString() }))
     try {
-      await this.#level.batch(batch, { ...OP_SHAPE, sync: options.sync })
+      await this.files.write(() => this.#level.batch(batch, { ...OP_SHAPE, sync: options.sync }))
       // On macOS, LevelDB's sync leaves the data in the drive's cache. Any sync by Node.js empties that whole cache.
       if (options.sync && process.platform === 'darwin') await syncDir(this.path)
     } catch (error) {
@@ -244,12 +255,14 @@ export class LedgerDb {
   async compact(from: string, to: string): Promise<void> {
     try {
       await this.#level.compactRange(from, to)
+      await this.files.releaseOldLogs()
     } catch (error) {
       throw storeError(error, this.path)
     }
   }
 
   async close(): Promise<void> {
+    await this.files.close()
     await this.#datastore.close()
     await forgetEarlyEnds(this.path)
   }
@@ -259,12 +272,12 @@ export class LedgerDb {
  * Restores a missing CURRENT file, without which LevelDB would take the directory for new and delete the ledgers.
  * Returns true if the database needs a repair.
  */
-async function checkFiles(path: string): Promise<boolean> {
+async function checkFiles(path: string, log: Logger): Promise<boolean> {
   try {
     await makeDirs(path)
     const names = await readdir(path)
     // A manifest alone is no data. A kill leaves it behind while the database is being created.
-    const hasData = names.some((name) => /\.(ldb|sst|log)$/.test(name))
+    const hasData = names.some((name) => /\.(ldb|sst|log)$/.test(name)) || logsWithSpares(names).length > 0
     const isLost = hasData && !names.includes('CURRENT')
     if (isLost) {
       const manifest = names
@@ -273,6 +286,7 @@ async function checkFiles(path: string): Promise<boolean> {
         .at(-1)
       await writeFile(join(path, 'CURRENT'), `${manifest ?? 'MANIFEST-000000'}\n`, { flush: true })
     }
+    await undoCleanup(path, log)
     return isLost || names.includes(UNMERGED)
   } catch (error) {
     throw storeError(error, path)

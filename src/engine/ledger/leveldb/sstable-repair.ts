@@ -7,13 +7,11 @@
 import { copyFile, open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { uncompress } from 'snappyjs'
+import { LOST } from '../../../base/leveldb/file-names.js'
 import { syncDir } from '../../../base/util/durable-file.js'
 import { makeDirs, withOpen } from '../../../base/util/files.js'
 import { errorCodeOf, messageOf } from '../../../base/util/thrown.js'
 import { LedgerStoreError, REMEDY_DAMAGED } from '../errors.js'
-
-/** LevelDB's repair moves the files that it has given up into this folder. */
-export const LOST = 'lost'
 
 const FOOTER_BYTES = 48
 const MAGIC = 0xdb4775248b80fb57n

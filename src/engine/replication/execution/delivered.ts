@@ -1,7 +1,8 @@
-import { writeSync } from 'node:fs'
+import { fstatSync, statSync, writeSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { blake3Hex } from '../../../base/crypto/index.js'
 import type { Hash } from '../../../base/model/index.js'
+import type { FileLoss } from '../../../base/system/watched-file.js'
 import { readRange, withOpen } from '../../../base/util/files.js'
 import type { SetAside } from '../../../base/util/set-aside.js'
 import { errorCodeOf } from '../../../base/util/thrown.js'
@@ -18,11 +19,13 @@ const BYTES = 16 + 1 + 64
  * restore. It is not synced, so an answer may come twice after a power cut.
  */
 export class DeliveredMark {
-  readonly #file: FileHandle
+  readonly #path: string
+  #file: FileHandle
   readonly #networkId: Hash
   #timeMs: number
 
-  private constructor(file: FileHandle, networkId: Hash, timeMs: number) {
+  private constructor(path: string, file: FileHandle, networkId: Hash, timeMs: number) {
+    this.#path = path
     this.#file = file
     this.#networkId = networkId
     this.#timeMs = timeMs
@@ -32,10 +35,10 @@ export class DeliveredMark {
   static async open(path: string, networkId: Hash, aside: SetAside): Promise<DeliveredMark> {
     await (await open(path, 'a', 0o600)).close()
     const timeMs = await readTime(path, networkId)
-    if (timeMs !== null) return new DeliveredMark(await open(path, 'r+'), networkId, timeMs)
+    if (timeMs !== null) return new DeliveredMark(path, await open(path, 'r+'), networkId, timeMs)
     // A file with a bad sector could not be written either, so a new file takes its place.
     await aside.move('delivered', path, 'hist/delivered cannot be read: an answer may be sent again')
-    return new DeliveredMark(await open(path, 'w', 0o600), networkId, 0)
+    return new DeliveredMark(path, await open(path, 'w', 0o600), networkId, 0)
   }
 
   /** ms since the epoch. */
@@ -49,6 +52,18 @@ export class DeliveredMark {
     this.#timeMs = timeMs
     writeSync(this.#file.fd, encode(timeMs, this.#networkId), 0, 'latin1')
     return true
+  }
+
+  /** Writes the mark again if another process has deleted or truncated it. */
+  async rescue(): Promise<FileLoss[]> {
+    const old = this.#file
+    const { ino, size } = fstatSync(old.fd)
+    const isInPlace = statSync(this.#path, { throwIfNoEntry: false })?.ino === ino
+    if (isInPlace && (size >= BYTES || this.#timeMs === 0)) return []
+    this.#file = await open(this.#path, 'w', 0o600)
+    await old.close()
+    writeSync(this.#file.fd, encode(this.#timeMs, this.#networkId), 0, 'latin1')
+    return [{ path: this.#path, kind: isInPlace ? 'truncated' : 'deleted' }]
   }
 
   async close(): Promise<void> {

@@ -14,6 +14,7 @@
 import fs from 'node:fs'
 import { promisify } from 'node:util'
 import type { Hash } from '../../../base/model/index.js'
+import { type FileLoss, WatchedFile } from '../../../base/system/watched-file.js'
 import { replaceFile } from '../../../base/util/durable-file.js'
 import { errorCodeOf } from '../../../base/util/thrown.js'
 import { isUnreadable, toStateError } from '../disk/errors.js'
@@ -57,6 +58,8 @@ export class SnapshotJournal {
   readonly #file: string
   #fd: number
   #salt: Buffer
+  /** Set once the file has been read, so that a bad sector is met there first. */
+  #watched: WatchedFile | undefined
   /** Root of the last committed group, or that of the header. */
   root: Hash
   preserved: PreservedGroup | undefined
@@ -80,6 +83,7 @@ export class SnapshotJournal {
   #readUntil = HEADER_BYTES
   /** True while the descriptor may refer to a file that has been replaced. */
   #isReplaced = false
+  #isLost = false
 
   private constructor(file: string, fd: number, salt: Buffer, root: Hash, end: number) {
     this.#file = file
@@ -223,7 +227,17 @@ export class SnapshotJournal {
     this.#pendingBytes = 0
     this.#runsAt = undefined
     this.#at = this.#tail
-    fs.ftruncateSync(this.#fd, this.#tail)
+    if (this.#watched === undefined) fs.ftruncateSync(this.#fd, this.#tail)
+    else this.#watched.truncate(this.#tail)
+  }
+
+  /** Says whether another process has deleted or truncated the file. Only `reset` ends that. */
+  findLoss(): FileLoss | null {
+    if (this.#isReplaced && !this.#isLost) return null
+    this.#watched ??= new WatchedFile(this.#file, this.#fd)
+    const kind = this.#watched.findLoss() ?? (this.#watched.size < this.#tail ? 'truncated' : null)
+    this.#isLost = kind !== null
+    return kind && { path: this.#file, kind }
   }
 
   /** The operations between two ends of groups. By default, those of all committed groups. */
@@ -294,6 +308,8 @@ export class SnapshotJournal {
     const next = await SnapshotJournal.create(this.#file, this.root)
     fs.closeSync(this.#fd)
     this.#fd = next.#fd
+    this.#watched = new WatchedFile(this.#file, this.#fd)
+    this.#isLost = false
     this.#salt = next.#salt
     this.#end = HEADER_BYTES
     this.#at = HEADER_BYTES

@@ -21,6 +21,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
 import type { Hash } from '../../../base/model/index.js'
+import type { FileLoss } from '../../../base/system/watched-file.js'
 import { SetAside } from '../../../base/util/set-aside.js'
 import { StateError } from '../disk/errors.js'
 import { distrust, NOTHING_TRACKED, type TrackedDir } from '../scan/tracked.js'
@@ -287,6 +288,27 @@ export class Snapshot {
     await this.checkpoint()
   }
 
+  findJournalLoss(): FileLoss | null {
+    return this.#journal.findLoss()
+  }
+
+  /** Replaces a lost journal by a checkpoint. The preserved group is written again if it is in memory. */
+  async replaceJournal(): Promise<void> {
+    const group = this.#journal.preserved && this.#preserved
+    await this.#finishFailedWrite()
+    await this.#restartJournal(this.#journal.root)
+    this.#preserved = undefined
+    if (group === undefined) return
+    try {
+      for (const operation of group.operations) await this.#journal.append(operation)
+    } catch (error) {
+      this.#journal.abort()
+      throw error
+    }
+    await this.#journal.preserve(group.base, group.root)
+    this.#preserved = group
+  }
+
   close(): void {
     this.#files.close()
     this.#journal.close()
@@ -343,7 +365,9 @@ export class Snapshot {
     const writing = this.#write(next, changes, this.#journal.operations(this.#journal.lastStart))
     this.writing = writing.catch(() => undefined)
     await writing
-    if (this.#damaged) await this.#declareIntact()
+    // A journal that was truncated meanwhile may have yielded only a part of the group.
+    if (this.#journal.findLoss()?.kind === 'truncated') await this.check(true)
+    else if (this.#damaged) await this.#declareIntact()
   }
 
   async #write(next: DirNode, changes: readonly Change[], operations: Iterable<Operation> | AsyncIterable<Operation>) {

@@ -1,0 +1,101 @@
+/**
+ * Has a running node's files checked for deletion and truncation, each second and when the node stops, and keeps the
+ * findings for `status`. Each part rescues its own files. The ledger store and the journals also check after their
+ * writes, so no vote or answer depends on this timer.
+ */
+
+import { join } from 'node:path'
+import type { Logger } from 'pino'
+import type { LevelFileGuard } from '../../base/leveldb/file-guard.js'
+import { RememberedFile } from '../../base/system/remembered-file.js'
+import type { FileLoss } from '../../base/system/watched-file.js'
+import { isWithin } from '../../base/util/is-within.js'
+import { messageOf } from '../../base/util/thrown.js'
+import { contractPaths, type NodeConfig } from '../config/index.js'
+import { genesisFileOf } from '../ledger/genesis-file.js'
+import type { Disk } from './disk.js'
+import type { Lifecycle } from './lifecycle.js'
+
+const POLL_MS = 1000
+const LOSSES_KEPT = 16
+
+interface FileOwner {
+  /** Saves what was lost, and returns the losses since the last call. */
+  rescue(isLastChance: boolean): Promise<FileLoss[]>
+}
+
+interface Parts {
+  config: NodeConfig
+  disk: Pick<Disk, 'ledgers' | 'state' | 'journalFile'>
+  delivered: FileOwner
+  network: { files: LevelFileGuard }
+  integrations: { onChange(listener: () => void): unknown }
+  lifecycle: Lifecycle
+  log: Logger
+}
+
+export class FileWatch {
+  /** The newest losses, oldest first. */
+  rescued: (FileLoss & { atMs: number })[] = []
+  /** Why the last check or rescue has failed, by path. */
+  readonly failures = new Map<string, string>()
+  lostTables: string[] = []
+  readonly #parts: Parts
+  readonly #owners: Map<string, FileOwner>
+
+  constructor(parts: Parts) {
+    const { config, disk, network, lifecycle } = parts
+    const paths = contractPaths(config.dir)
+    const integrations = new RememberedFile(paths.integrations)
+    // An older content would bring a revoked token back.
+    parts.integrations.onChange(() => integrations.refresh())
+    const small = [
+      paths.config,
+      // A key elsewhere is managed by something else, which may remove it on purpose.
+      ...(config.keyFile !== undefined && isWithin(config.keyFile, paths.cfg) ? [config.keyFile] : []),
+      genesisFileOf(paths.ledgers)
+    ]
+    this.#parts = parts
+    this.#owners = new Map<string, FileOwner>([
+      ...small.map((path) => [path, new RememberedFile(path)] as const),
+      [paths.integrations, integrations],
+      [paths.ledgers, disk.ledgers.files],
+      [paths.journal, disk.journalFile],
+      [paths.delivered, parts.delivered],
+      [paths.peers, network.files],
+      [join(paths.snapshot, 'journal'), disk.state]
+    ])
+    let polling: Promise<void> | null = null
+    const timer = setInterval(() => {
+      polling ??= this.#poll(false).finally(() => {
+        polling = null
+      })
+    }, POLL_MS).unref()
+    lifecycle.onStop('check of the files', async () => {
+      clearInterval(timer)
+      await polling
+      await this.#poll(true)
+      if (lifecycle.directory.problem === null)
+        await Promise.all([disk.ledgers.files.emptyLog(), network.files.emptyLog()])
+    })
+  }
+
+  async #poll(isLastChance: boolean): Promise<void> {
+    const { disk, lifecycle, log } = this.#parts
+    for (const [path, owner] of this.#owners) {
+      // A directory that was moved or removed must not come back.
+      if (lifecycle.directory.problem !== null) return
+      try {
+        for (const loss of await owner.rescue(isLastChance)) {
+          log.warn(`${loss.path} was ${loss.kind} while the node ran, and the node has saved its data`)
+          this.rescued = [...this.rescued, { ...loss, atMs: Date.now() }].slice(-LOSSES_KEPT)
+        }
+        if (owner === disk.ledgers.files) this.lostTables = await disk.ledgers.files.findLostTables()
+        this.failures.delete(path)
+      } catch (error) {
+        if (!this.failures.has(path)) log.error(`${path} cannot be checked or written again: ${messageOf(error)}`)
+        this.failures.set(path, messageOf(error))
+      }
+    }
+  }
+}

@@ -1,0 +1,151 @@
+/** An operator's cleanup hits the only validator of a new project, which has nobody to fetch anything from. */
+
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
+import { callCli } from '../../helpers/call-cli.js'
+import { Cluster, makeTempDir } from '../../helpers/cluster.js'
+import type { NodeProcess } from '../../helpers/node-process.js'
+
+const LOGS = /^hist\/.*\.log$/
+const OPEN_FILES = /^hist\/.*(\.log|journal|delivered|CURRENT|ledgers\/MANIFEST-\d+|genesis)$|^cfg\//
+
+function cleanUp({ dir }: NodeProcess, pattern: RegExp, harm: (path: string) => void): void {
+  for (const name of fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }))
+    if (pattern.test(name)) harm(join(dir, name))
+}
+
+async function run(...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await callCli(args)
+  expect(code, stderr).toBe(0)
+  return stdout
+}
+
+async function count(node: NodeProcess): Promise<number> {
+  const response = await fetch(`${node.userUrl.replace('ws', 'http')}/v1/request`, { method: 'POST', body: 'add 1\n' })
+  return Number(await response.text())
+}
+
+const awaitCondition = (node: NodeProcess, code: string, words = /./) =>
+  node.waitFor(code, ({ conditions = [] }) => conditions.some((each) => each.code === code && words.test(each.cause)))
+
+async function startCounter(observers = 0) {
+  const dir = await makeTempDir()
+  const project = join(dir, 'project')
+  await run('init', project)
+  const cluster = await Cluster.start({ nodes: 1, observers, contract: project, config: { upnp: 'off' } })
+  const node = cluster.node(0)
+  for (const expected of [1, 2, 3]) expect(await count(node)).toBe(expected)
+  return { dir, project, cluster, node }
+}
+
+it.each([
+  ['deleted', fs.rmSync],
+  ['truncated', fs.truncateSync]
+])('loses nothing when its files are %s', async (kind, harm) => {
+  const { cluster, node } = await startCounter()
+  const banned = createKeyPair().publicKey
+  await run('peers', 'ban', node.dir, banned)
+  await run('integration', 'add', node.dir, 'erp')
+  cleanUp(node, OPEN_FILES, harm)
+  expect(await count(node)).toBe(4)
+  await awaitCondition(node, 'file-rescued', new RegExp(`hp.cfg was ${kind}.*integrations.json`))
+  await node.kill()
+  cleanUp(node, LOGS, fs.rmSync)
+  await cluster.startAll()
+  expect(await count(node)).toBe(5)
+
+  cleanUp(node, OPEN_FILES, harm)
+  await node.stop()
+  cleanUp(node, LOGS, harm)
+  await cluster.startAll()
+  expect(await count(node)).toBe(6)
+  await run('ledger', 'verify', node.dir)
+  expect(await run('integration', 'ls', node.dir)).toContain('erp')
+  expect(await node.peers()).toMatchObject([{ publicKey: banned, bannedUntilMs: expect.any(Number) }])
+})
+
+/** Moves the node's directory away, so that a remedy can create a new one with the same ports. */
+async function setAside(node: NodeProcess): Promise<string> {
+  await node.stop()
+  fs.renameSync(node.dir, `${node.dir}.old`)
+  return `${node.dir}.old`
+}
+
+async function restore(node: NodeProcess, backup: string): Promise<void> {
+  await setAside(node)
+  await run('restore', backup, node.dir)
+  await run('forget-votes', node.dir)
+}
+
+it.each(['an observer', 'a backup', 'a new network'])(
+  'names ledgers lost after a crash, and %s helps',
+  async (remedy) => {
+    const { dir, project, cluster, node } = await startCounter(remedy === 'an observer' ? 1 : 0)
+    // Without a restart, the log holds the whole store.
+    if (remedy !== 'a backup') await cluster.stopAll().then(() => cluster.startAll())
+    for (const expected of [4, 5, 6]) expect(await count(node)).toBe(expected)
+    await cluster.waitUntilSettled()
+    await run('backup', node.dir, join(dir, 'backup'))
+    for (const each of cluster.nodes) await each.kill()
+    cleanUp(node, LOGS, fs.truncateSync)
+    for (let starts = 0; starts < 2; starts++) {
+      await node.stop()
+      await node.start()
+      await awaitCondition(node, 'ledgers-lost', /\*\.log/)
+    }
+    const { stdout } = await callCli(['status', node.dir])
+    expect(stdout).toContain(remedy)
+    expect(stdout).not.toContain('has the later ledgers')
+    if (remedy === 'a backup') await restore(node, join(dir, 'backup'))
+    else if (remedy === 'a new network') {
+      const old = await setAside(node)
+      await run('new', node.dir, '--binary', project, '--peerport', '0', '--pubport', new URL(node.userUrl).port)
+      const config = join(node.dir, 'cfg/hp.cfg')
+      fs.writeFileSync(
+        config,
+        JSON.stringify({ ...JSON.parse(fs.readFileSync(config, 'utf8')), ip: '127.0.0.1', upnp: 'off' })
+      )
+      fs.rmSync(join(node.dir, 'state'), { recursive: true })
+      fs.cpSync(join(old, 'state'), join(node.dir, 'state'), { recursive: true })
+    } else {
+      await cluster.node(1).start()
+      await cluster.waitForSeq((await cluster.node(1).waitFor('an answer', () => true)).seq)
+      await node.stop()
+      await run('forget-votes', node.dir)
+    }
+    await node.start()
+    await cluster.waitUntilReady()
+    expect(await count(node)).toBe(7)
+  }
+)
+
+it("names a stopped node's lost hp.cfg, which a backup brings back without a loss of ledgers", async () => {
+  const { dir, cluster, node } = await startCounter()
+  await run('backup', node.dir, join(dir, 'backup'))
+  expect(await count(node)).toBe(4)
+  await node.stop()
+  for (const harm of [fs.truncateSync, fs.rmSync]) {
+    cleanUp(node, /hp\.cfg$/, harm)
+    await node.start()
+    await node.exited
+    expect(node.tail(1)).toMatch(/hp\.cfg .*a backup into a new folder and take its cfg/)
+  }
+  await run('restore', join(dir, 'backup'), join(dir, 'restored'))
+  fs.copyFileSync(join(dir, 'restored/cfg/hp.cfg'), join(node.dir, 'cfg/hp.cfg'))
+  await cluster.startAll()
+  expect(await count(node)).toBe(5)
+})
+
+it('names a deleted table while a backup can still save it', async () => {
+  const { dir, cluster, node } = await startCounter()
+  await node.stop()
+  await cluster.startAll()
+  cleanUp(node, /ledgers\/\d+\.ldb$/, fs.rmSync)
+  await awaitCondition(node, 'file-lost', /table/)
+  await run('backup', node.dir, join(dir, 'backup'))
+  await restore(node, join(dir, 'backup'))
+  await cluster.startAll()
+  expect(await count(node)).toBe(4)
+})
