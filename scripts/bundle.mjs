@@ -83,7 +83,13 @@ function WITH_RESOLVERS() {
 })
 for (const file of Object.keys(library.metafile.outputs))
   writeFileSync(file, readFileSync(file, 'utf8').replace(/^ +/gm, ''))
-pruneTypes('dist', `${LIBRARY}/types`, ['index.d.ts', 'client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'])
+pruneTypes('dist', `${LIBRARY}/types`, [
+  'index.d.ts',
+  'client/index.d.ts',
+  'client/node.d.ts',
+  'client/seal.d.ts',
+  'client/page/index.d.ts'
+])
 
 // Three quarters of sodium-native are builds for systems and runtimes on which no node runs.
 const SODIUM = 'node_modules/sodium-native/prebuilds'
@@ -182,6 +188,9 @@ async function bundleForBrowsers(entryPoint, file, title) {
 const client = await bundleForBrowsers('src/client/index.ts', 'hp-client.js', 'The hp-p2p client library')
 // Node.js runs this file too.
 const sealing = await bundleForBrowsers('src/client/seal.ts', 'hp-seal.js', 'The hp-p2p library for sealing')
+
+// Pages bundle this themselves. It stays readable, since operators review it in a deploy.
+await build({ entryPoints: ['src/client/page/index.ts'], outfile: `${LIBRARY}/page.js`, bundle: true, format: 'esm' })
 
 /** The auditor's page is one file. Its policy lets it run its own script and style, and reach nothing. */
 async function bundleReceiptPage() {

@@ -27,6 +27,7 @@ const GROUPS = {
   ],
   Files: ['UploadOptions', 'DownloadOptions', 'LinkOptions'],
   'Seal data': ['seal', 'unseal', 'SealError', 'SealErrorCode'],
+  'Web pages': ['findHome', 'Home', 'keepPage', 'runPageWorker', 'KeptPage'],
   Events: ['Subscription', 'ContractEvent', 'SubscribeOptions', 'Gap'],
   'Live lists and values': [
     'LiveList',
@@ -57,11 +58,11 @@ export function describeClient(): string {
 \`hp-p2p/client\` connects a user to a network, in Node.js and in browsers. [Clients](../clients.md) shows how to use it, and this page lists its exports.
 
 \`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js. The functions for stored keys and passkeys can be imported anywhere, but work only in browsers.
-The exports that [seal data](../privacy.md) come from \`hp-p2p/seal\`.
+The exports that [seal data](../privacy.md) come from \`hp-p2p/seal\`, and those for [web pages](#web-pages) from \`hp-p2p/page\`.
 
 A page without a bundler imports \`./hp-client.js\` and \`./hp-seal.js\`, which \`hp-p2p init --with-client\` puts into \`public/\` beside a plain page.
 
-${describeExports(['client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'], GROUPS, ['Receipt', 'WebSocketLike'])}`
+${describeExports(['client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts', 'client/page/index.d.ts'], GROUPS, ['Receipt', 'WebSocketLike'])}`
 }
 
 export function describePythonClient(): string {

@@ -41,7 +41,9 @@ const pageSettings = isTrial
       isTrial,
       network: HP_NETWORK || undefined,
       recoveries: HP_RECOVERIES ? HP_RECOVERIES.split(',') : [],
-      nodes: Object.values(organizations).map(({ address }) => address),
+      addresses: Object.fromEntries(
+        Object.entries(organizations).map(([name, { address }]) => [name, new URL(address).origin])
+      ),
       passkeyDomain: passkeyDomain ?? undefined
     }
 
@@ -82,11 +84,21 @@ await (await import('vite')).build({ logLevel: 'warn', build: { outDir: page, em
 
 const hash = createHash('sha256').update(JSON.stringify(pageSettings))
 for (const { contents } of outputFiles) hash.update(contents)
+const files = {}
 for (const name of readdirSync(page, { recursive: true }).sort()) {
-  if (statSync(`${page}/${name}`).isFile()) hash.update(readFileSync(`${page}/${name}`))
+  if (!statSync(`${page}/${name}`).isFile()) continue
+  const content = readFileSync(`${page}/${name}`)
+  hash.update(name).update(content)
+  if (name !== 'index.html') files[`/${name}`] = createHash('sha256').update(content).digest('base64')
 }
 const version = (isTrial ? 'trial-' : '') + hash.digest('hex').slice(0, 16)
 for (const { path, text } of outputFiles)
   writeFileSync(`${out}/bin/${basename(path)}`, text.replace(NO_VERSION, version))
 const html = readFileSync(`${page}/index.html`, 'utf8')
 writeFileSync(`${page}/index.html`, withPageSettings(html, { version, ...pageSettings }))
+
+// With this service worker, the page opens while its node is down.
+if (!isTrial) {
+  const contents = `import { runPageWorker } from 'hp-p2p/page'; runPageWorker(${JSON.stringify({ version, files }, null, 2)})`
+  await build({ stdin: { contents, resolveDir: '.' }, outfile: `${page}/hp-worker.js`, bundle: true })
+}

@@ -14,8 +14,12 @@ const Name = v.pipe(
   v.string(),
   v.regex(/^\p{L}[^/\p{C}]{0,49}$/u, 'a name begins with a letter, and has up to 50 characters and no slash')
 )
+const Domain = v.nullish(v.pipe(v.string(), v.regex(/^[a-z0-9-]+(\.[a-z0-9-]+)*$/, 'a domain is like app.example')))
 const Settings = v.strictObject({
-  passkeyDomain: v.nullable(v.pipe(v.string(), v.regex(/^[a-z0-9-]+(\.[a-z0-9-]+)*$/, 'a domain is like app.example'))),
+  /** It only gives new organizations their default addresses. */
+  domain: Domain,
+  /** Projects from before hp-p2p 0.11 made all passkeys for this domain. Those can sign in for as long as it is here. */
+  passkeyDomain: Domain,
   organizations: v.record(
     Name,
     v.strictObject({
@@ -61,7 +65,7 @@ function check(file, settings) {
 /** A missing deployment is an error, because a program without its organizations would shut all members out. */
 export function readSettings(file) {
   const isNew = file === TRIAL && !existsSync(placeOf(file))
-  return check(file, isNew ? { passkeyDomain: null, organizations: {} } : readJson(file))
+  return check(file, isNew ? { organizations: {} } : readJson(file))
 }
 
 export function writeSettings(file, settings) {

@@ -13,7 +13,9 @@ const OWN_PAGES = 'WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,WebUIRelo
 /** Our list replaces Playwright's, so it must also name the features that go online or delay a page. */
 const ONLINE = 'MediaRouter,OptimizationHints,NetworkTimeServiceQuerying,AimEnabled,PreconnectToSearch,LensOverlay'
 const DELAYING = 'HttpsUpgrades,PaintHolding,AvoidUnnecessaryBeforeUnloadCheckSync,DestroyProfileOnBrowserClose'
-const FLAGS = ['--disable-gpu', '--no-proxy-server', `--disable-features=${OWN_PAGES},${ONLINE},${DELAYING}`]
+/** If a page asks for another host's passkey, Chromium looks for that host's consent at port 443, which no test owns. */
+const NO_HTTPS = '--host-resolver-rules=MAP *.localhost:443 ~NOTFOUND'
+const FLAGS = [NO_HTTPS, '--disable-gpu', '--no-proxy-server', `--disable-features=${OWN_PAGES},${ONLINE},${DELAYING}`]
 
 export interface BrowserPage {
   page: Page

@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { createProgram } from '../../src/cli/start/program.js'
 import * as client from '../../src/client/index.js'
 import * as nodeClient from '../../src/client/node.js'
+import * as page from '../../src/client/page/index.js'
 import * as sealing from '../../src/client/seal.js'
 import { createConfigSchema } from '../../src/engine/config/index.js'
 import * as library from '../../src/index.js'
@@ -106,6 +107,7 @@ export function readSurface(): Omit<Surface, 'answers' | 'officeAnswers' | 'user
       './client': Object.keys(nodeClient).sort(),
       './client in a browser': Object.keys(client).sort(),
       './seal': Object.keys(sealing).sort(),
+      './page': Object.keys(page).sort(),
       './contract': Object.keys(contract).sort(),
       './testing': Object.keys(testing).sort()
     },

@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import type { Browser, Locator, Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { addAuthenticator } from './browser.js'
+import { findFreePort } from './ports.js'
 import { PATIENCE_MS, waitUntil } from './wait.js'
 import { PAGE, type Reader } from './web-guide.js'
 
@@ -186,4 +187,22 @@ export async function tryBackOffice({ followTo, known, path, base }: Reader, nor
   const [opened] = await Promise.all([south.waitForEvent('download'), button(rivets, 'Open terms').click()])
   expect(readFileSync(await opened.path(), 'utf8')).toBe(terms)
   expect(filesWith('confidential price', path('../node'))).toBe('')
+}
+
+/** Adds the other firms with the tutorial's commands, and returns the users' ports of all four nodes. */
+export async function addValidators({ type, base }: Reader): Promise<number[]> {
+  const ports = [base]
+  const approvers: string[] = []
+  for (const firm of ['south', 'east', 'west']) {
+    const invitation = find(/(hpinvite1_\S+)/, (await type('hp-p2p invite ../node'))())
+    const port = base + 10 * ports.length
+    const flags = `--pubport ${port} --peerport ${await findFreePort()}`
+    const printed = await type(`hp-p2p join node ${invitation} ${flags}`, '', firm)
+    await Promise.all(approvers.map((other) => type(`hp-p2p unl add node ${invitation} --wait`, 'in force', other)))
+    const options = { timeoutMs: 4 * PATIENCE_MS, describe: printed }
+    await waitUntil(`the validator ${firm}`, () => printed().includes('is a validator now'), options)
+    approvers.push(firm)
+    ports.push(port)
+  }
+  return ports
 }

@@ -39,7 +39,7 @@ const readOwn = async (path: string): Promise<string> =>
 /** This package without the node: its exports for contracts, tests and clients. */
 async function renderPackage(folder: string): Promise<ProjectFiles> {
   const { name, version, license, type, exports } = JSON.parse(await readOwn('package.json'))
-  const entries = ['./contract', './testing', './client', './seal']
+  const entries = ['./contract', './testing', './client', './seal', './page']
   const kept = Object.fromEntries(entries.map((entry) => [entry, exports[entry]]))
   const manifest = JSON.stringify({ name, version, license, type, exports: kept }, null, 2)
   const files = new Map([[join(folder, 'package.json'), `${manifest}\n`]])

@@ -24,16 +24,9 @@ function readArguments() {
   }
 }
 
-function setDomain(typed: string): void {
-  const domain = domainToASCII(typed) || fail(`"${typed}" is no domain. Give one like app.example.`)
-  if (domain !== deployment.passkeyDomain && organizations.size > 0) {
-    fail("Members' passkeys cannot move to another domain. If nobody has joined yet, remove all organizations first.")
-  }
-  deployment.passkeyDomain = domain
-}
-
 function usualAddress(name: string): string {
-  const domain = deployment.passkeyDomain ?? fail(`Give --domain, or an address as in "${name}=https://app.example".`)
+  const domain = deployment.domain ?? deployment.passkeyDomain
+  if (!domain) fail(`Give --domain, or an address as in "${name}=https://app.example".`)
   return `${name.match(/[\p{L}\p{M}\p{N}]+/gu)?.join('-')}.${domain}`
 }
 
@@ -41,11 +34,24 @@ function checkAddress(typed: string): string {
   const address = typed.includes('://') ? typed : `https://${typed}`
   if (!URL.canParse(address)) fail(`"${typed}" is no address. Give one like https://north.app.example.`)
   const { protocol, hostname, origin, pathname } = new URL(address)
-  const domain = deployment.passkeyDomain
   if (protocol !== 'https:' && !isLocal(hostname)) fail(`${typed} must begin with https://, which passkeys need.`)
   if (pathname !== '/') fail(`${typed} must have no path.`)
-  if (domain !== null && !`.${hostname}`.endsWith(`.${domain}`)) fail(`${typed} must lie in the domain ${domain}.`)
   return origin
+}
+
+const hostOf = (address: string) => new URL(address).hostname
+const isWithin = (address: string, other: string) => `.${hostOf(address)}`.endsWith(`.${hostOf(other)}`)
+
+/** A page can ask for the passkeys of its own host name, at any port, and for those of each parent domain. */
+function checkApart(name: string, page: string): void {
+  for (const [other, { address }] of organizations) {
+    if (other === name) continue
+    if (address === page)
+      console.error(`${name} shares the address of ${other}, whose node can take its members' keys.`)
+    else if (isWithin(page, address) || isWithin(address, page)) {
+      fail(`${page} and ${address} would share passkeys. Choose host names of which neither is or ends with the other.`)
+    }
+  }
 }
 
 /** Returns a line for the user. */
@@ -60,6 +66,12 @@ async function apply(command: string, word: string): Promise<string> {
     return `${name}: removed. Its accounts are kept, and work again if you add this name again.`
   }
   const page = checkAddress(typed ?? known?.address ?? usualAddress(name))
+  if (known && hostOf(known.address) !== hostOf(page)) {
+    fail(
+      `Passkeys cannot move to another host. Once ${name}'s members have their recovery phrases, remove it and add it again.`
+    )
+  }
+  if (page !== known?.address) checkApart(name, page)
   const { address, link } = await makeAdminLink(page)
   organizations.set(name, { address: page, link })
   return `${name}: ${address}`
@@ -68,7 +80,9 @@ async function apply(command: string, word: string): Promise<string> {
 const { values, positionals } = readArguments()
 const [command = '', ...words] = positionals
 if (!['add', 'link', 'remove'].includes(command) || words.length === 0) fail(USAGE)
-if (values.domain !== undefined) setDomain(values.domain)
+if (values.domain !== undefined) {
+  deployment.domain = domainToASCII(values.domain) || fail(`"${values.domain}" is not a domain like app.example.`)
+}
 const lines: string[] = []
 for (const word of words) lines.push(await apply(command, word))
 writeSettings(DEPLOYMENT, { ...deployment, organizations: Object.fromEntries(organizations) })

@@ -6,6 +6,7 @@ import { keyPair } from './network.js'
 import type { PageProps } from './page.js'
 import { Dialog, Form } from './parts.js'
 import {
+  isAddressOf,
   isPasskeyProven,
   makeKey,
   method,
@@ -66,7 +67,8 @@ export function Account({ me }: PageProps) {
         </p>
         <p>
           {method === 'passkey' && 'A passkey can be lost, and some work only on the device that made them. '}
-          Write down your recovery phrase, and keep it secret: it signs you in on any device.
+          Write down your recovery phrase, and keep it secret: it signs you in on any device. Enter it only at your own
+          organization's address.
         </p>
         <details onToggle={(event) => toggle(event.currentTarget.open)}>
           <summary>Show my recovery phrase</summary>
@@ -80,7 +82,7 @@ export function Account({ me }: PageProps) {
           )}
         </Form>
       </article>
-      <ReplaceKey me={me} />
+      {isAddressOf(me.organization) && <ReplaceKey me={me} />}
     </>
   )
 }

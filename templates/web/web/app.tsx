@@ -7,7 +7,7 @@ import { useLive } from './live.js'
 import { Members } from './members.js'
 import { hashOf, type PageProps, parseHash } from './page.js'
 import { Problem, Progress } from './parts.js'
-import { hasSeenPhrase } from './session.js'
+import { addresses, goToAddressOf, hasSeenPhrase, isAddressOf, isPasskeyShared } from './session.js'
 import { BadLink, Join, SignIn } from './welcome.js'
 
 export type { PageProps }
@@ -35,6 +35,31 @@ function Title({ name }: { name: string }) {
   )
 }
 
+/** Tells a member whose key another organization has had, or could ask for, how to get a new one. */
+function KeyWarning({ organization }: { organization: string }) {
+  const isHome = isAddressOf(organization)
+  // After signing out, the member then need not choose the organization.
+  useEffect(() => {
+    if (isHome) goToAddressOf(organization)
+  }, [isHome, organization])
+  if (!isHome) {
+    const address = addresses.get(organization)
+    return (
+      <p role="alert">
+        This is not your organization's address, and its operator could take your key. Sign in at{' '}
+        <a href={`${address}/${location.hash}`}>{address}</a>, and replace your key there under Account.
+      </p>
+    )
+  }
+  return (
+    isPasskeyShared && (
+      <p>
+        Other organizations' pages can ask for your passkey. <a href={hashOf('Account')}>Replace it with a new one</a>.
+      </p>
+    )
+  )
+}
+
 function App({ pages }: { pages: Pages }) {
   const { value: session, problem } = useLive('session', undefined, { topics: [] })
   const hash = useSyncExternalStore(onHashChange, () => location.hash)
@@ -56,6 +81,7 @@ function App({ pages }: { pages: Pages }) {
               You are signed in as <bdi>{me.name}</bdi>. To use a link for another account, sign out first.
             </p>
           )}
+          <KeyWarning organization={me.organization} />
           {Page !== Account && !hasSeenPhrase() && (
             <p>
               <small>

@@ -1,13 +1,16 @@
 /** The page's connection. The browser keeps the user's key, and the client signs each request with it. */
 import { HotPocketClient, HotPocketClientError, type KeyPair, loadOrCreateStoredKey } from 'hp-p2p/client'
+import { keepPage } from 'hp-p2p/page'
 import { settings, settingsOf } from './settings.js'
 
 /** The key's name in `localStorage`. Signing out removes all entries that begin with it. */
 export const KEY_NAME = 'member'
 const RETRY_MS = 3000
+/** This outlasts the service worker's wait for a silent node. */
+const FETCH_MS = 10_000
 
-const { isTrial, network, recoveries, ownNode = location.origin, nodes = [] } = settings
-const urls = [ownNode, ...nodes]
+const { isTrial, network, recoveries, ownNode = location.origin, addresses = {} } = settings
+const urls = [ownNode, ...Object.values(addresses)]
 
 export async function connect(keyPair: KeyPair): Promise<HotPocketClient> {
   // The program that founds a network cannot know the network's id, and so could verify no answer.
@@ -45,10 +48,19 @@ function showFailure(text: string): void {
   )
 }
 
-async function isReplaced(): Promise<boolean> {
-  const response = await fetch('/', { signal: AbortSignal.timeout(RETRY_MS) })
-  const served = settingsOf(new DOMParser().parseFromString(await response.text(), 'text/html'))
-  return served !== null && served.version !== settings.version
+/** Lets the browser keep the page that its node serves now, with the service worker that build.mjs writes. */
+export function keepForOutage(): void {
+  if (!isTrial) void keepPage('/hp-worker.js')
+}
+
+/** The version that a reload would bring, from the node or else as the kept page. It is undefined if a reload would fail. */
+export async function versionAfterReload(): Promise<string | null | undefined> {
+  try {
+    const response = await fetch('/', { signal: AbortSignal.timeout(FETCH_MS) })
+    return settingsOf(new DOMParser().parseFromString(await response.text(), 'text/html'))?.version
+  } catch {
+    return undefined
+  }
 }
 
 async function start(): Promise<{ keyPair: KeyPair; client: HotPocketClient }> {
@@ -59,7 +71,8 @@ async function start(): Promise<{ keyPair: KeyPair; client: HotPocketClient }> {
     } catch (error) {
       showFailure(explainFailure(error as Error))
       await new Promise((done) => setTimeout(done, RETRY_MS))
-      if (await isReplaced().catch(() => false)) await new Promise(() => location.reload())
+      const served = await versionAfterReload()
+      if (served !== undefined && served !== settings.version) await new Promise(() => location.reload())
     }
   }
 }
@@ -68,6 +81,8 @@ async function start(): Promise<{ keyPair: KeyPair; client: HotPocketClient }> {
 if (location.hostname === '127.0.0.1') {
   await new Promise(() => location.replace(location.href.replace('127.0.0.1', 'localhost')))
 }
+
+keepForOutage()
 
 /** A visitor who is not signed in has a key too, which belongs to no member. */
 export const { keyPair, client } = await start()

@@ -1,10 +1,11 @@
 /**
  * Notices that an open page has outlived its program or its network. Its calls and settings may then mean something else,
  * so it takes no more actions. It does not reload by itself, because the user would lose what is typed.
+ * Only its own node may bring the new page, so it offers a reload only while one would help.
  */
 import { useSyncExternalStore } from 'react'
 import type { Answer } from '../src/api.js'
-import { client, explainRefusal } from './network.js'
+import { client, explainRefusal, keepForOutage, versionAfterReload } from './network.js'
 import { settings } from './settings.js'
 
 /**
@@ -14,16 +15,43 @@ import { settings } from './settings.js'
 const POLL_MS = settings.isTrial ? 1000 : 30_000
 /** The first read after a deploy starts the new program, which takes seconds on a busy node. */
 const PATIENCE_MS = 10_000
+const RELOAD_POLL_MS = settings.isTrial ? 1000 : 5000
+
+const UPDATED = 'This application has been updated.'
+const RELOAD = 'Copy what you have typed, and reload the page.'
+const WAIT = 'This page is waiting for your own server to deliver the new version. Until then, you cannot make changes.'
 
 let reason: string | null = null
+let notice: { text: string; canReload: boolean } | null = null
+let isWatching = false
 let running = settings.version
 let checking: Promise<void> | null = null
 const deployListeners = new Set<() => void>()
 const listeners = new Set<() => void>()
 
 function report(news: string | null): void {
+  if (news === reason) return
   reason = news
+  show(news === null ? null : { text: news, canReload: false })
+  if (!isWatching) void watchReload()
+}
+
+function show(next: typeof notice): void {
+  notice = next
   for (const listener of listeners) listener()
+}
+
+async function watchReload(): Promise<void> {
+  isWatching = true
+  while (reason !== null) {
+    keepForOutage()
+    const served = await versionAfterReload()
+    const canReload = reason === UPDATED ? served === running : served !== undefined
+    if (reason !== null)
+      show({ text: reason === UPDATED ? `${reason} ${canReload ? RELOAD : WAIT}` : reason, canReload })
+    await new Promise((done) => setTimeout(done, document.hidden ? POLL_MS : RELOAD_POLL_MS))
+  }
+  isWatching = false
 }
 
 function listen(listener: () => void) {
@@ -36,7 +64,7 @@ function judge(version: string): string | null {
     return 'This page is for development, but its node belongs to a real network. Start "hp-p2p dev".'
   }
   if (settings.version === null || settings.version === version) return null
-  return 'This application has been updated. Copy what you have typed, and reload the page.'
+  return UPDATED
 }
 
 /** Calls `listener` whenever the page learns of a new program. Returns a function that stops this. */
@@ -64,12 +92,12 @@ export function checkVersion(): Promise<void> {
   return checking
 }
 
-/** Says why this page must be loaded again, or returns null. */
-export const useOutdated = () => useSyncExternalStore(listen, () => reason)
+/** Says why this page must be loaded again and whether it can be, or returns null. */
+export const useOutdated = () => useSyncExternalStore(listen, () => notice)
 
 export async function refuseIfOutdated(): Promise<void> {
   await checkVersion()
-  if (reason !== null) throw new Error(reason)
+  if (notice !== null) throw new Error(notice.text)
 }
 
 const checkIfSeen = () => document.hidden || checkVersion()

@@ -83,10 +83,12 @@ export function Progress() {
       {isAway && !isStale && <p>Your own server is unavailable. This page uses another, and verifies its data.</p>}
       {outdated && (
         <p>
-          {outdated}
-          <button type="button" className="outline contrast" onClick={() => location.reload()}>
-            Reload
-          </button>
+          {outdated.text}
+          {outdated.canReload && (
+            <button type="button" className="outline contrast" onClick={() => location.reload()}>
+              Reload
+            </button>
+          )}
         </p>
       )}
       {isWaiting && (
@@ -145,6 +147,26 @@ export function Dialog({ title, onClose, children }: { title: string; onClose: (
 export function Day({ time }: { time: number }) {
   const date = new Date(1000 * time)
   return <time dateTime={date.toISOString()}>{date.toLocaleDateString(undefined, { dateStyle: 'medium' })}</time>
+}
+
+interface DownloadProps {
+  button: string
+  /** The message of a read that answers with a file. */
+  read: string
+  /** Gets the whole file. By default, it is saved under its own name. */
+  onFile?: (file: File) => unknown
+}
+
+/** A button that fetches a file, and shows the progress. Unlike a link, it works while the page's own node is down. */
+export function Download({ button, read, onFile = (file) => save(file.name, file) }: DownloadProps) {
+  const [share, setShare] = useState(1)
+  const onProgress = (received: number, size: number) => setShare(received / size)
+  const fetchFile = () => client.download(read, { onProgress }).finally(() => setShare(1))
+  return (
+    <Form quiet button={button} run={() => fetchFile().then(onFile)}>
+      {share < 1 && <progress aria-label="Downloaded" value={share} />}
+    </Form>
+  )
 }
 
 /** Lets the browser save the data as a file. It never shows the data, so another user's file cannot run as this page. */

@@ -7,6 +7,7 @@ import {
   storeKey,
   webKeyTools
 } from 'hp-p2p/client'
+import { findHome } from 'hp-p2p/page'
 import { message } from '../src/api.js'
 import { signLink, signNewKey } from '../src/links.js'
 import { act, api, runAction } from './actions.js'
@@ -19,6 +20,19 @@ type Method = 'passkey' | 'phrase'
 export interface NewKey {
   user: KeyPair
   by: Method
+  /** The domain of its passkey. */
+  domain?: string
+}
+
+/** Whoever serves a page can take the keys that are used in it. So members use only their own organization's address. */
+export const addresses = new Map(Object.entries(settings.addresses ?? {}))
+export const home = findHome([...addresses.values()])
+export const isAddressOf = (organization: string) =>
+  (addresses.get(organization) ?? location.origin) === location.origin
+
+export function goToAddressOf(organization: string): void {
+  const address = addresses.get(organization)
+  if (address !== undefined) home.choose(address)
 }
 
 const methodEntry = (user: KeyPair) => `${KEY_NAME}/method/${user.publicKey}`
@@ -30,22 +44,25 @@ const notedEntry = (user: KeyPair) => `phrase-seen/${user.publicKey}`
 /** What brings this key back on another device. It is null for a visitor who has not tried to sign in. */
 export const method = localStorage.getItem(methodEntry(keyPair)) as Method | null
 
-/** True if a passkey has given this key at a sign-in. Earlier versions of this page stored a key without trying that. */
-export const isPasskeyProven = localStorage.getItem(provenEntry(keyPair)) !== null
+/** True if a passkey of this host has given this key at a sign-in. Earlier versions of this page did not note that. */
+export const isPasskeyProven = localStorage.getItem(provenEntry(keyPair)) === location.hostname
+
+/** True if this key comes from an older passkey, for which every organization's page can ask. */
+export const isPasskeyShared = settings.passkeyDomain !== undefined && method === 'passkey' && !isPasskeyProven
 
 export const hasSeenPhrase = () => localStorage.getItem(notedEntry(keyPair)) !== null
 export const notePhrase = (user: KeyPair) => localStorage.setItem(notedEntry(user), '')
 
-function keep({ user, by }: NewKey, entry = KEY_NAME): void {
+function keep({ user, by, domain = '' }: NewKey, entry = KEY_NAME): void {
   localStorage.setItem(methodEntry(user), by)
-  if (by === 'passkey') localStorage.setItem(provenEntry(user), '')
+  if (by === 'passkey') localStorage.setItem(provenEntry(user), domain)
   storeKey(user, entry)
 }
 
-async function askPasskey(create?: string): Promise<NewKey> {
-  // An outdated page may name another domain than the present one.
-  await refuseIfOutdated()
-  return { user: await fromPasskey({ create, domain: settings.passkeyDomain }), by: 'passkey' }
+async function askPasskey(create?: string, domain = location.hostname): Promise<NewKey> {
+  // An outdated page could not enrol a new passkey.
+  if (create !== undefined) await refuseIfOutdated()
+  return { user: await fromPasskey({ create, domain }), by: 'passkey', domain }
 }
 
 /** It never resolves, so that the form stays busy. The link leaves the address bar. */
@@ -57,8 +74,8 @@ function reload(hash: string): Promise<never> {
 /** Whoever has followed a link to a row gets there after signing in. */
 const wantedPage = () => (/^#[^=]+\//.test(location.hash) ? location.hash : '')
 
-export async function signInWithPasskey(): Promise<void> {
-  keep(await askPasskey())
+export async function signInWithPasskey(domain?: string): Promise<void> {
+  keep(await askPasskey(undefined, domain))
   await reload(wantedPage())
 }
 

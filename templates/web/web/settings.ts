@@ -9,9 +9,9 @@ interface Settings {
   recoveries?: string[]
   /** Set if the page does not come from a node. */
   ownNode?: string
-  /** The client moves to these when the page's own node fails. */
-  nodes?: string[]
-  /** Without it, a passkey works only at the name where it was made. */
+  /** Each organization's address. Its members sign in only there, and the client moves to the others when that node fails. */
+  addresses?: Record<string, string>
+  /** The domain of older passkeys, which all organizations shared. A new passkey belongs to the page's own host. */
   passkeyDomain?: string
 }
 

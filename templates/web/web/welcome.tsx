@@ -4,7 +4,19 @@ import { useEffect, useState } from 'react'
 import type { Answer } from '../src/api.js'
 import { useLive } from './live.js'
 import { Form, Problem } from './parts.js'
-import { canSwitchTo, join, method, passkeyName, signInWithPasskey, signInWithPhrase, switchTo } from './session.js'
+import {
+  addresses,
+  canSwitchTo,
+  goToAddressOf,
+  home,
+  isAddressOf,
+  join,
+  method,
+  passkeyName,
+  signInWithPasskey,
+  signInWithPhrase,
+  switchTo
+} from './session.js'
 import { settings } from './settings.js'
 
 const ADDS_ORGANIZATION = settings.isTrial ? 'npm run admin-link -- "Name"' : 'npm run deployment'
@@ -20,19 +32,61 @@ function explainStranger({ isRevoked, replacedBy }: Answer<'session'>): string |
   return method === 'phrase' ? 'That phrase belongs to no member. Try another one.' : undefined
 }
 
+function Forward({ to }: { to: string }) {
+  useEffect(() => home.choose(to), [to])
+  return <p aria-busy>Taking you to {new URL(to).host}…</p>
+}
+
+function ChooseOrganization({ problem, onHere }: { problem?: string; onHere: () => void }) {
+  function choose(organization: string): void {
+    goToAddressOf(organization)
+    if (isAddressOf(organization)) onHere()
+  }
+  return (
+    <article className="narrow">
+      <h1>Which is your organization?</h1>
+      <Problem>{problem}</Problem>
+      <p>You sign in at its own address, so that your key stays with it.</p>
+      {[...addresses.keys()].map((name) => (
+        <Form key={name} button={name} run={() => choose(name)} />
+      ))}
+    </article>
+  )
+}
+
 export function SignIn(session: Answer<'session'>) {
   const { organizations, replacedBy } = session
   const next = replacedBy && canSwitchTo(replacedBy) ? replacedBy : null
   useEffect(() => {
     if (next !== null) void switchTo(next)
   }, [next])
+  const [address, setAddress] = useState(home.address)
   if (next !== null) return <p aria-busy>Signing in with your new key…</p>
+  if (address !== location.origin) {
+    // The bare address asks again, so that a wrong choice can be corrected.
+    if (address !== null && location.hash !== '') return <Forward to={address} />
+    return <ChooseOrganization problem={explainStranger(session)} onHere={() => setAddress(location.origin)} />
+  }
+  const hosted = [...addresses.keys()].filter(isAddressOf)
+  const { passkeyDomain } = settings
   return (
     <article className="narrow">
       <h1>Sign in</h1>
       <Problem>{explainStranger(session)}</Problem>
+      {hosted.length < addresses.size && (
+        <Form quiet button="Choose another organization" run={() => setAddress(null)}>
+          <p>
+            This address is only for members of <strong>{hosted.join(', ')}</strong>.
+          </p>
+        </Form>
+      )}
       <p>Use the passkey that you made when you joined.</p>
-      <Form button="Sign in with a passkey" run={signInWithPasskey} />
+      <Form button="Sign in with a passkey" run={() => signInWithPasskey()} />
+      {passkeyDomain && location.hostname.endsWith(`.${passkeyDomain}`) && (
+        <Form button="Sign in with an older passkey" run={() => signInWithPasskey(passkeyDomain)}>
+          <p>If your device finds none, yours may have been made for {passkeyDomain}.</p>
+        </Form>
+      )}
       <details>
         <summary>I have a recovery phrase</summary>
         <Form button="Sign in" run={({ phrase = '' }) => signInWithPhrase(phrase)}>
@@ -59,6 +113,7 @@ export function Join({ link }: { link: KeyPair }) {
   if (invitation === undefined && value !== undefined) setInvitation(value)
   if (invitation === undefined) return problem ? <BadLink problem={problem} /> : <p aria-busy>Checking your link…</p>
   const { organization, name } = invitation
+  if (!isAddressOf(organization)) return <Forward to={addresses.get(organization)!} />
   const label = (member: string) => passkeyName(member, organization)
   const nameField = name === null && (
     <label>

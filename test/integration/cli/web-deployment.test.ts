@@ -28,9 +28,12 @@ it('keeps deployment.json sound, and trial links out of it', async () => {
   const { stdout } = run('deployment add --domain App.example North South=s.app.example')
   expect(stdout).toMatch(/^North: https:\/\/north.app.example\/#join=\w+\nSouth: https:\/\/s.app.example\/#join=/)
   const written = readFileSync(file, 'utf8')
+  expect(written).not.toContain('passkeyDomain')
   const refusals = {
-    'deployment add --domain other.example East': 'cannot move to another domain',
-    'deployment add East West=https://west.myapp.example': 'must lie in the domain',
+    'deployment link North=north.example': 'cannot move to another host',
+    'deployment add East West=app.example': 'would share passkeys',
+    'deployment add West=west.north.app.example': 'would share passkeys',
+    'deployment add West=North.app.example:8443': 'would share passkeys',
     'deployment add East=http://east.app.example': 'https://',
     'deployment add A/B': 'no slash',
     'deployment add North': 'listed already',
@@ -46,6 +49,14 @@ it('keeps deployment.json sound, and trial links out of it', async () => {
   const [, key] = /^South: https:\/\/s\..*#join=\w{64}(\w{64})/.exec(run('deployment link South').stdout) ?? []
   const { North } = JSON.parse(written).organizations
   expect(JSON.parse(readFileSync(file, 'utf8')).organizations).toMatchObject({ North, South: { link: { key } } })
+
+  // An older project keeps the domain of its passkeys, and may add firms outside it.
+  writeFileSync(file, written.replace('"domain"', '"passkeyDomain"'))
+  expect(run('deployment add East West=app.west.example Guest=s.app.example')).toMatchObject({
+    stdout: expect.stringMatching(/east\.app\.example.*\n.*app\.west\.example/),
+    stderr: expect.stringContaining('Guest shares the address of South')
+  })
+  expect(JSON.parse(readFileSync(file, 'utf8')).passkeyDomain).toBe('app.example')
 
   // Members belong to an organization by its exact name, so no way of saving the file may change a letter.
   const accented = written.replace('"North"', '"Café"')

@@ -5,9 +5,10 @@ import { readNodePid } from '../../../src/base/system/directory-lock.js'
 import { openPage } from '../../helpers/browser.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { PATIENCE_MS, waitUntil } from '../../helpers/wait.js'
-import { NETWORK_ID, OPTIONS, type Reader, startReader } from '../../helpers/web-guide.js'
+import { NETWORK_ID, OPTIONS, startReader } from '../../helpers/web-guide.js'
 import {
   addTasks,
+  addValidators,
   attach,
   bold,
   button,
@@ -117,24 +118,6 @@ async function tryHalt(page: Page, pid: number): Promise<void> {
   expect(await readPhrase(page)).toBe(phrase)
 }
 
-/** Adds the other firms with the tutorial's commands, and returns the users' ports of all four nodes. */
-async function addValidators({ type, base }: Reader): Promise<number[]> {
-  const ports = [base]
-  const approvers: string[] = []
-  for (const firm of ['south', 'east', 'west']) {
-    const invitation = find(/(hpinvite1_\S+)/, (await type('hp-p2p invite ../node'))())
-    const port = base + 10 * ports.length
-    const flags = `--pubport ${port} --peerport ${await findFreePort()}`
-    const printed = await type(`hp-p2p join node ${invitation} ${flags}`, '', firm)
-    await Promise.all(approvers.map((other) => type(`hp-p2p unl add node ${invitation} --wait`, 'in force', other)))
-    const options = { timeoutMs: 4 * PATIENCE_MS, describe: printed }
-    await waitUntil(`the validator ${firm}`, () => printed().includes('is a validator now'), options)
-    approvers.push(firm)
-    ports.push(port)
-  }
-  return ports
-}
-
 describe('the page "Build a web application"', () => {
   it('works as printed', OPTIONS, async () => {
     const reader = await startReader()
@@ -209,7 +192,7 @@ describe('the page "Build a web application"', () => {
     await joinBy(north, links[0]!, 'Nora')
     await joinBy(south, links[1]!, 'Sam')
 
-    // Cleo joins at North's node, which then dies. Her passkey alone opens the terms at another.
+    // Cleo joins at North's node, which then dies. She signs in at the kept page, and opens the terms.
     await joinBy(cleo, await invite(north, 'Cleo', 'editor'))
     await order(north, 'Washers')
     await attach(north)
@@ -217,7 +200,9 @@ describe('the page "Build a web application"', () => {
     await tryBackOffice(reader, north, south)
     const pidOf = async (dir: string) => (await readNodePid(path(dir))) ?? expect.fail(`${dir} has no process`)
     process.kill(await pidOf('../node'), 'SIGKILL')
-    await cleo.goto(origins[2]!)
+    await cleo.evaluate('localStorage.clear()')
+    await cleo.goto(origins[0]!)
+    await click(cleo, 'North')
     await button(cleo, 'Sign in with a passkey').click()
     expect((await download(cleo, 'Open terms')).equals(TERMS)).toBe(true)
     expect(await cleo.locator('body').innerText()).not.toMatch(/[0-9a-f]{8}/)

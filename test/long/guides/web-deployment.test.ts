@@ -3,6 +3,7 @@ import type { Page } from 'playwright-core'
 import { expect, it } from 'vitest'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { openPage } from '../../helpers/browser.js'
+import { startFront } from '../../helpers/front.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { OPTIONS, type Reader, startReader } from '../../helpers/web-guide.js'
 import {
@@ -114,7 +115,10 @@ it("the web guide's application is deployed, changed and recovered, apart from i
   expect(filesWith(northLink.slice(-64), path('../node'))).not.toBe('')
   expect(filesWith(trialLink.slice(-64), path('../node'))).toBe('')
 
+  // North's node stands in for South's. An invitation that is opened at another address moves to its own.
+  await startFront(base, base + 10)
   await joinBy(south, `${origins[0]}/${new URL(southLink).hash}`, 'Sam')
+  expect(south.url()).toBe(`${origins[1]}/`)
   await order(north, ITEM)
   await attach(north)
   expect((await download(south, 'Open terms')).equals(TERMS)).toBe(true)

@@ -18,7 +18,7 @@ it("the template's page fails over, shows no false price, and returns", OPTIONS,
   const faults: string[] = []
   const page = await newDevice((await openPage()).page.context().browser()!, faults)
   // A page under `dev` knows neither its network nor other nodes.
-  const deployed = JSON.stringify({ network, nodes: [`http://localhost:${base}/v1/`] })
+  const deployed = JSON.stringify({ network, addresses: { South: `http://localhost:${base}/v1/` } })
   await page.addInitScript(`{
     const { parse } = JSON
     JSON.parse = (text, ...rest) => /"isTrial"/.test(text) ? { ...parse(text), ...${deployed} } : parse(text, ...rest)
@@ -52,5 +52,10 @@ it("the template's page fails over, shows no false price, and returns", OPTIONS,
   own.isUp = true
   await page.getByRole('heading', { name: 'EUR 100' }).waitFor()
   await page.getByText(new RegExp(`${AWAY}|${STALE}`)).waitFor({ state: 'detached' })
+  // Under `dev`, the browser keeps no page.
+  expect(await page.evaluate('Promise.all([navigator.serviceWorker.getRegistrations(), caches.keys()])')).toEqual([
+    [],
+    []
+  ])
   expect(faults).toEqual([])
 })

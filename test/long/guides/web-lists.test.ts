@@ -1,13 +1,10 @@
-import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { connect, createServer, type Socket } from 'node:net'
 import { buildSync } from 'esbuild'
 import { expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/util/package.js'
 import { fold } from '../../../src/sdk/node/lists/fold.js'
 import { openPage } from '../../helpers/browser.js'
-import { onCleanup } from '../../helpers/cluster.js'
-import { findFreePort } from '../../helpers/ports.js'
+import { startFront } from '../../helpers/front.js'
 import { PATIENCE_MS } from '../../helpers/wait.js'
 import { OPTIONS, startReader } from '../../helpers/web-guide.js'
 import { button, click, goTo, joinBy, linkIn, newDevice, order, see, waitForServed } from '../../helpers/web-page.js'
@@ -45,28 +42,9 @@ while ((await count('overdue')) === 0) await network.advanceToJob('nightly')
 for (let second = 0; second < 5; second++) await network.advance(1)
 assert.equal(await count('invoiced'), 0)`
 
-/** A link to the node that can break, or fall silent. */
-async function startWifi(nodePort: number) {
-  const port = await findFreePort()
-  const sockets: Socket[] = []
-  const server = createServer((near) => {
-    const far = connect(nodePort, '127.0.0.1')
-    for (const each of [near, far]) sockets.push(each.on('error', () => {}))
-    near.pipe(far).pipe(near)
-  })
-  const up = () => once(server.listen(port, '127.0.0.1'), 'listening')
-  function down(): void {
-    server.close()
-    for (const each of sockets.splice(0)) each.destroy()
-  }
-  onCleanup(async () => down())
-  await up()
-  return { port, up, down, silence: () => sockets.map((each) => each.unpipe()) }
-}
-
 it("the guide's orders can be imported, searched and linked, and never look current offline", OPTIONS, async () => {
   const { base, followTo, path, type } = await startReader()
-  const wifi = await startWifi(base)
+  const wifi = await startFront(base)
   const northLink = linkIn(await followTo(/North$/, /^npm test/)).replace(`:${base}`, `:${wifi.port}`)
   const southLink = linkIn(await followTo(/South/)).replace(`:${base + 10}`, `:${base}`)
   await followTo(/main\.tsx$/, /^hp-p2p dev/)

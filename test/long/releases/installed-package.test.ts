@@ -62,11 +62,13 @@ describe('the package, installed from its tarball', {
 
   it('has all exports, for import and require', async () => {
     const script = `const names = (module) => Object.keys(module).sort()
-      Promise.all([require('hp-p2p'), import('hp-p2p/client'), import('hp-p2p/contract'), import('hp-p2p/testing'), import('hp-p2p/seal')])
+      Promise.all([require('hp-p2p'), import('hp-p2p/client'), import('hp-p2p/contract'), import('hp-p2p/testing'), import('hp-p2p/seal'), import('hp-p2p/page')])
         .then((modules) => console.log(JSON.stringify(modules.map(names))))`
     const { exports } = readSurface()
     const found = JSON.parse(await run(app, process.execPath, '--input-type=commonjs', '-e', script))
-    expect(found).toEqual(['.', './client', './contract', './testing', './seal'].map((entry) => exports[entry]))
+    expect(found).toEqual(
+      ['.', './client', './contract', './testing', './seal', './page'].map((entry) => exports[entry])
+    )
     const forBrowsers = manifest.exports['./client'].default
     const module = await import(join(app, 'node_modules/hp-p2p', forBrowsers))
     expect(Object.keys(module).sort()).toEqual(exports['./client in a browser'])

@@ -1,0 +1,142 @@
+/**
+ * A service worker that lets a page open while its node is down. The page holds its user's key, so it must not be loaded
+ * from another node instead.
+ *
+ * - The node is asked first for every page, and any answer but a server error wins.
+ * - File names need not change with a deploy, so versions must not mix. Each version has its own worker and cache, and
+ *   replaces the one before only once it has all its files. HTML of another version gets no kept file.
+ * - A browser holds on to a worker whose script is gone, so the worker removes itself.
+ */
+
+/** One version of a page. */
+export interface KeptPage {
+  /** Text that is in the HTML at `/`, and changes with any of the files. */
+  version: string
+  /** The other files: each one's path, such as `/assets/index.js`, with its SHA-256 in base64. */
+  files: Record<string, string>
+}
+
+/** TypeScript's own types for workers cannot be loaded beside those of the DOM. */
+interface WorkerScope {
+  registration: ServiceWorkerRegistration
+  clients: { claim(): Promise<void> }
+  skipWaiting(): Promise<void>
+  addEventListener(name: string, listener: (event: WorkerEvent) => void): void
+}
+
+interface WorkerEvent {
+  request: Request
+  clientId: string
+  resultingClientId: string
+  waitUntil(work: Promise<unknown>): void
+  respondWith(response: Promise<Response>): void
+}
+
+const CACHE_PREFIX = 'hp-p2p/page/'
+/** A slow node loses nothing by this, because the next version is installed without a time limit. */
+const SILENCE_MS = 4000
+
+/**
+ * Makes the browser keep the page that its node serves now. Call it at the start, and when the page learns of a deploy.
+ * It never rejects: without the node, or in a browser without service workers, things stay as they are.
+ */
+export async function keepPage(workerUrl: string): Promise<void> {
+  try {
+    await (await navigator.serviceWorker.register(workerUrl)).update()
+  } catch (error) {
+    console.warn(`The copy of this page for outages was not updated: ${error}`)
+  }
+}
+
+/** Call this in the script of `keepPage`. It serves the kept page if the node is unreachable, gives a 5xx status, or is silent for 4 seconds. */
+export function runPageWorker({ version, files }: KeptPage): void {
+  const scope = globalThis as unknown as WorkerScope
+  const cacheName = CACHE_PREFIX + version
+  const hashes = new Map(Object.entries(files).map(([path, hash]) => [urlOf(path), hash]))
+  const home = urlOf('/')
+  /** Where a tab's HTML came from. This is forgotten when the worker idles, by which time the tab has loaded. */
+  const tabs = new Map<string, 'kept' | 'same version' | 'other version'>()
+  const findKept = (url: string) => caches.match(url, { cacheName, ignoreVary: true }).catch(() => undefined)
+  const hasVersion = async (html: Response) => html.ok && (await html.clone().text()).includes(version)
+
+  async function install(): Promise<void> {
+    const cache = await caches.open(cacheName)
+    for (const [url, hash] of [...hashes, [home, null] as const]) {
+      const response = await fetch(url, { cache: 'no-cache', redirect: 'error' })
+      // A deploy leaves some files out, such as hidden ones. If a later deploy is the cause, the HTML shows that.
+      if (hash !== null && response.status === 404) continue
+      const isRight = hash === null ? await hasVersion(response) : hash === (await hashOf(response))
+      if (!isRight) throw new Error(`${url} is not from version ${version}, so the page is not kept`)
+      await cache.put(url, response)
+    }
+    await scope.skipWaiting()
+  }
+
+  async function removeIfGone(): Promise<void> {
+    if ((await fetch(location.href, { cache: 'no-store' })).status !== 404) return
+    await scope.registration.unregister()
+    await deleteCaches((names) => names)
+  }
+
+  async function serveHtml(event: WorkerEvent): Promise<Response> {
+    const kept = await findKept(home)
+    const response = await askNode(event.request, kept)
+    const source = response === kept ? 'kept' : (await hasVersion(response)) ? 'same version' : 'other version'
+    if (event.resultingClientId) tabs.set(event.resultingClientId, source)
+    if (source === 'other version') event.waitUntil(removeIfGone().catch(() => {}))
+    return response
+  }
+
+  async function serveFile({ request, clientId }: WorkerEvent, url: string): Promise<Response> {
+    const kept = await findKept(url)
+    return kept && tabs.get(clientId) === 'kept' ? kept : await askNode(request, kept)
+  }
+
+  scope.addEventListener('install', (event) => event.waitUntil(install()))
+  scope.addEventListener('activate', (event) => {
+    // The next version may be filling its cache already.
+    const older = (names: string[]) => (scope.registration.installing ? [] : names.filter((name) => name !== cacheName))
+    event.waitUntil(Promise.all([deleteCaches(older), scope.clients.claim()]))
+  })
+  scope.addEventListener('fetch', (event) => {
+    const { request, clientId } = event
+    if (request.method !== 'GET' || request.headers.has('range')) return
+    const url = request.url.replace(/[?#].*/, '')
+    if (url === home || url === `${home}index.html`) event.respondWith(serveHtml(event))
+    else if (hashes.has(url) && tabs.get(clientId) !== 'other version') event.respondWith(serveFile(event, url))
+  })
+}
+
+const urlOf = (path: string): string => new URL(path.replace(/[%?#]/g, encodeURIComponent), location.origin).href
+
+async function hashOf(response: Response): Promise<string> {
+  const digest = await crypto.subtle.digest('SHA-256', await response.clone().arrayBuffer())
+  return btoa(String.fromCharCode(...new Uint8Array(digest)))
+}
+
+async function deleteCaches(pick: (names: string[]) => string[]): Promise<void> {
+  const names = (await caches.keys()).filter((name) => name.startsWith(CACHE_PREFIX))
+  await Promise.all(pick(names).map((name) => caches.delete(name)))
+}
+
+/** Returns the node's answer, or `kept` in place of a failure. A node may also fall silent in the middle of a file. */
+async function askNode(request: Request, kept: Response | undefined): Promise<Response> {
+  if (kept === undefined) return await fetch(request)
+  const silence = new AbortController()
+  const timer = setTimeout(() => silence.abort(), SILENCE_MS)
+  // While the browser asks for a proxy's password, the node only seems silent. A request without credentials tells.
+  const probe = setTimeout(async () => {
+    const options = { method: 'HEAD', credentials: 'omit', cache: 'no-store', signal: silence.signal } as const
+    if ((await fetch(request.url, options).catch(() => null))?.status === 401) clearTimeout(timer)
+  }, SILENCE_MS / 2)
+  try {
+    const response = await fetch(request, { signal: silence.signal })
+    await response.clone().arrayBuffer()
+    return response.status >= 500 ? kept : response
+  } catch {
+    return kept
+  } finally {
+    clearTimeout(timer)
+    clearTimeout(probe)
+  }
+}

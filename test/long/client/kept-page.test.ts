@@ -1,0 +1,94 @@
+// The service worker of `hp-p2p/page` in Chromium, before a plain server. guides/web-firms.test.ts has real nodes.
+import { hash } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import { buildSync } from 'esbuild'
+import { expect, it } from 'vitest'
+import { PACKAGE_DIR } from '../../../src/base/util/package.js'
+import { HAS_BROWSER, openPage } from '../../helpers/browser.js'
+import { onCleanup } from '../../helpers/cluster.js'
+import { needs } from '../../helpers/needs.js'
+import { findFreePort } from '../../helpers/ports.js'
+import { PATIENCE_MS } from '../../helpers/wait.js'
+
+const entryPoints = [`${PACKAGE_DIR}/src/client/page/index.ts`]
+const LIBRARY = buildSync({ entryPoints, bundle: true, write: false, globalName: 'hp' }).outputFiles[0]?.text
+const SCRIPT = '/café 100%.js'
+const WAIT = { timeout: 2 * PATIENCE_MS }
+
+function siteOf(version: string): Record<string, string> {
+  const script = `document.title += ' ${version}'`
+  const files = { [SCRIPT]: hash('sha256', script, 'base64'), '/.hidden': 'never served' }
+  return {
+    '/': `<title>${version}</title><script src="${encodeURI(SCRIPT)}"></script>`,
+    [SCRIPT]: script,
+    '/worker.js': `${LIBRARY}; hp.runPageWorker(${JSON.stringify({ version, files })})`
+  }
+}
+
+it('a kept page is whole, and gives way to its node', {
+  timeout: 300_000,
+  ...needs('Chromium', HAS_BROWSER)
+}, async () => {
+  let site = siteOf('v1')
+  const serve = ({ url = '' }: IncomingMessage, response: ServerResponse): unknown => {
+    const body = site[decodeURI(url)]
+    const headers = { 'Content-Type': url === '/' ? 'text/html' : 'text/javascript', 'Cache-Control': 'no-cache' }
+    return response.writeHead(body ? 200 : 404, headers).end(body)
+  }
+  const failing =
+    (status: number): typeof serve =>
+    (_, response) =>
+      response.writeHead(status).end(`<title>${status}</title>`)
+  const slow: typeof serve = (...exchange) => setTimeout(serve, 5000, ...exchange)
+  let conduct = serve
+  const port = await findFreePort()
+  const server = createServer((...exchange) => conduct(...exchange)).listen(port, '127.0.0.1')
+  onCleanup(async () => server.close().closeAllConnections())
+  await once(server, 'listening')
+  const { page } = await openPage()
+  async function open(next: typeof serve): Promise<string> {
+    conduct = next
+    await page.goto(`http://localhost:${port}/`)
+    return await page.title()
+  }
+  const IS_SETTLED = `navigator.serviceWorker.ready.then((it) => !it.installing && !it.waiting && it.active.state === 'activated')`
+  async function keep(): Promise<void> {
+    await page.evaluate(`${LIBRARY}; hp.keepPage('/worker.js')`)
+    await expect.poll(() => page.evaluate(IS_SETTLED), WAIT).toBe(true)
+  }
+
+  await open(serve)
+  await keep()
+  expect(await open(failing(504))).toBe('v1 v1')
+  expect(await open((_, response) => response.write('<title>half'))).toBe('v1 v1')
+  expect(await open(failing(403))).toBe('403')
+  expect(
+    await open((request, response) =>
+      request.url === '/' ? response.writeHead(302, { Location: '/login' }).end() : response.end('<title>login</title>')
+    )
+  ).toBe('login')
+
+  // The node fails just after it has sent a new version's HTML, or changes its version during the installation.
+  site = siteOf('v2')
+  expect(await open((request, response) => (request.url === '/' ? serve : failing(502))(request, response))).toBe('v2')
+  site = { ...siteOf('v2'), [SCRIPT]: siteOf('v3')[SCRIPT]! }
+  await open(serve)
+  await keep()
+  expect(await open(failing(502))).toBe('v1 v1')
+
+  // A node that is always too slow still replaces the kept page.
+  site = siteOf('v3')
+  expect(await open(slow)).toBe('v1 v1')
+  await keep()
+  expect(await open(failing(502))).toBe('v3 v3')
+  expect(await page.evaluate('caches.keys()')).toEqual(['hp-p2p/page/v3'])
+
+  // The user takes a while to type a proxy's password. The page behind it has no worker any more.
+  site = { '/': '<title>plain</title>' }
+  expect(await open((request, response) => (request.method === 'HEAD' ? failing(401) : slow)(request, response))).toBe(
+    'plain'
+  )
+  await expect.poll(() => page.evaluate('caches.keys()'), WAIT).toEqual([])
+  expect(await open(failing(502))).toBe('502')
+})

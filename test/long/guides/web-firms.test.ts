@@ -1,0 +1,244 @@
+// The web guide's application on four validators, each at its firm's address. With HP_SCREENSHOTS=FOLDER, it saves pictures.
+import { execFileSync } from 'node:child_process'
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
+import type { Page } from 'playwright-core'
+import { expect, it } from 'vitest'
+import { readNodePid } from '../../../src/base/system/directory-lock.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.js'
+import { openPage } from '../../helpers/browser.js'
+import { startFront } from '../../helpers/front.js'
+import { hasCommit, OLD_RELEASES } from '../../helpers/old-release.js'
+import { PATIENCE_MS } from '../../helpers/wait.js'
+import { OPTIONS, type Reader, startReader } from '../../helpers/web-guide.js'
+import {
+  addValidators,
+  attach,
+  button,
+  click,
+  download,
+  find,
+  goTo,
+  joinBy,
+  linksIn,
+  newDevice,
+  order,
+  replaceKey,
+  see,
+  TERMS,
+  waitForServed
+} from '../../helpers/web-page.js'
+
+const AWAY = 'Your own server is unavailable'
+const QUESTION = 'Which is your organization?'
+const WAIT = { timeout: 4 * PATIENCE_MS }
+const INVOICES = `const Invoices = () => <article><table>
+  <thead><tr>{['Supplier', 'Buyer', 'Subject', 'Amount', 'Status'].map((name) => <th key={name}>{name}</th>)}</tr></thead>
+  <tbody><tr><th>Café Müller Catering</th><td>East</td><td>{'Lunch for the annual meeting. '.repeat(6)}</td><td>€8,005.85</td><td>overdue</td></tr></tbody>
+</table></article>
+startApp({ Orders, Notices, Invoices })`
+
+const { HP_SCREENSHOTS } = process.env
+const picture = async (page: Page, name: string) =>
+  HP_SCREENSHOTS && page.screenshot({ path: `${HP_SCREENSHOTS}/${name}.png` })
+const keyIn = (page: Page) => page.evaluate(() => localStorage.getItem('member') as string)
+
+/** Does what a page with altered code would, and returns the passkey's secret or the browser's refusal. */
+const askPasskey = (page: Page, rpId: string) =>
+  page.evaluate<string>(`navigator.credentials.get({ publicKey: {
+    rpId: '${rpId}', challenge: new Uint8Array(32), userVerification: 'required',
+    extensions: { prf: { eval: { first: new TextEncoder().encode('hp-p2p/passkey/1') } } }
+  } }).then((it) => [...new Uint8Array(it.getClientExtensionResults().prf.results.first)]
+    .map((byte) => byte.toString(16).padStart(2, '0')).join(''), ({ name }) => name)`)
+
+async function waitUntilKept(page: Page, version: string): Promise<void> {
+  const KEPT = `navigator.serviceWorker.controller && caches.keys()`
+  await expect.poll(() => page.evaluate(KEPT), WAIT).toEqual([`hp-p2p/page/${version}`])
+}
+
+/** North's address is a proxy before its node. */
+async function startFirms(reader: Reader) {
+  const { base, origins, type } = reader
+  await type('hp-p2p new ../node --binary . --closed')
+  await type('hp-p2p run ../node', 'the node runs as validator')
+  await addValidators(reader)
+  const front = await startFront(base)
+  const [north, south] = [`http://north.orders.localhost:${front.port}`, origins[1]!]
+  const firms = `North=${north} South=${south} East=${origins[2]}`
+  const [link = ''] = linksIn(await type(`npm run deployment -- add --domain orders.localhost ${firms}`))
+  const served = async () => /"version": "(\w+)"/.exec(await (await fetch(`http://127.0.0.1:${base + 10}`)).text())?.[1]
+  /** Needs no approval of North's, and returns the page's new version. */
+  async function deploy(): Promise<string> {
+    const old = await served()
+    const hash = find(/program (\w{64})/, (await type('hp-p2p deploy ../south/node .'))())
+    await Promise.all(['east', 'west'].map((firm) => type(`hp-p2p deploy node ${hash} --wait`, 'in force', firm)))
+    await expect.poll(async () => (await served()) ?? old, WAIT).not.toBe(old)
+    return (await served()) as string
+  }
+  const version = await deploy()
+  await waitForServed(base, version, '/')
+  const faults: string[] = []
+  const page = await newDevice((await openPage()).page.context().browser()!, faults)
+  await joinBy(page, link, 'Nora')
+  return { page, faults, front, north, south, deploy, version }
+}
+
+async function tryForeignLink(page: Page, north: string, south: string): Promise<void> {
+  const key = await keyIn(page)
+  expect(key).toContain(await askPasskey(page, 'north.orders.localhost'))
+  await page.goto(`${south}/#Orders/1`)
+  await see(page, QUESTION)
+  await picture(page, 'question')
+  expect(await page.getByText(/phrase|passkey/).count()).toBe(0)
+  expect(await askPasskey(page, 'north.orders.localhost')).toBe('SecurityError')
+  for (const domain of ['orders.localhost', 'south.orders.localhost'])
+    expect(await askPasskey(page, domain)).toBe('NotAllowedError')
+  await click(page, 'North')
+  await see(page, 'Orders / 1')
+  expect(page.url()).toBe(`${north}/#Orders/1`)
+
+  // The next link asks nothing, and keeps its row through a sign-in.
+  await page.evaluate('localStorage.clear()')
+  await page.goto(`${south}/#Orders/2`)
+  await see(page, 'only for members of North')
+  await picture(page, 'sign-in')
+  await button(page, 'Sign in with a passkey').click()
+  await see(page, 'Orders / 2')
+  const { origins } = await page.context().storageState()
+  expect(origins.filter((each) => JSON.stringify(each).includes(key)).map(({ origin }) => origin)).toEqual([north])
+}
+
+async function tryTable(page: Page): Promise<void> {
+  await goTo(page, 'Invoices')
+  for (const text of ['Buyer', '€8,005.85']) {
+    const lines = await page.getByText(text).evaluate((cell) => {
+      const range = document.createRange()
+      range.selectNodeContents(cell)
+      return range.getClientRects().length
+    })
+    expect(lines, text).toBe(1)
+  }
+  await picture(page, 'table')
+  await page.setViewportSize({ width: 390, height: 720 })
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(390)
+  await picture(page, 'table-phone')
+}
+
+it("a member's key stays at her firm's address, and her page outlives its node", OPTIONS, async () => {
+  const reader = await startReader()
+  const { followTo, path, type } = reader
+  await followTo(/main\.tsx$/, /^npm (test|run)|^hp-p2p dev/)
+  const main = path('web/main.tsx')
+  writeFileSync(main, readFileSync(main, 'utf8').replace(/^startApp.*/m, INVOICES))
+  await type('npm test')
+  const { page, faults, front, north, south, deploy, version } = await startFirms(reader)
+  async function place(item: string): Promise<void> {
+    await order(page, item)
+    await page.getByRole('heading', { name: item }).waitFor()
+    await page.getByRole('button', { name: 'Order', disabled: false }).waitFor()
+  }
+  await place('Café Müller Catering')
+  await attach(page)
+  await button(page, 'Open terms').waitFor()
+  await place('Acme')
+  for (const [typed, item] of Object.entries({ 'acme ': 'Acme', 'cafe catering': 'Café Müller Catering' })) {
+    await page.getByLabel('Search').fill(typed)
+    await expect.poll(() => page.locator('h2').allInnerTexts(), WAIT).toEqual([item])
+  }
+  await tryForeignLink(page, north, south)
+  await tryTable(page)
+  await goTo(page, 'Orders')
+  await waitUntilKept(page, version)
+
+  process.kill((await readNodePid(path('../node'))) as number, 'SIGKILL')
+  for (const [outage, begin] of Object.entries({ 502: () => {}, silence: front.silence, refusal: front.down })) {
+    begin()
+    await page.reload()
+    await see(page, AWAY)
+    expect((await download(page, 'Open terms')).equals(TERMS), outage).toBe(true)
+    await place(`During ${outage}`)
+  }
+  await picture(page, 'outage')
+
+  const deployEdition = (edition: number) => {
+    appendFileSync(main, `\nObject.assign(window, { edition: ${edition} })`)
+    return deploy()
+  }
+  const reload = page.getByRole('button', { name: 'Reload' })
+  await deployEdition(2)
+  for (const notice of [() => order(page, 'Never'), () => page.reload()]) {
+    await notice()
+    await see(page, 'waiting for your own server')
+    expect(await reload.count()).toBe(0)
+  }
+  await see(page, 'During refusal')
+  await picture(page, 'waiting')
+  await front.up()
+  await type('hp-p2p run ../node', 'the node runs as validator')
+  await reload.waitFor(WAIT)
+  await page.getByText(AWAY).waitFor({ state: 'detached', ...WAIT })
+  await picture(page, 'back')
+  await Promise.all([page.waitForEvent('load'), reload.click()])
+  await place('At home')
+  expect([await page.evaluate('edition'), await page.getByText('Never').count()]).toEqual([2, 0])
+
+  // A tab that is merely open keeps the next version too, so its offer holds in an outage.
+  await waitUntilKept(page, await deployEdition(3))
+  front.down()
+  await see(page, AWAY)
+  await Promise.all([page.waitForEvent('load'), reload.click()])
+  await place('From the kept page')
+  expect([await page.evaluate('edition'), faults]).toEqual([3, []])
+})
+
+it(
+  'members of a project of 0.10 keep signing in, and move to passkeys of their own host',
+  OPTIONS,
+  async ({ skip }) => {
+    const { commit } = OLD_RELEASES.find(({ name }) => name === 'release 0.10') as { commit: string }
+    skip(!hasCommit(commit), `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`)
+    const reader = await startReader()
+    const { base, followTo, path, type } = reader
+    await followTo(/^npm install/)
+    const input = execFileSync('git', ['archive', `${commit}:templates/web`], { cwd: PACKAGE_DIR })
+    const named = ['package.json', 'contract.json', 'index.html'].map((name) => `--exclude=${name}`)
+    execFileSync('tar', ['-x', ...named], { cwd: path('.'), input })
+    await type('hp-p2p init . --libraries && npm test')
+    const { page, faults, front, north, south, deploy } = await startFirms(reader)
+    const oldKey = await keyIn(page)
+    await page.goto(south)
+    await button(page, 'Sign in with a passkey').click()
+    await goTo(page, 'Account')
+    expect(await keyIn(page)).toBe(oldKey)
+
+    await type(`hp-p2p init ../fresh --template web &&
+    cp ../fresh/{build,settings}.mjs . && cp ../fresh/src/{deployment,testing}.ts src/ &&
+    cp ../fresh/web/{{network,outdated,session,settings}.ts,{account,app,parts,welcome}.tsx,style.css} web/ && npm test`)
+    const version = await deploy()
+    await waitForServed(base, version, '/')
+    await page.reload()
+    await see(page, "This is not your organization's address")
+    expect(await button(page, 'New passkey').count()).toBe(0)
+    await picture(page, 'foreign')
+    await goTo(page, north)
+    await see(page, 'can ask for your passkey')
+    await page.getByLabel('I have written down').check()
+    await click(page, 'Sign out')
+    await see(page, 'an older passkey')
+    await picture(page, 'older')
+    await click(page, 'Sign in with an older passkey')
+    await goTo(page, 'Replace it with a new one')
+    await Promise.all([replaceKey(page, 'New passkey'), page.waitForEvent('load')])
+    await click(page, 'Sign out')
+    await button(page, 'Sign in with a passkey').waitFor()
+    await waitUntilKept(page, version)
+    front.down()
+    await button(page, 'Sign in with a passkey').click()
+    await goTo(page, 'Members')
+    expect(await page.getByText('can ask for your passkey').count()).toBe(0)
+
+    await page.goto(south)
+    await see(page, 'This key was replaced')
+    expect(oldKey).toContain(await askPasskey(page, 'orders.localhost'))
+    expect([await askPasskey(page, 'north.orders.localhost'), faults]).toEqual(['SecurityError', []])
+  }
+)
