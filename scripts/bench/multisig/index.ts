@@ -11,7 +11,7 @@ import { createDevnet } from '../rival/hp.js'
 import { ask, awaitAllSigners, type Devnet, measureHealthy, measurePauses, measureStalls, NODES } from './scenes.js'
 
 const USAGE = `usage: npm run bench multisig -- [--scene healthy,pause,stalls] [--contract collect,example]
-  [--count REQUESTS] [--pauses 2] [--burst 10] [--build DIR]`
+  [--count REQUESTS] [--pauses 2] [--networks N] [--burst N] [--build DIR]`
 const DELAY_MS = 25
 const START_MAX_MS = 120_000
 
@@ -22,7 +22,8 @@ const { values } = parseOptions(USAGE, {
     contract: { type: 'string' },
     count: { type: 'string' },
     pauses: { type: 'string', default: '2' },
-    burst: { type: 'string', default: '10' },
+    networks: { type: 'string' },
+    burst: { type: 'string' },
     build: { type: 'string', default: fileURLToPath(new URL('../../..', import.meta.url)) }
   }
 })
@@ -36,18 +37,26 @@ const scenes = choose(values.scene, ['healthy', 'pause', 'stalls'])
 const contracts = choose(values.contract, ['collect', 'example'])
 const count = values.count === undefined ? null : readCount(values.count, 'count', 1)
 const pauses = readCount(values.pauses, 'pauses', 1)
-const burst = readCount(values.burst, 'burst', 1)
+/**
+ * Under stalls a ledger takes over a second, so several networks share the requests. The example signs a whole ledger
+ * at once. The other contract calls `collect` for each request, and a node would refuse part of a burst as overload.
+ */
+const loads = contracts.map((name) => ({
+  name,
+  size: readCount(values.networks ?? (name === 'collect' ? '4' : '2'), 'networks', 1),
+  burst: readCount(values.burst ?? (name === 'collect' ? '1' : '10'), 'burst', 1)
+}))
 const dir = await mkdtemp(join(tmpdir(), 'hp-p2p-bench-'))
 const ending = new AbortController()
 const fail = (error: Error): void => ending.abort(error)
-const networks = new Map<string, Devnet>()
+const networks: [name: string, network: Devnet][] = []
 
 async function start(name: string): Promise<void> {
   const contract = name === 'collect' ? join(dir, 'project') : 'multisig'
   if (name === 'collect') await makeProject(contract, new URL('contract.mjs', import.meta.url))
-  const site = { dir: join(dir, name), size: NODES, delayMs: DELAY_MS, ended: ending.signal, fail }
+  const site = { dir: join(dir, String(networks.length)), size: NODES, delayMs: DELAY_MS, ended: ending.signal, fail }
   const network = await createDevnet(site, { packageDir: resolve(values.build), contract, sandbox: 'on' })
-  networks.set(name, network)
+  networks.push([name, network])
   for (let node = 0; node < NODES; node++) network.start(node)
   const endMs = performance.now() + START_MAX_MS
   while (performance.now() < endMs && !(await ask(network).catch(() => null))?.signatures) await delay(500)
@@ -62,11 +71,20 @@ async function measure(): Promise<void> {
     for (const [name, network] of networks)
       console.log(`| Healthy | ${name} | ${await measureHealthy(network, count ?? 100, name === 'collect')} |`)
   // The other scenes mostly wait, so the networks share their time.
-  const onAll = (scene: string, run: (network: Devnet) => Promise<string>) =>
-    Promise.all([...networks].map(async ([name, each]) => console.log(`| ${scene} | ${name} | ${await run(each)} |`)))
-  if (scenes.includes('pause')) await onAll('One pauses for 10 s', (network) => measurePauses(network, pauses))
-  if (scenes.includes('stalls'))
-    await onAll('One is down, and one stalls', (network) => measureStalls(network, count ?? 500, burst))
+  if (scenes.includes('pause'))
+    await Promise.all(
+      networks.map(async ([name, network]) =>
+        console.log(`| One pauses for 10 s | ${name} | ${await measurePauses(network, pauses)} |`)
+      )
+    )
+  if (!scenes.includes('stalls')) return
+  for (const { name, size } of loads) for (let started = 1; started < size; started++) await start(name)
+  await Promise.all(
+    loads.map(async ({ name, burst }) => {
+      const own = networks.flatMap(([contract, network]) => (contract === name ? [network] : []))
+      console.log(`| One is down, and one stalls | ${name} | ${await measureStalls(own, count ?? 500, burst)} |`)
+    })
+  )
 }
 
 // A frozen node would outlive this process.
@@ -76,7 +94,7 @@ try {
   ending.signal.throwIfAborted()
 } finally {
   ending.abort()
-  for (const network of networks.values()) {
+  for (const [, network] of networks) {
     for (const pid of network.pids()) process.kill(pid, 'SIGCONT')
     await network.stop()
   }

@@ -81,12 +81,13 @@ export async function measurePauses(network: Devnet, count: number): Promise<str
   return `signs again after ${times.join(', ')}`
 }
 
-/** Leaves the last validator down. `burst` requests are sent together. */
-export async function measureStalls(network: Devnet, count: number, burst: number): Promise<string> {
-  await network.kill(NODES - 1)
+/** Leaves the last validator down. The networks share the requests, and each gets `burst` at a time. */
+export async function measureStalls(networks: Devnet[], count: number, burst: number): Promise<string> {
+  for (const network of networks) await network.kill(NODES - 1)
   const answers: { signatures: number; ms: number }[] = []
   let stalls = 0
-  const stall = async (): Promise<void> => {
+  let sent = 0
+  const stall = async (network: Devnet): Promise<void> => {
     while (answers.length < count) {
       // These durations cover the range evenly, and are the same in each run.
       const ms = STALL_MS.least + (STALL_MS.most - STALL_MS.least) * ((++stalls * GOLDEN_RATIO) % 1)
@@ -94,13 +95,14 @@ export async function measureStalls(network: Devnet, count: number, burst: numbe
       await delay(2 * ms)
     }
   }
-  const send = async (): Promise<void> => {
-    while (answers.length < count) {
-      const length = Math.min(burst, count - answers.length)
+  const send = async (network: Devnet): Promise<void> => {
+    while (sent < count) {
+      const length = Math.min(burst, count - sent)
+      sent += length
       answers.push(...(await Promise.all(Array.from({ length }, () => ask(network)))))
     }
   }
-  await Promise.all([stall(), send()])
+  await Promise.all([...networks.map(stall), ...networks.map(send)])
   const signed = answers.filter(({ signatures }) => signatures >= QUORUM).length
   const { p50Ms } = latencyOf(answers.map(({ ms }) => ms))
   return `${signed} of ${count} get a document, during ${stalls} stalls; p50 ${p50Ms.toFixed(0)} ms`
