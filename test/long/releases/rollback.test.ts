@@ -317,8 +317,10 @@ it('an observer rolls back to 0.8, and upgrades again, with its data, integratio
   await fillBlocks(2)
   await office.upload('unindexed')
   await awaitDelivery('unindexed')
+  // Releases before 0.11 do not know names with ledgers, and leave those backups alone.
+  const ofToday = await readdir(backups)
   await by0_8('backup', dir, backups, '--keep', '1')
-  expect(await readdir(backups)).toHaveLength(1)
+  expect(await readdir(backups)).toEqual([...ofToday, expect.any(String)])
   await node.stop()
   expect(await countIndexBlocks(node)).toBe(1)
 
