@@ -6,6 +6,7 @@
 
 import type { Logger } from 'pino'
 import type { ConsensusConfig, Hash, PublicKey } from '../base/model/index.js'
+import type { WebhookStart } from '../base/model/webhook.js'
 import { acquireNodeLock } from '../base/system/directory-lock.js'
 import { keepWakingThreadPool } from '../base/system/wake-thread-pool.js'
 import type { StrayErrors } from '../base/util/stray-errors.js'
@@ -127,7 +128,7 @@ export async function openOfflineLedgers(
   /** The id that names the validators after the last stored ledger. Null without a genesis. */
   fullNetworkId(): Promise<string | null>
   /** The last ledger whose events this integration's webhook has delivered. */
-  deliveredSeq(user: PublicKey): Promise<number | undefined>
+  deliveredSeq(user: PublicKey, start?: WebhookStart): Promise<number | undefined>
   close(): Promise<void>
 }> {
   const lock = await acquireNodeLock(dir, 'command').catch(rethrowAsAdminError)
@@ -147,7 +148,7 @@ export async function openOfflineLedgers(
     stateRoot: (root) => findStateRoot(store, root),
     config: async () => (store.getGenesis() === null ? null : await store.configAt(store.tip().seq + 1)),
     fullNetworkId: () => fullNetworkIdOf(store),
-    deliveredSeq: (user) => readDeliveredSeq(store, user),
+    deliveredSeq: (user, start) => readDeliveredSeq(store, user, start),
     async close() {
       await store.close()
       await lock.release()

@@ -310,6 +310,7 @@ async function assemble(
 
   const webhooks = await Webhooks.open({
     ...baseFor('webhooks'),
+    pool,
     dir: config.dir,
     integrations,
     events: subscriptions,

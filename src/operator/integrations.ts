@@ -12,13 +12,13 @@ import { AdminError } from './admin-api/errors.js'
 import type { EditedIntegration, IntegrationOperations, IntegrationRow } from './admin-api/integrations.js'
 
 export interface IntegrationHost {
-  /** The node's last ledger, after which a new webhook begins. */
+  /** The node's last ledger, before which no new webhook begins. */
   lastSeq(): number
   nodeKey(): PublicKey | Promise<PublicKey>
   /** How far a stopped node has delivered a webhook. */
-  storedSeq?: ((user: PublicKey) => Promise<number | undefined>) | undefined
+  storedSeq?: ((user: PublicKey, start: Integration['webhook']) => Promise<number | undefined>) | undefined
   /** Only a running node has these two. */
-  webhooks?: Pick<Webhooks, 'status' | 'sharing' | 'attemptsOf' | 'countDropped'>
+  webhooks?: Pick<Webhooks, 'status' | 'sharing' | 'attemptsOf' | 'countDropped' | 'isNew'>
   log?: Logger
 }
 
@@ -52,9 +52,9 @@ function parseExport(text: string): Integration {
 export function operateIntegrations(store: IntegrationStore, host: IntegrationHost): IntegrationOperations {
   const { lastSeq, nodeKey, webhooks, log } = host
 
-  async function deliveredSeqOf({ name, publicKey }: Integration): Promise<number | undefined> {
+  async function deliveredSeqOf({ name, publicKey, webhook }: Integration): Promise<number | undefined> {
     const status = webhooks?.status().find((each) => each.name === name)
-    if (status === undefined) return await host.storedSeq?.(publicKey)
+    if (status === undefined) return await host.storedSeq?.(publicKey, webhook)
     // After a fork, the cursor counts the ledgers of another chain.
     if (status.lastError?.code !== 'forked' || status.state !== 'stopped') return status.seq
     return status.resumeFrom === null ? undefined : status.resumeFrom - 1
@@ -133,8 +133,9 @@ export function operateIntegrations(store: IntegrationStore, host: IntegrationHo
       const { webhook, ...user } = store.get(name)
       note(user, 'exported')
       // The other node begins here if it never hears from this one.
-      const seq = await deliveredSeqOf(user)
-      const record = { ...user, webhook: webhook && { ...webhook, afterSeq: seq ?? webhook.afterSeq } }
+      const seq = webhooks?.isNew(user) ? undefined : await deliveredSeqOf(store.get(name))
+      const start = seq !== undefined && { afterSeq: seq, addedMs: undefined }
+      const record = { ...user, webhook: webhook && { ...webhook, ...start } }
       return { text: JSON.stringify({ integrations: [record] }) }
     }),
     import: refusing(async ({ text, dropWaiting }) => {

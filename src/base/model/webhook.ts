@@ -10,6 +10,13 @@ export const WEBHOOK_LAG_MS = 60_000
 /** The first three are the gaps of a subscription. With `gone`, the receiver has asked for no more events. */
 export const WEBHOOK_STOPS = ['pruned', 'missing', 'forked', 'gone'] as const
 
+export interface WebhookStart {
+  /** The node's last ledger when the webhook was added. Delivery begins no earlier than with the next. */
+  afterSeq: number
+  /** Ledgers from before this time are not delivered. Absent before release 0.11, and in an export whose `afterSeq` is exact. */
+  addedMs?: number | undefined
+}
+
 export interface WebhookFault {
   /** One of a few short words, such as `timeout`, `status_500` or `ECONNREFUSED`, and so fit for a metric's label. */
   code: string

@@ -47,6 +47,12 @@ export class NetworkClock implements Clock {
 
   /** What is added to the machine's clock, or null while no quorum is connected to compare it with. */
   get correctionMs(): number | null {
+    const { offsetMs } = this
+    return offsetMs === null || Math.abs(offsetMs) > TOLERATED_OFFSET_MS ? offsetMs : 0
+  }
+
+  /** The validators' time minus the machine's, however small. Null while no quorum is connected. */
+  get offsetMs(): number | null {
     const nowMs = performance.now()
     if (nowMs >= this.#keptUntilMs) {
       this.#offsetMs = this.#measure()
@@ -59,7 +65,6 @@ export class NetworkClock implements Clock {
     const { unl, threshold } = this.chain.agreed
     const offsets = unl.flatMap((key) => (key === this.self ? 0 : (this.#peers?.peer(key).clockOffsetMs ?? [])))
     if (offsets.length < quorumOf(unl.length, threshold)) return null
-    const median = offsets.sort((a, b) => a - b)[Math.floor((offsets.length - 1) / 2)] ?? 0
-    return Math.abs(median) > TOLERATED_OFFSET_MS ? median : 0
+    return offsets.sort((a, b) => a - b)[Math.floor((offsets.length - 1) / 2)] ?? 0
   }
 }

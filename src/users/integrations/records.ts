@@ -137,8 +137,10 @@ function parseRecord(record: unknown, index: number): Integration {
   if (!isObject(webhook)) throw damaged
   const { secret, afterSeq, previous } = webhook
   if (!matches(secret, SECRET) || !v.is(PREVIOUS, previous) || !Number.isSafeInteger(afterSeq)) throw damaged
+  if (!v.is(v.optional(v.number()), webhook.addedMs)) throw damaged
+  const start = { afterSeq: afterSeq as number, addedMs: webhook.addedMs }
   return {
     ...user,
-    webhook: { ...parseWebhook(webhook), secret, afterSeq: afterSeq as number, ...(previous && { previous }) }
+    webhook: { ...parseWebhook(webhook), secret, ...start, ...(previous && { previous }) }
   }
 }

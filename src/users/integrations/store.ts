@@ -217,8 +217,8 @@ function editWebhook(old: Webhook | undefined, edit: Edit, seq: number): Webhook
     throw new IntegrationError(
       `The webhook's headers (${kept.join(', ')}) are meant for ${new URL(old.url).origin}: give each again with --header, or drop them with --header ''.`
     )
-  if (old === undefined) return { ...settings, secret: createSecret(), afterSeq: seq }
+  if (old === undefined) return { ...settings, secret: createSecret(), afterSeq: seq, addedMs: Date.now() }
   const previous = newSecret ? overlapMs > 0 && { secret: old.secret, untilMs: Date.now() + overlapMs } : old.previous
   const secret = newSecret ? createSecret() : old.secret
-  return { ...settings, secret, afterSeq: old.afterSeq, ...(previous && { previous }) }
+  return { ...settings, secret, afterSeq: old.afterSeq, addedMs: old.addedMs, ...(previous && { previous }) }
 }

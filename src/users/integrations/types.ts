@@ -1,5 +1,6 @@
 /** An integration is a user for whom this node acts: the node holds the user's key. See protocols/integrations.md. */
 import type { PublicKey } from '../../base/model/index.js'
+import type { WebhookStart } from '../../base/model/webhook.js'
 import type { Signal } from '../../base/util/light-signal.js'
 import type { Outcome, Submission } from '../requests/types.js'
 
@@ -22,13 +23,11 @@ export interface WebhookSettings {
   maxAttempts?: number
 }
 
-export interface Webhook extends WebhookSettings {
+export interface Webhook extends WebhookSettings, WebhookStart {
   /** `whsec_` and the base64 of the signing key, as Standard Webhooks writes it. */
   secret: string
   /** The secret before the last renewal, which signs too until this time. */
   previous?: { secret: string; untilMs: number }
-  /** The node's last ledger when the webhook was added. Delivery begins with the next. */
-  afterSeq: number
 }
 
 /** A record is never changed: the store replaces it. */

@@ -48,8 +48,9 @@ export function nextRole(
 
 /** True if this node should continue from its partner's cursor. */
 export function shouldAdopt(own: HookReport, theirs: HookReport): boolean {
-  if (theirs.progress.stop === 'forked') return false
+  if (theirs.progress.stop === 'forked' || theirs.progress.sinceMs !== undefined) return false
   if (theirs.topics !== own.topics && theirs.changedMs <= own.changedMs) return false
+  if (own.progress.sinceMs !== undefined) return true
   const newer = (theirs.progress.movedMs ?? 0) - (own.progress.movedMs ?? 0)
   const cursorOf = ({ progress }: HookReport) => parseCursor(progress.cursor) as Cursor
   return newer === 0 ? isBefore(cursorOf(own), cursorOf(theirs)) : newer > 0

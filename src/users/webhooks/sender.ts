@@ -149,7 +149,7 @@ export class Sender {
   }
 
   start(): void {
-    if (this.#run !== null) return
+    if (this.#run !== null || this.progress.sinceMs !== undefined) return
     this.#isHalting = false
     const ending = new AbortController()
     this.pending = null

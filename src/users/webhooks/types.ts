@@ -48,6 +48,10 @@ export class DeliveryError extends Error {
 export interface Progress {
   /** Every matching event up to this cursor is delivered, or was skipped by the operator. */
   cursor: string
+  /** Set until a new webhook's first ledger is found: the time of its `add`. The cursor may lie before that. */
+  sinceMs?: number | undefined
+  /** The `addedMs` of the webhook for which this was stored. */
+  addedMs?: number | undefined
   /** Why nothing is sent until the operator resumes. */
   stop?: (typeof WEBHOOK_STOPS)[number] | undefined
   /** Since when the webhook has lagged without a break. */

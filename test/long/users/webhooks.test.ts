@@ -345,3 +345,40 @@ it("asks an outside service by https, through an office's proxy", NEEDS_OFFICE, 
   expect(JSON.parse(await ask('replies'))).toMatchObject([{ body: '1.08' }])
   expect(tunnels()).toContain(`${NAME}:443`)
 })
+
+it('gives a new webhook exactly the events since its add, at a new, a stopped and a restored node', async () => {
+  const { cluster, node, ask, receiver } = await create(1, {}, 1)
+  const late = cluster.node(1)
+  await node.start()
+  await node.waitFor('its start', ({ sync }) => sync === 'synced')
+  const wanted: string[] = []
+  for (const scene of ['new', 'stopped', 'restored']) {
+    if (scene === 'restored') await restore(late)
+    await ask('emit "old"')
+    await add(late, scene, receiver.url)
+    await ask(`emit "${scene}, before the start"`)
+    await late.start()
+    await ask(`emit "${scene}, afterwards"`)
+    wanted.push(`${scene}, before the start`, `${scene}, afterwards`)
+    await reaches(late, 'the last event', () => receiver.values().includes(wanted.at(-1)))
+    expect(receiver.values()).toEqual(wanted)
+    await runJson(['integration', 'remove', late.dir, scene])
+    if (scene === 'new') await runJson(['backup', late.dir, `${late.dir}.hpb`])
+    await late.stop()
+  }
+})
+
+it('gives a new webhook the events of a ledger that has waited for its node since before the add', async () => {
+  const { cluster, ask, receiver } = await create(2)
+  const late = cluster.node(1)
+  await cluster.startAll()
+  await ask('emit "old"')
+  await late.stop()
+  const waiting = ask('emit "waiting"')
+  await add(late, 'erp', receiver.url)
+  await late.start()
+  await waiting
+  await ask('emit "new"')
+  await reaches(late, 'the last event', () => receiver.values().includes('new'))
+  expect(receiver.values()).toEqual(['waiting', 'new'])
+})

@@ -125,6 +125,8 @@ it('stopped nodes edit and share an integration', async () => {
 
 it.each([
   ['700', 700],
+  // An earlier webhook of the integration has left this one.
+  ['1', 3],
   // This chain has no such ledger, as after a restore.
   ['700-5000', 0]
 ])("a stopped node's export continues a webhook at the cursor %s after ledger %i", async (cursor, afterSeq) => {

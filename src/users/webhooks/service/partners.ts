@@ -40,6 +40,8 @@ const OWED_REPLY = v.object({
 export const PROGRESS = v.object({
   cursor: CURSOR,
   stop: v.optional(v.picklist(WEBHOOK_STOPS)),
+  sinceMs: v.optional(v.number()),
+  addedMs: v.optional(v.number()),
   lagsSinceMs: v.optional(v.number()),
   movedMs: v.optional(v.number()),
   givenUpMs: v.optional(v.number()),

@@ -2,17 +2,24 @@
 import * as v from 'valibot'
 import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { PublicKey } from '../../../base/model/index.js'
-import { WEBHOOKS_META } from '../../../base/model/webhook.js'
+import { WEBHOOKS_META, type WebhookStart } from '../../../base/model/webhook.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
 import { type MetaStore, readStored } from '../../../engine/replication/stored-json.js'
+import { isLeftOver } from './first-ledger.js'
 import { PROGRESS } from './partners.js'
 
 export const readProgress = (store: MetaStore) => readStored(store, WEBHOOKS_META, v.record(v.string(), PROGRESS))
 
 /** Returns the last ledger whose events a stopped node has delivered for this integration, if that is stored. */
-export async function readDeliveredSeq(store: LedgerStore, user: PublicKey): Promise<number | undefined> {
-  const cursor = parseCursor((await readProgress(store))?.[user]?.cursor ?? '')
-  if (cursor === null) return undefined
+export async function readDeliveredSeq(
+  store: LedgerStore,
+  user: PublicKey,
+  start?: WebhookStart
+): Promise<number | undefined> {
+  const progress = (await readProgress(store))?.[user]
+  if (progress && start && isLeftOver(progress, start)) return undefined
+  const cursor = parseCursor(progress?.cursor ?? '')
+  if (cursor === null || progress?.sinceMs !== undefined) return undefined
   const { seq, timeMs, count } = cursor
   // A restore may have undone the cursor's ledger. Newer ledgers are then undelivered, whatever their numbers.
   const newer = timeMs === null ? seq + 1 : await store.firstSince(timeMs + 1)

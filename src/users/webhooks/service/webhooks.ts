@@ -23,6 +23,7 @@ import { DAY_MS } from '../../../base/util/duration.js'
 import { shellWord } from '../../../base/util/shell-word.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { ProposalPool } from '../../../engine/replication/driver/proposal-pool.js'
 import type { MetaStore } from '../../../engine/replication/stored-json.js'
 import { IntegrationError } from '../../integrations/records.js'
 import type { IntegrationStore } from '../../integrations/store.js'
@@ -31,6 +32,7 @@ import { SKIPPED } from '../delivery.js'
 import { Sender, type SenderOptions, type WebhookIntegration } from '../sender.js'
 import type { Progress } from '../types.js'
 import { countDropped } from '../waiting.js'
+import { type FirstLedgerOptions, findFirstLedger, firstProgress, isLeftOver } from './first-ledger.js'
 import { Replies, type RepliesOptions } from './replies.js'
 import { Sharing, type SharingOptions } from './sharing.js'
 import { readProgress } from './stored-progress.js'
@@ -40,13 +42,14 @@ const SAVE_MS = 100
 const REVIEW_MS = 5000
 const LEDGER_TIMES_KEPT = 256
 
-export interface WebhooksOptions
-  extends RepliesOptions,
-    SharingOptions,
-    Pick<SenderOptions, 'events' | 'backOff' | 'clock'> {
+export interface WebhooksOptions extends RepliesOptions, SharingOptions, Pick<SenderOptions, 'events' | 'backOff'> {
   ledgers: RepliesOptions['ledgers'] &
+    FirstLedgerOptions['ledgers'] &
     MetaStore &
-    Pick<LedgerStore, 'first' | 'firstSince' | 'older' | 'holdFrom' | 'history' | 'tipLink'>
+    Pick<LedgerStore, 'holdFrom' | 'history'>
+  network: SharingOptions['network'] & FirstLedgerOptions['network']
+  clock?: NonNullable<FirstLedgerOptions['clock']>
+  pool: Pick<ProposalPool, 'whole'>
   integrations: Pick<IntegrationStore, 'list' | 'get' | 'onChange'>
   /** The node's directory, which advice names. */
   dir: string
@@ -64,10 +67,13 @@ export class Webhooks {
   #storedSeqs = new Map<Sender, number>()
   /** For each forked sender, the first ledger that is newer than all that it has seen. */
   readonly #afterFork = new WeakMap<Sender, number>()
+  /** For each new sender, the first ledger that this node has seen being decided. */
+  readonly #firstSeen = new WeakMap<Sender, number>()
   readonly #ledgerTimes = new BoundedMap<number, number>(LEDGER_TIMES_KEPT)
   #lastChange: Promise<unknown> = Promise.resolve()
   #saveTimer: NodeJS.Timeout | undefined
   #reviewTimer: NodeJS.Timeout | undefined
+  #isPlacingDue = false
   #isDiskLow = false
   #isRunning = false
   #unsubscribe = (): void => {}
@@ -76,6 +82,7 @@ export class Webhooks {
     this.#sharing = new Sharing(options, this.#senders, () =>
       this.#later(async () => {
         if (await this.#sharing.review()) this.#saveSoon()
+        await this.#placeNew()
       })
     )
   }
@@ -84,7 +91,10 @@ export class Webhooks {
   static async open(options: WebhooksOptions): Promise<Webhooks> {
     const webhooks = new Webhooks(options)
     const stored = await readProgress(options.ledgers)
-    for (const each of options.integrations.list().filter(hasWebhook)) webhooks.#add(each, stored?.[each.publicKey])
+    for (const each of options.integrations.list().filter(hasWebhook)) {
+      const progress = stored?.[each.publicKey]
+      webhooks.#add(each, progress && isLeftOver(progress, each.webhook) ? undefined : progress)
+    }
     await webhooks.#review()
     await webhooks.#sharing.partners.serve()
     webhooks.#reviewTimer = setInterval(() => webhooks.#later(() => webhooks.#review()), REVIEW_MS).unref()
@@ -103,6 +113,19 @@ export class Webhooks {
 
   ledgerClosed({ header }: Ledger): void {
     if (this.#senders.size > 0) this.#ledgerTimes.set(header.seq, header.timeMs)
+    for (const sender of this.#senders.values()) {
+      if (sender.progress.sinceMs === undefined) continue
+      // A ledger that is fetched comes without its proposals.
+      const isSeen = header.proposals.length > 0 && header.proposals.every((hash) => this.options.pool.whole(hash))
+      if (isSeen && !this.#firstSeen.has(sender)) this.#firstSeen.set(sender, header.seq)
+      if (!this.#isPlacingDue) this.#later(() => this.#placeNew())
+      this.#isPlacingDue = true
+    }
+  }
+
+  /** True while a new webhook's first ledger is unknown. */
+  isNew({ publicKey }: Integration): boolean {
+    return this.#senders.get(publicKey)?.progress.sinceMs !== undefined
   }
 
   /** True during an attempt that will submit a reply. */
@@ -193,7 +216,7 @@ export class Webhooks {
       if (from === undefined) this.#requireActive(sender)
       const movedMs = Math.max(Date.now(), (sender.progress.movedMs ?? 0) + 1)
       const place = from ?? sender.status().seq + 1
-      await this.#restart(sender, from === undefined ? {} : { cursor: String(from - 1), movedMs })
+      await this.#restart(sender, from === undefined ? {} : { cursor: String(from - 1), movedMs, sinceMs: undefined })
       log.info(`the operator has resumed the webhook of ${name} at ledger ${place}`)
       return { from: place }
     })
@@ -255,12 +278,8 @@ export class Webhooks {
   }
 
   #add(integration: WebhookIntegration, stored?: Progress): Sender {
-    const { ledgers, events, backOff, log } = this.options
-    // A directory that has begun a new chain may have fewer ledgers than when the webhook was added.
-    // But a node that has imported the webhook may just be behind.
-    const { nodes, changedMs = 0, webhook } = integration
-    const isBehind = nodes !== undefined && ledgers.tipLink().header.timeMs < changedMs
-    const progress = stored ?? { cursor: String(Math.min(webhook.afterSeq, isBehind ? Infinity : ledgers.tip().seq)) }
+    const { events, backOff, log } = this.options
+    const progress = stored ?? firstProgress(this.options, integration)
     const sender: Sender = new Sender(integration, progress, {
       events,
       log,
@@ -281,6 +300,24 @@ export class Webhooks {
     this.#storedSeqs.set(sender, sender.cursor.seq)
     if (stored === undefined) this.#saveSoon()
     return sender
+  }
+
+  /** Starts the new webhooks whose first ledger can be found by now. A standby learns it from its partner. */
+  async #placeNew(): Promise<void> {
+    this.#isPlacingDue = false
+    for (const sender of this.#senders.values()) {
+      const { progress, integration } = sender
+      if (progress.sinceMs === undefined || progress.stop || !this.#sharing.isActive(sender)) continue
+      // The clock may have been set back since the `add`.
+      progress.sinceMs = Math.min(progress.sinceMs, Date.now())
+      const found = await findFirstLedger(this.options, sender, this.#firstSeen.get(sender))
+      if (found === null) continue
+      Object.assign(progress, found)
+      if (found.stop)
+        this.options.log.warn(`the webhook of ${integration.name} has stopped: its first ledgers are pruned`)
+      this.#saveSoon()
+      this.#startSenders()
+    }
   }
 
   async #replace(before: Integration | undefined, after: Integration | undefined): Promise<void> {
@@ -306,6 +343,7 @@ export class Webhooks {
   /** Notes which webhooks lag, and ends the holds that have lasted too long. */
   async #review(): Promise<void> {
     const { ledgers, freeBytes } = this.options
+    await this.#placeNew()
     this.#isDiskLow = this.#senders.size > 0 && freeBytes() < HOLD.freeBytes
     for (const sender of this.#senders.values()) {
       const { progress, stop, cursor, lagMs } = sender
@@ -351,7 +389,12 @@ export class Webhooks {
     clearTimeout(this.#saveTimer)
     this.#saveTimer = undefined
     const seqs = new Map([...this.#senders.values()].map((sender) => [sender, sender.cursor.seq]))
-    const all = Object.fromEntries([...this.#senders].map(([key, { progress }]) => [key, progress]))
+    const all = Object.fromEntries(
+      [...this.#senders].map(([key, { progress, integration }]) => [
+        key,
+        { ...progress, addedMs: integration.webhook.addedMs }
+      ])
+    )
     await this.options.ledgers.putMeta(WEBHOOKS_META, Buffer.from(JSON.stringify(all)), { sync })
     this.#storedSeqs = seqs
     this.#hold()

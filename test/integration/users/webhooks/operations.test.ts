@@ -16,9 +16,15 @@ const until = (check: () => unknown) => vi.waitFor(check, { timeout: 30_000, int
 const name = 'erp'
 type Handler = (request: Uint8Array, from: string) => Promise<Uint8Array>
 
-async function prepare() {
+/** @param firstNew the first ledger from after the webhook's `add` */
+async function prepare(firstNew = 1) {
   const archive = new MemoryArchive()
-  const { hub, close } = startNode(archive)
+  const { hub, close: settle } = startNode(archive)
+  const running = new Set<Webhooks>()
+  const close = (lines: string) => {
+    settle(lines)
+    for (const each of running) each.ledgerClosed({ header: { seq: lastSeq(), proposals: [] } } as never)
+  }
   const receiver = await startReceiver()
   const handlers = new Map<string, Handler>()
   const link = { isCut: false }
@@ -38,7 +44,8 @@ async function prepare() {
         ...{
           first: () => 1,
           older: { awaited: null },
-          firstSince: async () => 1,
+          firstSince: async () => firstNew,
+          header: async () => ({}),
           tip: () => ({ seq: lastSeq() }),
           tipLink: () => ({ header: { timeMs: 0 } }),
           holdFrom() {}
@@ -47,11 +54,13 @@ async function prepare() {
         putMeta: async (_: string, value: Uint8Array) => (disk.meta = value)
       },
       network: { publicKey: key, request, handle: (...given: unknown[]) => handlers.set(key, given[3] as Handler) },
+      clock: { now: () => Date.now(), offsetMs: 0 },
       isCurrent: () => true,
       freeBytes: () => 1e12,
       backOff: { firstMs: 2, mostMs: 20, jitter: 0 }
     } as unknown as WebhooksOptions)
     webhooks.start()
+    running.add(webhooks)
     onTestFinished(() => webhooks.stop())
     const operations = operateIntegrations(store, { lastSeq, nodeKey: () => key, webhooks })
     const shows = (wanted: object) => until(() => expect(operations.list()[0]).toMatchObject(wanted))
@@ -73,6 +82,16 @@ async function prepare() {
   const share = async () => b.import(await a.export({ name, to: b.key }))
   return { a, b, issued, receiver, close, emit, share, cut, start }
 }
+
+it.each([false, true])('shares a new webhook without its old events, if the link is cut: %s', async (isCut) => {
+  const { a, b, receiver, emit, share, cut } = await prepare(3)
+  await emit(1)
+  cut(isCut)
+  await share()
+  await emit(2)
+  await emit(3, a, b)
+  expect(receiver.values()).toEqual(isCut ? [3, 3] : [3])
+})
 
 describe('an edit', () => {
   it('keeps the token and the waiting events, and shows the attempts', async () => {

@@ -18,22 +18,30 @@ const until = (check: () => unknown) => vi.waitFor(check, { timeout: 20_000, int
 
 afterEach(() => void vi.useRealTimers())
 
-async function prepare(archive = new MemoryArchive()) {
+/** Ledger N has the time N seconds. The machine's clock is decades ahead of that. */
+async function prepare(archive = new MemoryArchive(), addedAtMs = 0) {
   const dir = await makeTempDir()
   await mkdir(join(dir, 'cfg'))
   const receiver = await startReceiver()
   const integrations = await IntegrationStore.open(dir)
   const { integration } = await integrations.add('erp', { url: receiver.url, topics: ['a/*'] }, 0)
   const disk = { meta: null as Uint8Array | null, heldFrom: Number.NaN, freeBytes: 1e12 }
+  const clock = { now: () => Date.now(), offsetMs: addedAtMs - Number(integration.webhook?.addedMs) }
   const start = async (more: Partial<WebhooksOptions> = {}) => {
     // Strangers hold every subscription that this node allows.
     const node = startNode(archive, { limits: { connections: 0, connectionsPerAddress: 0 } })
     const ledgers = {
       history: 200,
       first: () => archive.firstSeq,
-      older: { awaited: null },
+      older: {
+        get awaited() {
+          return archive.awaitsOlder() ? { first: 1 } : null
+        }
+      },
+      header: async (seq: number) => ({ timeMs: 1000 * seq }),
       tip: () => ({ seq: archive.ledgers.length - 1 }),
-      firstSince: async (timeMs: number) => Math.ceil(timeMs / 1000),
+      firstSince: async (timeMs: number) =>
+        Math.min(archive.ledgers.length, Math.max(archive.firstSeq, Math.ceil(timeMs / 1000))),
       holdFrom: (seq: number) => (disk.heldFrom = seq),
       getMeta: async () => disk.meta,
       putMeta: async (_name: string, value: Uint8Array) => (disk.meta = value)
@@ -44,6 +52,8 @@ async function prepare(archive = new MemoryArchive()) {
       integrations,
       events: node.hub,
       network: { handle: () => {} },
+      clock,
+      pool: { whole: (hash: string) => hash === 'held' },
       isCurrent: () => true,
       freeBytes: () => disk.freeBytes,
       backOff: { firstMs: 2, mostMs: 20, jitter: 0 },
@@ -54,9 +64,17 @@ async function prepare(archive = new MemoryArchive()) {
     onTestFinished(() => webhooks.stop())
     const status = () => webhooks.status()[0] as WebhookStatus
     const reaches = (wanted: object) => until(() => expect(status()).toMatchObject(wanted))
-    return { ...node, webhooks, status, reaches }
+    const close = (lines: string, proposal: 'held' | 'unseen' = 'held') => {
+      node.close(lines)
+      const { seq } = ledgers.tip()
+      webhooks.ledgerClosed({ header: { seq, timeMs: 1000 * seq, proposals: [proposal] } } as Ledger)
+    }
+    const fetch = (...values: number[]) => {
+      for (const value of values) close(`a/x ${value}\n`, 'unseen')
+    }
+    return { ...node, close, fetch, webhooks, status, reaches }
   }
-  return { archive, receiver, integrations, user: integration.publicKey, disk, start }
+  return { archive, receiver, integrations, user: integration.publicKey, disk, clock, start }
 }
 
 it('delivers its topics and private events in order, and repeats each until it succeeds', async () => {
@@ -69,6 +87,64 @@ it('delivers its topics and private events in order, and repeats each until it s
   const thrice = (each: unknown) => [each, each, each]
   expect(receiver.values()).toEqual([1, 2, { text: ',"seq":9,"index":9' }].flatMap(thrice))
   expect(receiver.got.map(({ id }) => id)).toEqual(['evt_1_1000_0', 'evt_1_1000_2', 'evt_2_2000_0'].flatMap(thrice))
+})
+
+it('begins at its add on a node that is behind, also across a restart and without its stored progress', async () => {
+  const { receiver, disk, start } = await prepare(undefined, 3500)
+  const first = await start()
+  first.fetch(1, 2)
+  await first.webhooks.stop()
+  const second = await start()
+  second.fetch(3, 4, 5)
+  await second.reaches({ seq: 5 })
+  await second.webhooks.stop()
+  disk.meta = null
+  await (await start()).reaches({ seq: 5 })
+  expect(receiver.values()).toEqual([4, 5, 4, 5])
+})
+
+it('delivers a ledger that it sees being decided, whatever its time, and older ones on request', async () => {
+  const { receiver, start } = await prepare(undefined, 3_600_000)
+  const { fetch, close, reaches, webhooks } = await start()
+  fetch(1, 2)
+  close('a/x 3\n')
+  await reaches({ seq: 3 })
+  await webhooks.resume('erp', 2)
+  await until(() => expect(receiver.values()).toEqual([3, 2, 3]))
+})
+
+it('waits for the backfill only as far as its add, and stops if that is pruned', async () => {
+  const { archive, receiver, disk, start } = await prepare(undefined, 2500)
+  archive.ledgers.push('a/x 1\n', 'a/x 2\n', 'a/x 3\n', 'a/x 4\n')
+  archive.firstSeq = 4
+  const pruned = await start()
+  await pruned.reaches({ state: 'stopped', lastError: { code: 'pruned' }, resumeFrom: 4 })
+  await pruned.webhooks.resume('erp', 4)
+  await pruned.reaches({ seq: 4 })
+  await pruned.webhooks.stop()
+  disk.meta = null
+  archive.awaitsOlder = () => true
+  const { fetch, reaches } = await start()
+  archive.firstSeq = 3
+  fetch(5)
+  await reaches({ state: 'ok', seq: 5 })
+  expect(receiver.values()).toEqual([4, 3, 4, 5])
+})
+
+it('does not inherit the cursor of a webhook that was removed while the node was stopped', async () => {
+  const { archive, receiver, integrations, clock, start } = await prepare()
+  const first = await start()
+  first.fetch(1)
+  await first.reaches({ seq: 1 })
+  await first.webhooks.stop()
+  archive.ledgers.push('a/x 2\n')
+  vi.setSystemTime(3500 - clock.offsetMs)
+  await integrations.edit('erp', { webhook: null }, 2)
+  await integrations.edit('erp', { webhook: { url: receiver.url, topics: ['a/*'] } }, 2)
+  const { fetch, reaches } = await start()
+  fetch(3, 4)
+  await reaches({ seq: 4 })
+  expect(receiver.values()).toEqual([1, 4])
 })
 
 it('skips only the event that fails, goes on after a restart, and begins again at a ledger', async () => {
@@ -344,7 +420,7 @@ it('is not up to date while ledgers are unsearched, at its start or later, nor w
   let [release, isCurrent] = [() => {}, true]
   const [read, slowDisk] = [archive.read.bind(archive), new Promise<void>((resolve) => (release = resolve))]
   archive.read = (seq) => slowDisk.then(() => read(seq))
-  const node = await start({ isCurrent: () => isCurrent, clock: { now: () => 100_000 } })
+  const node = await start({ isCurrent: () => isCurrent, clock: { now: () => 100_000, offsetMs: 0 } })
   const isUpToDate = () => until(() => expect(describeWebhook(node.status())).toBe('is up to date'))
   expect(node.status()).toMatchObject({ incomplete: 'searching', lagMs: 99_000 })
   expect(examineWebhooks('node', [node.status()])[0]?.advice).toContain('let the node catch up')
