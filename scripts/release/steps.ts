@@ -224,7 +224,7 @@ const PLANS: Plan[] = [
   longTests('load', 17, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
   longTests('libraries', 20, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
   longTests('releases', 38, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
-  longTests('containers', 23, SERIAL_PARTS.containers, { count: 1, firstPortShare: 3 }),
+  longTests('containers', 23, SERIAL_PARTS.containers, { count: 2, firstPortShare: 3 }),
   ...dealOtherFiles(4).map((files, part) =>
     longTests(`${part + 1}`, 39, files, { count: 2, firstPortShare: 4 + 2 * part })
   ),

@@ -23,7 +23,8 @@ export const SERIAL_PARTS = {
     'releases/old-client-tests',
     'releases/old-clients'
   ),
-  containers: named('containers/containers'),
+  // These two mostly wait, each in a network namespace of its own, so they do run together.
+  containers: named('containers/compose', 'containers/kubernetes'),
   webGuide: named('guides/web-deployment'),
   alone: LONG_FILES.filter((file) => file.startsWith('test/long/alone/'))
 }

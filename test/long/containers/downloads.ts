@@ -1,0 +1,67 @@
+/** What the container tests fetch from package registries. It stays in a cache, and nothing is installed on the machine. */
+import { execFileSync } from 'node:child_process'
+import { hash } from 'node:crypto'
+import { mkdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { bootstrap } from '../../helpers/machines.js'
+import { run } from '../../helpers/pack.js'
+
+const CACHE = '/var/cache/hp-p2p-tests/containers'
+
+/** Returns a folder that `script` has filled once. A lock serves the test files that ask together. */
+async function cached(name: string, script: string, key = '', args: string[] = []): Promise<string> {
+  const folder = join(CACHE, `${name}-${hash('sha256', script + key).slice(0, 8)}`)
+  mkdirSync(folder, { recursive: true })
+  const once = `[ ! -e complete ] || exit 0\nfind . -mindepth 1 -delete\n${script}\ntouch complete`
+  await run(folder, 'flock', '.', 'bash', '-euc', once, name, ...args)
+  return folder
+}
+
+/** Debian 12's Docker and containerd are too old. Those of a later Debian run on it. */
+export const fetchTools = (): Promise<string> =>
+  cached(
+    'tools',
+    `micromamba create -y -q -p "$PWD/conda" -c conda-forge kubernetes-{server,node,client}=1.34 etcd runc cni-plugins coredns docker-{cli,compose}
+    mkdir -p bin apt/lists/partial
+    echo 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian forky main' >apt/sources.list
+    apt=(apt-get -o Dir::Etc::sourcelist="$PWD/apt/sources.list" -o Dir::Etc::sourceparts=- -o Dir::State::lists="$PWD/apt/lists" -o Dir::Cache="$PWD/apt")
+    "\${apt[@]}" update
+    "\${apt[@]}" download docker.io docker-buildx containerd tini-static
+    for each in *.deb; do dpkg -x "$each" deb; done
+    ln -s "$PWD"/conda/bin/{docker,docker-compose,kube*,etcd,runc,coredns} bin
+    ln -sf "$PWD"/deb/usr/{bin/{containerd*,ctr},sbin/docker*,libexec/docker/cli-plugins/*} bin
+    ln -sf "$PWD/deb/usr/bin/tini-static" bin/docker-init`
+  )
+
+/**
+ * Returns a tar file that stands in for the official image of Node.js. The Containerfile builds on it without a network,
+ * because it has Debian's packages in a local repository, and those of `checkouts` in npm's cache.
+ */
+export async function fetchBaseImage(checkouts: string[]): Promise<string> {
+  const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
+  const script = `cp -a ${await bootstrap()} root
+    chroot root sh -ec 'apt-get clean; apt-get update; useradd --uid 1000 --create-home node
+      apt-get install -dy --no-install-recommends bubblewrap ca-certificates rclone restic tini
+      mkdir /debs; mv /var/cache/apt/archives/*.deb /debs; rm -rf /var/lib/apt/lists/* /usr/share/doc/* /usr/share/locale/*
+      echo "deb [trusted=yes] file:/debs ./" >/etc/apt/sources.list'
+    (cd root/debs; dpkg-scanpackages . >Packages)
+    micromamba create -y -q -p "$PWD/node" -c conda-forge nodejs=24
+    PATH=$PWD/node/bin:$PATH
+    mkdir root/usr/local/node
+    cp -a node/{bin,lib} root/usr/local/node
+    find root/usr/local/node -name '*.a' -delete
+    ln -s ../node/bin/{node,npm,npx} root/usr/local/bin
+    export npm_config_cache=$PWD/root/root/.npm
+    mkdir work
+    for checkout; do (
+      cd work
+      cp "$checkout"/{package.json,package-lock.json,.npmrc} .
+      npm ci --ignore-scripts
+      npm install --global --prefix global --ignore-scripts $(jq -r '.dependencies | to_entries[] | .key + "@" + .value' package.json)
+    ) done
+    printf 'offline=true\\nregistry=%s\\n' '${registry}' >root/root/.npmrc
+    tar -C root -cf base.tar .
+    rm -rf root work node`
+  const locks = checkouts.map((checkout) => readFileSync(join(checkout, 'package-lock.json'), 'utf8'))
+  return join(await cached('base', script, locks.join(), checkouts), 'base.tar')
+}
