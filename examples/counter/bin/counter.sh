@@ -23,7 +23,7 @@ answer_line() {
   while [[ $line =~ $command ]]; do
     line=${BASH_REMATCH[4]}
     if [[ ${BASH_REMATCH[1]} != get ]]; then
-      sum=$((total ${BASH_REMATCH[2]:-+} 10#${BASH_REMATCH[3]}))
+      sum=$((total + ${BASH_REMATCH[2]}1 * 10#${BASH_REMATCH[3]}))
       if ((sum > total_max || sum < -total_max)); then
         printf 'error: the counter would leave its range\n'
         continue
