@@ -69,6 +69,13 @@ export async function refuseHalfMoved(dir: string): Promise<void> {
   throw configError('file-missing', null, message)
 }
 
+/** Explains a missing hp.cfg, if the directory has ledgers. */
+export async function refuseLostConfig(dir: string): Promise<void> {
+  const { config, ledgers } = contractPaths(dir)
+  if ((await statOrNull(ledgers)) === null) return
+  throw configError('file-missing', null, `${config} does not exist, though the node has run: ${LOST_HINT}`)
+}
+
 /** The text of hp.cfg and whether others may read it. */
 export async function readConfigText(dir: string): Promise<{ text: string; mode: number }> {
   await checkDirectory(dir)
@@ -93,8 +100,7 @@ export async function readConfigText(dir: string): Promise<{ text: string; mode:
     const code = errorCodeOf(error)
     if (code === 'ENOENT') {
       await refuseHalfMoved(dir)
-      if ((await statOrNull(contractPaths(dir).ledgers)) !== null)
-        throw configError('file-missing', null, `${path} does not exist, though the node has run: ${LOST_HINT}`)
+      await refuseLostConfig(dir)
       const why = `${contractPaths(dir).dir} is not a node directory (\`hp-p2p new\` creates one)`
       throw configError('file-missing', null, (await explainProject(dir)) ?? `${path} does not exist: ${why}`)
     }

@@ -131,6 +131,7 @@ it("names a stopped node's lost hp.cfg, which a backup brings back without a los
     await node.start()
     await node.exited
     expect(node.tail(1)).toMatch(/hp\.cfg .*a backup into a new folder and take its cfg/)
+    expect((await callCli(['status', node.dir])).stderr).toContain('take its cfg/hp.cfg')
   }
   await run('restore', join(dir, 'backup'), join(dir, 'restored'))
   fs.copyFileSync(join(dir, 'restored/cfg/hp.cfg'), join(node.dir, 'cfg/hp.cfg'))
