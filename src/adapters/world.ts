@@ -21,7 +21,7 @@ import { readdirSync, readlinkSync, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { running } from '../sdk/node/ledger-secrets.js'
 import { runningNow } from '../sdk/node/running-clock.js'
-import { hasOwnNetwork, orElse } from './machine.js'
+import { HAS_PROC, hasOwnNetwork, orElse } from './machine.js'
 import { deriveSeed } from './secret.js'
 
 /** The tracer takes a write at this offset, plus one of `ORDERS`, as a command. See src/contract/native/tracer/calls.h. */
@@ -80,7 +80,7 @@ const VARIABLES = {
 
 function findTracer(): number | null {
   const isTracer = (fd: string) => orElse(() => readlinkSync(`/proc/self/fd/${fd}`), '') === TRACER_LINK
-  const fd = process.platform === 'linux' ? readdirSync('/proc/self/fd').find(isTracer) : undefined
+  const fd = HAS_PROC ? readdirSync('/proc/self/fd').find(isTracer) : undefined
   return fd === undefined ? null : Number(fd)
 }
 
