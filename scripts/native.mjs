@@ -4,6 +4,7 @@
 //   node scripts/native.mjs write [FOLDER]   replaces the programs in FOLDER
 //
 // FOLDER is src/contract/native/prebuilt by default. The first run needs pip, which fetches the compiler.
+// Without FOLDER, both also cover the helpers that the adapter carries in its own file.
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
@@ -23,6 +24,8 @@ import { fileURLToPath } from 'node:url'
 const SOURCES = fileURLToPath(new URL('../src/contract/native', import.meta.url))
 const REQUIREMENTS = join(SOURCES, 'compiler.txt')
 const PROGRAMS = ['launcher', 'tracer']
+const OF_ADAPTER = ['entropy', 'write-guard']
+const ADAPTER_MODULE = join(SOURCES, '../../adapters/stdio/prebuilt.ts')
 /** By the names of process.arch. The headers are folders of Zig's copy of glibc and Linux; no library is linked. */
 const ARCHITECTURES = {
   x64: { target: 'x86_64-linux-gnu', headers: ['x86_64-linux-gnu', 'generic-glibc', 'x86-linux-any', 'any-linux-any'] },
@@ -38,7 +41,10 @@ const COMPILE = [
 ]
 const LINK = ['--strip-all', '--gc-sections', '--build-id=none', '-z', 'norelro', '-z', 'noexecstack']
 const AS_PROGRAM = { compile: [], link: ['--static'] }
-const AS_LIBRARY = { compile: ['-fPIC'], link: ['--shared', '--no-rosegment', '--version-script=preload/exports.txt'] }
+const asLibrary = (folder) => ({
+  compile: ['-fPIC'],
+  link: ['--shared', '--no-rosegment', `--version-script=${folder}/exports.txt`]
+})
 
 const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex')
 
@@ -88,8 +94,8 @@ function compile(zig, program, architecture) {
   }
   try {
     // The tracer contains this library, and hands it to the programs that it traces.
-    if (program === 'tracer') build('preload', 'preload.so', AS_LIBRARY)
-    build(program, program, AS_PROGRAM)
+    if (program === 'tracer') build('preload', 'preload.so', asLibrary('preload'))
+    build(program, program, program === 'entropy' ? asLibrary(program) : AS_PROGRAM)
     return readFileSync(join(dir, program))
   } finally {
     rmSync(dir, { recursive: true })
@@ -110,12 +116,22 @@ function check(folder, built) {
   return verdicts.every(([, verdict]) => verdict === 'equal')
 }
 
-const [action, given = join(SOURCES, 'prebuilt')] = process.argv.slice(2)
+function compileAdapterModule(zig) {
+  const entries = OF_ADAPTER.flatMap((program) =>
+    Object.keys(ARCHITECTURES).map(
+      (name) => `  '${program}-${name}':\n    '${compile(zig, program, name).toString('base64')}'`
+    )
+  )
+  const head = '/** Generated from src/contract/native by `npm run generate:native`. Do not edit. */'
+  return `${head}\nexport const PREBUILT: Record<string, string> = {\n${entries.join(',\n')}\n}\n`
+}
+
+const [action, given] = process.argv.slice(2)
 if (action !== 'check' && action !== 'write') {
   console.error('Usage: node scripts/native.mjs check|write [FOLDER]')
   process.exit(2)
 }
-const folder = resolve(given)
+const folder = resolve(given ?? join(SOURCES, 'prebuilt'))
 const zig = installCompiler()
 const built = new Map(
   PROGRAMS.flatMap((program) =>
@@ -125,6 +141,14 @@ const built = new Map(
 if (action === 'write') {
   mkdirSync(folder, { recursive: true })
   for (const [name, bytes] of built) writeFileSync(join(folder, name), bytes)
+}
+if (given === undefined) {
+  const text = compileAdapterModule(zig)
+  if (action === 'write') writeFileSync(ADAPTER_MODULE, text)
+  if (readFileSync(ADAPTER_MODULE, 'utf8') !== text) {
+    console.error(`${ADAPTER_MODULE} is not what src/contract/native compiles to: npm run generate:native`)
+    process.exitCode = 1
+  }
 }
 if (!check(folder, built)) {
   console.error(

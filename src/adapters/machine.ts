@@ -10,7 +10,7 @@ import * as fs from 'node:fs'
 const OWN_HOSTS = '127.0.0.1 localhost contract\n'
 const LISTENING = '0A'
 const FOLDER = /^hp-adapter-(\d+)-\w{6}$/
-const FIXED_FOLDER = '/tmp/hp-adapter'
+export const FIXED_FOLDER = '/tmp/hp-adapter'
 export const HAS_PROC = fs.existsSync('/proc/self/stat')
 const HAS_CHILDREN = fs.existsSync('/proc/thread-self/children')
 

@@ -1,6 +1,6 @@
 /**
  * The entry point of hp-adapter.mjs. An adapter is a contract that runs an unmodified program on the contract's
- * behalf: a command for each message (stdio.ts), or a web server that stays (http/adapter.ts). The node starts this
+ * behalf: a command for each message (stdio/adapter.ts), or a web server that stays (http/adapter.ts). The node starts this
  * file as a resident contract. The stdio and http adapters start it again, with the argument `wasi`, to run a WASI
  * module.
  *
@@ -11,7 +11,7 @@ import { marks } from '../sdk/node/marks.js'
 import { HttpAdapter } from './http/adapter.js'
 import { budgetMsOf, DEFAULT_OPTIONS, parseArguments } from './options.js'
 import { failLedger, flushWarnings } from './program.js'
-import { StdioAdapter } from './stdio.js'
+import { StdioAdapter } from './stdio/adapter.js'
 import { runWasi } from './wasi.js'
 import { world } from './world.js'
 

@@ -47,6 +47,15 @@ export interface AdapterOptions {
    * (status 503 from `http`, a `contract_error` from `stdio`), and can be sent again.
    */
   requests: number
+  /** With `"arguments"`, a message's first line holds further arguments. With `"stdin"`, the default, all of it is standard input. */
+  input?: 'stdin' | 'arguments'
+  /** What a user's arguments must begin with, as in `["list", "remote add"]`. It needs `"input": "arguments"`. */
+  subcommands?: string[]
+  /**
+   * With `false`, a command runs as in release 0.10: without empty folders, `local` and agreed bytes in libgcrypt, and its reads
+   * cannot write at all. A deploy keeps a command that has run that way as it is, unless this is `true`.
+   */
+  scratch?: boolean
   /** Adds the first 4 KiB of standard error to the answer or the error. That text must be the same on all nodes. */
   stderr: boolean
   /**
@@ -101,7 +110,7 @@ export interface AdapterOptions {
    */
   maxbody?: number
   /**
-   * The files, folders and SQLite tables whose changes by a GET are thrown away, as in `["state/tmp/", "table:hits"]`. It
+   * The files, folders and SQLite tables whose changes by a read are thrown away, as in `["state/tmp/", "table:hits"]`. It
    * replaces the default, which is `["cache/", ".cache/", "__pycache__/", "*.log"]`.
    */
   disposable?: string[]
@@ -149,8 +158,20 @@ export const KEEPS_READER = 'writes=/#keepreader'
 /** The file of an adapter of release 0.8 or earlier lacks this text. */
 export const VERBATIM_ARGUMENT = 'writes=/#verbatim='
 export const LOCKS_ARGUMENT = 'writes=/#keeplocks='
+export const SCRATCH_ARGUMENT = 'writes=/#scratch='
 /** These options are passed as such patterns too, one for each value. */
-const LATER_VALUES = [VERBATIM_ARGUMENT, LOCKS_ARGUMENT, 'writes=/#reads=', 'writes=/#maxbody=', 'writes=/#times=']
+const LATER_VALUES = [
+  VERBATIM_ARGUMENT,
+  LOCKS_ARGUMENT,
+  'writes=/#reads=',
+  'writes=/#maxbody=',
+  'writes=/#times=',
+  'writes=/#input=',
+  SCRATCH_ARGUMENT
+]
+/** There may be more subcommands than patterns, so their list is passed as one text, in pieces. */
+const SUBCOMMANDS = { piece: /.{1,240}/g, length: 24 * 240 }
+const joinSubcommands = (list: string[]): string => list.map(encodeURIComponent).join()
 /** Each must pass as one of the patterns of `writes`. */
 const READS_MAX = { patterns: 32, length: 240 }
 const startOf = (list: string): string => `writes=/#${list}=`
@@ -182,21 +203,32 @@ const SWITCHES = [
   'bytecode',
   'home',
   'copypackages',
-  'verbatim'
+  'verbatim',
+  'scratch'
 ]
 /** The keys of `adapteroptions` in contract.json. */
-export const OPTION_NAMES = [...OPTION_RANGES.keys(), ...SWITCHES, 'writes', 'reads', 'disposable', 'local']
+export const OPTION_NAMES = [
+  ...OPTION_RANGES.keys(),
+  ...SWITCHES,
+  'writes',
+  'reads',
+  'disposable',
+  'local',
+  'input',
+  'subcommands'
+]
 /** The options that only one adapter reads. */
 export const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
   stderr: 'stdio',
+  input: 'stdio',
+  subcommands: 'stdio',
+  scratch: 'stdio',
   restart: 'http',
   keepreader: 'http',
   shutdown: 'http',
   overtime: 'http',
   port: 'http',
   bytecode: 'http',
-  local: 'http',
-  disposable: 'http',
   writes: 'http',
   reads: 'http',
   maxbody: 'http',
@@ -214,6 +246,14 @@ export interface AdaptedCommand {
 /** Says what is wrong with an option, or returns null. */
 export function checkOption(key: string, value: unknown): string | null {
   if (SWITCHES.includes(key)) return typeof value === 'boolean' ? null : `${key} must be true or false`
+  if (key === 'input') return value === 'stdin' || value === 'arguments' ? null : 'input must be "stdin" or "arguments"'
+  if (key === 'subcommands') {
+    const isWords = (each: unknown) => typeof each === 'string' && /^\S+( \S+)*$/.test(each) && !/\p{C}/u.test(each)
+    const isList = Array.isArray(value) && value.length > 0 && value.every(isWords)
+    return isList && joinSubcommands(value).length <= SUBCOMMANDS.length
+      ? null
+      : `subcommands must list one or more, such as ["list", "remote add"], in up to ${SUBCOMMANDS.length} characters`
+  }
   if (key === 'writes') {
     const isList = Array.isArray(value) && value.length <= WRITING_PATHS_MAX && value.every(isPathPattern)
     return isList
@@ -282,6 +322,9 @@ export function toArguments({
     maxbody,
     times,
     keeplocks,
+    input,
+    scratch,
+    subcommands = [],
     ...options
   },
   words
@@ -294,7 +337,9 @@ export function toArguments({
     for (const entry of list ? ['', ...list] : []) lists.push(startOf(key) + encodeURI(entry))
   if (keepreader) lists.push(KEEPS_READER)
   for (const pattern of reads) lists.push(startOf('reads') + pattern)
-  for (const [key, value] of Object.entries({ verbatim, maxbody, times, keeplocks }))
+  for (const piece of joinSubcommands(subcommands).match(SUBCOMMANDS.piece) ?? [])
+    lists.push(startOf('subcommands') + piece)
+  for (const [key, value] of Object.entries({ verbatim, maxbody, times, keeplocks, input, scratch }))
     if (value !== undefined) lists.push(startOf(key) + value)
   return [name, ...lists, ...pairs.sort(), '--', ...words]
 }
@@ -318,6 +363,12 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
     options[key] = entries
     pairs = pairs.filter((pair) => !pair.startsWith(startOf(key)))
   }
+  const subcommands = listOf(startOf('subcommands')).join('')
+  if (subcommands !== '') {
+    options.subcommands = subcommands.split(',').map((entry) => decodeEscapes(entry))
+    if (checkOption('subcommands', options.subcommands) !== null) return null
+    pairs = pairs.filter((pair) => !pair.startsWith(startOf('subcommands')))
+  }
   const [data, writes] = [listOf('data='), listOf('writes=').map(decodePattern)]
   for (const [key, list] of Object.entries({ local: listOf('local='), writes, reads: listOf('reads=') })) {
     if (checkOption(key, list) !== null) return null
@@ -332,7 +383,7 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
       options[key] = text
       continue
     }
-    const value = text === 'true' || text === 'false' ? text === 'true' : Number(text)
+    const value = text === 'true' || text === 'false' ? text === 'true' : key === 'input' ? text : Number(text)
     if (!/^(survey|announce|keeplocks)=true$/.test(pair) && checkOption(key, value) !== null) return null
     options[key] = value
   }

@@ -28,6 +28,14 @@ export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
   home?: boolean | undefined
   /** A folder outside the state that lasts as long as this run of a server. */
   scratch?: string | undefined
+  /** The same for one run of a command (stdio/run-folders.ts). */
+  runFolder?: string | undefined
+  /** A user's arguments, which follow the program's own, and are not rewritten. */
+  args?: string[]
+  /** A program that starts the command. */
+  prefix?: string[]
+  /** Returns the path of a further library to preload in the agreed world. */
+  preload?: (() => string) | undefined
   /** A limit on CPU time. It is set only for a run that serves one request and exits. */
   cpuSeconds?: number
 }
@@ -75,12 +83,17 @@ const NOWHERE = '/nonexistent'
 
 /**
  * The state is the program's home, so that what it keeps there is replicated. Caches and sockets must stay out of the
- * state. A server has a place for them, and a command does without, because a later one would find them on some nodes only.
+ * state. They get a place that lasts for one run of the server or the command.
  */
-function homeVariables({ stateDir, home, scratch }: Pick<Start, 'stateDir' | 'home' | 'scratch'>) {
-  if (home === false) return { HOME: NOWHERE }
-  const HOME = resolve(stateDir)
-  const cache = `${scratch ?? NOWHERE}/cache`
+function homeVariables({
+  stateDir,
+  home,
+  scratch,
+  runFolder
+}: Pick<Start, 'stateDir' | 'home' | 'scratch' | 'runFolder'>) {
+  if (home === false && runFolder === undefined) return { HOME: NOWHERE }
+  const HOME = home === false ? NOWHERE : resolve(stateDir)
+  const cache = `${scratch ?? runFolder ?? NOWHERE}/cache`
   // npm has a variable of its own, and Java asks /etc/passwd. A JVM prints its variable, which may reach a command's answer.
   const ofServer = scratch !== undefined && { XDG_RUNTIME_DIR: scratch, JAVA_TOOL_OPTIONS: `-Duser.home="${HOME}"` }
   return { HOME, XDG_CACHE_HOME: cache, npm_config_cache: `${cache}/npm`, ...ofServer }
@@ -88,23 +101,49 @@ function homeVariables({ stateDir, home, scratch }: Pick<Start, 'stateDir' | 'ho
 
 export function startProgram(
   words: readonly string[],
-  { stateDir, bin: mirror, env, home, scratch, cpuSeconds, ...options }: Start
+  {
+    stateDir,
+    bin: mirror,
+    env,
+    home,
+    scratch,
+    runFolder,
+    args = [],
+    prefix = [],
+    preload,
+    cpuSeconds,
+    ...options
+  }: Start
 ): ChildProcess {
   const bin = mirror ?? findBin(stateDir)
   const limits = [memoryKib && `ulimit -d ${memoryKib}`, cpuSeconds && `ulimit -t ${cpuSeconds} 2>/dev/null`]
-  const script = [...limits.filter(Boolean), 'unset PWD OLDPWD', 'exec "$@"'].join('; ')
   // pip installs a project's packages into bin/.
   const paths = { PYTHONPATH: [env.PYTHONPATH ?? [], mirror ?? resolve('bin')].flat().join(':'), HP_BIN: bin }
   const agreed = world.beginStart(cpuSeconds !== undefined)
-  const [file = '', ...args] = [...agreed.prefix, '/bin/sh', '-c', script, 'sh', ...findCommand(words, bin)]
+  const { LD_PRELOAD, ...withoutPreload } = agreed.env
+  // Each library takes time to load under the tracer, and the shell itself needs none.
+  const libraries = preload && LD_PRELOAD && `${LD_PRELOAD}:${preload()}`
+  const script = [...limits, libraries && 'export LD_PRELOAD="$1"; shift', 'unset PWD OLDPWD', 'exec "$@"']
+  const shell = ['/bin/sh', '-c', script.filter(Boolean).join('; '), 'sh', ...(libraries ? [libraries] : [])]
+  const [file = '', ...rest] = [...agreed.prefix, ...prefix, ...shell, ...findCommand(words, bin), ...args]
   const ofModule = words[0]?.endsWith('.wasm') && wasiVariables()
   const { HP_ENV: _, HP_CLOSE_WATCH: _any, HP_MEMORY_WATCH: _memory, ...inherited } = process.env
   // A module's variables must not steer the Node.js that runs it.
   const base = ofModule ? process.env : { ...PROGRAM_VARIABLES, ...inherited }
-  return spawn(file, args, {
+  // A project's `env` may replace these.
+  const folders = runFolder && { TMPDIR: `${runFolder}/tmp`, XDG_RUNTIME_DIR: `${runFolder}/runtime` }
+  return spawn(file, rest, {
     ...options,
     cwd: stateDir,
-    env: { ...base, ...homeVariables({ stateDir, home, scratch }), ...agreed.env, ...env, ...paths, ...ofModule }
+    env: {
+      ...folders,
+      ...base,
+      ...homeVariables({ stateDir, home, scratch, runFolder }),
+      ...(libraries ? withoutPreload : agreed.env),
+      ...env,
+      ...paths,
+      ...ofModule
+    }
   })
 }
 

@@ -10,6 +10,7 @@ import type { Command } from 'commander'
 import { formatCount } from '../../base/util/format.js'
 import { describeStaleRead } from '../../engine/compare/stale-read.js'
 import { ConfigError } from '../../engine/config/index.js'
+import { describeEntropy } from '../debug/check/commands.js'
 import { describeCoverage, isAllRefused } from '../debug/check/coverage.js'
 import { describeLeak } from '../debug/check/describe-leak.js'
 import { describeMissingHomeFile, hasNeverStarted, withoutLogAdvice } from '../debug/check/failures.js'
@@ -25,7 +26,7 @@ import { readNamedText } from '../named-file.js'
 import { untilSignal } from '../operator/long-task.js'
 import { collect, interfaceOption, wholeNumber } from '../options.js'
 import { ADAPTER_HINT, describeHiddenSettings, mayNeedAdapter, remedyUnder } from '../project/adapters/advice.js'
-import { type AdapterFlags, adapterOption, binargsOption } from '../project/adapters/choice.js'
+import { type AdapterFlags, adapterOption, adapterOptionsOption, binargsOption } from '../project/adapters/choice.js'
 import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.js'
 import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.js'
 import { listIncludable } from '../project/include.js'
@@ -168,9 +169,10 @@ async function checkAdapted(
       throw error
     }
   }
+  const json: Settings = root === undefined ? {} : await readContractJson(root)
   const project = {
     subject: subjectOf(seed, senders, copies),
-    given: root === undefined ? {} : await readContractJson(root),
+    given: { ...json, adapteroptions: { ...json.adapteroptions, ...options.adapterOption } },
     amend,
     hidden: root === undefined ? [] : await listIncludable(root),
     listEmptyFolders: async (covered: string[]) => (root === undefined ? [] : await listEmptyFolders(root, covered))
@@ -184,8 +186,10 @@ async function checkAdapted(
     onTry
   })
   const report = await search.find()
-  const { words: [program = '', ...args] = [], options: { data = [], local = [] } = {} } =
-    adaptedCommandOf(search.subject) ?? {}
+  const command = adaptedCommandOf(search.subject)
+  if (command !== null && report.leaks.some(({ cause }) => cause === 'timing'))
+    report.notes.push(...(await describeEntropy(command, root, named)))
+  const { words: [program = '', ...args] = [], options: { data = [], local = [] } = {} } = command ?? {}
   // With -n, PHP reads no settings of the machine.
   if (!args.includes('-n')) report.notes.push(...describeHiddenSettings(program, settingsOf(search.subject)))
   if (root !== undefined) report.notes.push(...(await describeEmptyFolders(root, [...data, ...local])))
@@ -256,6 +260,7 @@ export function addCheckCommand(program: Command): void {
     )
     .addOption(interfaceOption("the contract's interface; default: hotpocket for a folder with hp.cfg.override"))
     .addOption(adapterOption())
+    .addOption(adapterOptionsOption())
     .addOption(binargsOption())
     .option(
       '--rounds <n>',

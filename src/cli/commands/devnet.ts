@@ -22,7 +22,13 @@ import { CliError, usageError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
 import { interfaceOption, portNumber, seconds, wholeNumber } from '../options.js'
 import { ADAPTER_HINT, adapterOf, hintOnSilence, mayNeedAdapter } from '../project/adapters/advice.js'
-import { type AdapterFlags, adapterOption, binargsOption, isAdapter } from '../project/adapters/choice.js'
+import {
+  type AdapterFlags,
+  adapterOption,
+  adapterOptionsOption,
+  binargsOption,
+  isAdapter
+} from '../project/adapters/choice.js'
 import { openInteractiveSession, sendLines, showPlain } from '../terminal/lines.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 import { connectUser } from '../user/connect.js'
@@ -180,6 +186,8 @@ async function runIn(dir: string, options: DevnetOptions): Promise<void> {
   const { nodes, contract, basePort } = options
   if (contract === undefined && (options.adapter ?? options.binargs) !== undefined)
     throw usageError('--adapter and --binargs need --contract with the program')
+  if (contract === undefined && options.adapterOption !== undefined)
+    throw usageError('--adapter-option needs --contract with the program')
   if (options.interface === 'hotpocket' && isAdapter(options.adapter))
     throw usageError('an adapter has the interface fdlist: leave out --interface')
   const network = await untilSignal(async (signal) => {
@@ -223,6 +231,7 @@ export function addDevnetCommand(program: Command): void {
       'an example, an executable, or a folder with a contract.json (default echo, or what the network has)'
     )
     .addOption(adapterOption())
+    .addOption(adapterOptionsOption())
     .addOption(binargsOption())
     .option(
       '--base-port <port>',
@@ -244,7 +253,7 @@ export function addDevnetCommand(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      '\nExample:\n  hp-p2p devnet -n 4 --dir ./net --contract counter\n  hp-p2p devnet --contract /usr/bin/bc --adapter stdio\n  hp-p2p devnet --interface hotpocket --contract dist/'
+      '\nExample:\n  hp-p2p devnet -n 4 --dir ./net --contract counter\n  hp-p2p devnet --contract /usr/bin/bc --adapter stdio\n  hp-p2p devnet --contract factor --adapter stdio --adapter-option input=arguments\n  hp-p2p devnet --interface hotpocket --contract dist/'
     )
     .action(runDevnet)
 }

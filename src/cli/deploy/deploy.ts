@@ -53,6 +53,7 @@ import { withDisposableRule } from '../project/adapters/disposable-rule.js'
 import { KEEPS_NO_HOME, withHomeRule } from '../project/adapters/home-rule.js'
 import { withLocksRule } from '../project/adapters/locks-rule.js'
 import { withPortRule } from '../project/adapters/port-rule.js'
+import { KEEPS_NO_SCRATCH, withScratchRule } from '../project/adapters/scratch-rule.js'
 import { withoutSpentData } from '../project/adapters/strip-seed-data.js'
 import { type TimesDestination, withTimesRule } from '../project/adapters/times-rule.js'
 import { KEEPS_UNPACKING, withVerbatimRule } from '../project/adapters/verbatim-rule.js'
@@ -325,7 +326,9 @@ async function prepare(
   if (unpacking !== null) printNote(KEEPS_UNPACKING)
   const timed = await withTimesRule(unpacking ?? listed.manifest, options.replaces, to)
   for (const note of timed.notes) printNote(note)
-  const locking = await withLocksRule(timed.manifest, options.replaces, to.dir)
+  const asBefore = await withScratchRule(timed.manifest, options.replaces, to.dir)
+  if (asBefore !== null) printNote(KEEPS_NO_SCRATCH)
+  const locking = await withLocksRule(asBefore ?? timed.manifest, options.replaces, to.dir)
   const program = { ...built, manifest: await withPortRule(locking, options.replaces, to.dir) }
   const { notes, wantsSignedOnly } = program
   for (const note of notes) printNote(printable(note))

@@ -5,7 +5,7 @@
 import { basename, join, resolve } from 'node:path'
 import { exists, statOrNull } from '../../base/util/files.js'
 import { findInPath, isNeed } from '../../engine/config/index.js'
-import { CliError } from '../errors.js'
+import { CliError, usageError } from '../errors.js'
 import { checkProgram } from '../operator/own-program.js'
 import { type AdapterFlags, isAdapter } from '../project/adapters/choice.js'
 import { EXAMPLES, listExamples } from '../project/build.js'
@@ -103,8 +103,15 @@ export async function prepareContract(
   flags: AdapterFlags = {},
   more: Pick<PrepareOptions, 'isBuilt' | 'changes'> = {}
 ): Promise<Contract> {
-  const { path } = await findContract(named, flags)
-  const { adapter, binargs } = flags
+  const { path, isFolder } = await findContract(named, flags)
+  const { adapter, binargs, adapterOption } = flags
+  const changes = { ...more.changes }
+  if (adapterOption !== undefined) {
+    const json = isFolder && (await exists(join(path, CONTRACT_JSON))) ? await readContractJson(path) : null
+    if (!isAdapter(adapter ?? json?.adapter))
+      throw usageError('--adapter-option needs --adapter stdio or --adapter http')
+    changes.adapteroptions = { ...json?.adapteroptions, ...adapterOption, ...changes.adapteroptions }
+  }
   const given = { ...(adapter && { adapter }), ...(binargs !== undefined && { binargs }) }
-  return contractOf(await prepareProgram(path, { ...given, ...more, workDir, signal, mayFallBack: true }))
+  return contractOf(await prepareProgram(path, { ...given, ...more, changes, workDir, signal, mayFallBack: true }))
 }

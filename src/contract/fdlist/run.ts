@@ -10,7 +10,7 @@ import { checkShim, resolveBinary } from '../binary.js'
 import { startError } from '../errors.js'
 import { MessageChannel } from '../party-line/message-channel.js'
 import { describeExit, type Exit } from '../process/start.js'
-import { withAgreedPath } from '../run/agreed-world.js'
+import { adapterOf, withAgreedPath } from '../run/agreed-world.js'
 import { linkOwnFiles } from '../run/own-files.js'
 import { hasRoom, makeRoom, planStateCopy, SPOOL } from '../run/read-room.js'
 import type { RunContext, RunResult } from '../run/types.js'
@@ -109,9 +109,10 @@ function usualSpecOf({ spec, options, execution, tools }: RunContext): StartSpec
   const binary = find(isInState ? join(stateDir, relative(usualState, usualBinary)) : spec.binary)
   if (tools.sandbox.fact.active) {
     const room = hasRoom(execution, options) ? makeRoom(options) : undefined
-    const stateCopy = room === undefined ? undefined : planStateCopy(spec, options)
+    const isServer = room !== undefined && adapterOf(execution.program ?? options) === 'http'
+    const stateCopy = isServer ? planStateCopy(spec, options) : undefined
     const shown = stateCopy === undefined ? { mounts: [{ from: stateDir, at: usualState }] } : { mounts: [], stateCopy }
-    const spool = room === undefined ? undefined : makeRoom(options, SPOOL)
+    const spool = isServer ? makeRoom(options, SPOOL) : undefined
     const view = { dirAt: dir, isReadOnly: true, room, spool, ...shown, links: [] }
     return { ...spec, binary: isInState ? usualBinary : binary, view }
   }

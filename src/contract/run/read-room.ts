@@ -2,6 +2,7 @@
  * Where the http adapter's sandboxed reads keep their copy of the state. Programs show and store absolute paths, so the copy
  * lies where ledgers have the state. It is in memory while it is small, and else in a folder on the disk, the room.
  * An adapter of release 0.7 or earlier expects the agreed state in that place, and keeps its copy in /tmp or in the room.
+ * So does the stdio adapter, most of whose reads need no copy.
  */
 import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { unlink } from 'node:fs/promises'
@@ -65,7 +66,7 @@ export function planStateCopy(spec: StartSpec, { readOnly }: RunnerOptions): Vie
 }
 
 export const hasRoom = ({ program }: Execution, options: RunnerOptions): boolean =>
-  options.readOnly?.room !== undefined && adapterOf(program ?? options) === 'http'
+  options.readOnly?.room !== undefined && adapterOf(program ?? options) !== null
 
 /** The program gets a folder within `room.dir`, because `DiskUsage` does not count some names at the top. */
 export function makeRoom({ readOnly }: RunnerOptions, name = 'room'): string {

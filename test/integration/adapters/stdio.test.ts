@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM } from '../../../src/adapters/budget.js'
 import { nextFileTime } from '../../../src/adapters/changes.js'
 import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
-import { StdioAdapter } from '../../../src/adapters/stdio.js'
+import { StdioAdapter } from '../../../src/adapters/stdio/adapter.js'
 import { retries } from '../../../src/adapters/undo-request.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { writeTree } from '../../helpers/trees.js'

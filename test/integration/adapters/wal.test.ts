@@ -6,7 +6,7 @@ import { LedgerBudget } from '../../../src/adapters/budget.js'
 import { parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
 import { LedgerServer } from '../../../src/adapters/http/writer.js'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
-import { StdioAdapter } from '../../../src/adapters/stdio.js'
+import { StdioAdapter } from '../../../src/adapters/stdio/adapter.js'
 import {
   checkpoint,
   checkpointInPlace,

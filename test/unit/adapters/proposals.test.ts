@@ -91,7 +91,16 @@ describe('the settings that check proposes', () => {
       command: { name: 'http', options, words: ['bin/app'] },
       settings: {},
       emptyFolders: [],
-      before: { survey: null, statuses: [500], refused: 1, failed: 1, isMisdirected: false, said: '', ...before }
+      before: {
+        survey: null,
+        answers: [],
+        statuses: [500],
+        refused: 1,
+        failed: 1,
+        isMisdirected: false,
+        said: '',
+        ...before
+      }
     }).map(({ needs }) => valuesOf(needs))
 
   it('follow the symptom of a failure', () => {
@@ -105,7 +114,7 @@ describe('the settings that check proposes', () => {
   it('include hidden folders for a program in trouble, and a hidden file only if it is named', () => {
     const hidden = ['bin/.build/', 'bin/.htpasswd', 'bin/.idea/', 'bin/.next/', 'bin/.sequelizerc']
     const triedFor = (said: string, failed = 1) => {
-      const before = { survey: null, statuses: [], refused: failed, failed, isMisdirected: false, said }
+      const before = { survey: null, answers: [], statuses: [], refused: failed, failed, isMisdirected: false, said }
       const command = { name: 'http' as const, options: {}, words: ['bin/app'] }
       return listGuesses({ command, settings: {}, emptyFolders: [], hidden, before }).flatMap(
         ({ needs }) => needs[0]?.value as string[]
@@ -124,7 +133,15 @@ describe('the settings that check proposes', () => {
   })
 
   it('keep the empty folders if they change a status, even of a program that shows its error as a page', () => {
-    const before = { survey: null, statuses: [200, 200], refused: 0, failed: 0, isMisdirected: false, said: '' }
+    const before = {
+      survey: null,
+      answers: [],
+      statuses: [200, 200],
+      refused: 0,
+      failed: 0,
+      isMisdirected: false,
+      said: ''
+    }
     const command = { name: 'http' as const, options: {}, words: ['bin/app'] }
     const [found] = listGuesses({ command, settings: {}, emptyFolders: ['bin/pages/'], before })
     expect(valuesOf(found?.needs ?? [])).toEqual({ data: ['bin/pages/'] })

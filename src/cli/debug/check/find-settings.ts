@@ -15,6 +15,7 @@
 import { type AdaptedCommand, BUSY_START_FACTOR, budgetMsOf, DEFAULT_OPTIONS } from '../../../adapters/options.js'
 import { CONFIG_RANGES } from '../../../base/codec/limits.js'
 import { type CheckRun, checkContract, countSteps } from './check.js'
+import { mayIgnoreInput, NEEDS_ARGUMENTS, takesArguments } from './commands.js'
 import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.js'
 import { adaptedCommandOf, type Subject } from './lab.js'
 import { judgeLateWrites } from './late-writes.js'
@@ -135,17 +136,31 @@ export class SettingsSearch {
   async #settle(): Promise<Profiled> {
     for (let profiled = await this.#survey(this.#current); ; ) {
       this.#databaseLogs = profiled.survey?.databaseLogs ?? []
-      const improved = await this.#tryGuesses(profiled)
+      const improved = (await this.#tryArguments(profiled)) ?? (await this.#tryGuesses(profiled))
       if (improved === null && !(await this.#adopt(this.#judge(profiled)))) return profiled
       profiled = improved ?? (await this.#survey(this.#current))
     }
   }
 
-  #survey({ subject, command }: Candidate): Promise<Profiled> {
+  #survey({ subject, command }: Candidate, inputs = this.inputs): Promise<Profiled> {
     const { progress, rounds } = this.run
     progress.enter(1, countSteps(subject, rounds))
     progress.begin('watching where and when the program writes')
-    return profileProgram(subject, command, this.inputs, this.run)
+    return profileProgram(subject, command, inputs, this.run)
+  }
+
+  /** Adopts `"input": "arguments"` if the program reacts to its inputs only that way, and returns that run. */
+  async #tryArguments(before: Profiled): Promise<Profiled | null> {
+    if (!mayIgnoreInput(this.#current.command, before)) return null
+    // A filter that rejects these inputs says something else to empty ones.
+    const empty = this.inputs.map(() => new Uint8Array())
+    if ((await this.#survey(this.#current, empty)).said !== before.said) return null
+    const candidate = await this.#apply([NEEDS_ARGUMENTS])
+    if (typeof candidate === 'string') return null
+    const after = await this.#survey(candidate)
+    if (!takesArguments(before, after)) return null
+    this.#accept(candidate)
+    return after
   }
 
   /** Adopts the first guess that helps, and returns its survey. */

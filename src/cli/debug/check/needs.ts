@@ -6,7 +6,7 @@ import { isNamedAsDatabaseLog } from '../../../adapters/database-logs.js'
 import { isAmong, isLocalPath, type PathOptions } from '../../../adapters/local.js'
 import { OPTION_NAMES } from '../../../adapters/options.js'
 
-export type SettingValue = boolean | number | string[]
+export type SettingValue = boolean | number | string | string[]
 
 /** What is wrong, and what contract.json needs for it. */
 export interface Need {

@@ -54,6 +54,8 @@ export interface Profiled {
   survey: Profile | null
   /** The status of each answer. An error counts as 500, and an answer that is no HTTP response as 200. */
   statuses: number[]
+  /** The start of each answer. */
+  answers: string[]
   /** How many inputs got no answer, an error, or a status from 400 on. */
   refused: number
   /** How many of them got no answer, an error, or a status from 500 on. */
@@ -94,6 +96,7 @@ export async function profileProgram(
     return {
       survey: text ? (v.parse(PROFILE, JSON.parse(text)) as Profile) : null,
       statuses,
+      answers: quoted,
       refused: countFrom(400),
       failed: countFrom(500),
       isMisdirected: 2 * unknown.length > inputs.length,
@@ -103,7 +106,7 @@ export async function profileProgram(
   throw new Error('the profiling run executed no ledger')
 }
 
-/** @param hasLocal false for the stdio adapter, which lacks the option `local` */
+/** @param hasLocal false for a command, whose check cannot tell whether `local` loses data */
 export function judgeProfile(
   survey: Profile,
   options: Partial<AdapterOptions>,

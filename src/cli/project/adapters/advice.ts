@@ -41,7 +41,7 @@ export function hintOnSilence(client: Listenable, settings: unknown, show: (text
 
 const IN_STATE = 'keep its data in the working directory, which is the state'
 const TIMING =
-  "look for measured durations, threads that race, and generators that no agreed bytes reach, such as Go's math/rand and java.util.Random"
+  "look for measured durations, threads that race, and generators that no agreed bytes reach, such as Go's math/rand, java.util.Random and entropy from the processor (RDRAND, clock jitter)"
 /**
  * The remedies that `check` suggests for each cause of nondeterminism. The clock and random numbers differ only on a
  * machine where the adapter cannot replace them with agreed values.
@@ -50,7 +50,7 @@ const REMEDIES: Record<AdapterName, Partial<Record<Cause, string>>> = {
   stdio: {
     clock: "use the variable HP_TIME instead of the clock, and of SQLite's CURRENT_TIMESTAMP and 'now'",
     random: 'derive them from the variables HP_LEDGER and HP_REQUEST',
-    timing: TIMING,
+    timing: `${TIMING}; if only a log or a cache differs, list it in "local" in "adapteroptions"`,
     'private-files': IN_STATE
   },
   http: {

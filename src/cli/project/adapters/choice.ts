@@ -1,5 +1,6 @@
 /** How a user asks for an adapter: by `--adapter`, or in contract.json. */
-import { Option } from 'commander'
+import { InvalidArgumentError, Option } from 'commander'
+import { orElse } from '../../../adapters/machine.js'
 import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, checkOption } from '../../../adapters/options.js'
 import { isJsonObject, showValue, WrongValue } from '../../../engine/config/specs.js'
 import { usageError } from '../../errors.js'
@@ -10,6 +11,7 @@ export type AdapterChoice = AdapterName | 'none'
 export interface AdapterFlags {
   adapter?: AdapterChoice
   binargs?: string
+  adapterOption?: Partial<AdapterOptions>
 }
 
 export const isAdapter = (choice: unknown): choice is AdapterName => ADAPTER_NAMES.some((name) => name === choice)
@@ -21,6 +23,19 @@ export function adapterOption(): Option {
 
 export function binargsOption(): Option {
   return new Option('--binargs <arguments>', "the program's arguments; with --adapter, quotes keep words together")
+}
+
+function collectAdapterOption(pair: string, previous: Partial<AdapterOptions> = {}): Partial<AdapterOptions> {
+  const [key = '', text = ''] = pair.split(/=(.*)/s)
+  const forms: unknown[] = [orElse(() => JSON.parse(text), text), ...(text.startsWith('[') ? [] : [text.split(/, */)])]
+  const value = forms.find((form) => checkOption(key, form) === null)
+  if (value === undefined) throw new InvalidArgumentError(`Write key=value, where ${checkOption(key, forms[0])}.`)
+  return { ...previous, [key]: value }
+}
+
+export function adapterOptionsOption(): Option {
+  const about = 'an option of the adapter, such as input=arguments or subcommands=add,list; may be repeated'
+  return new Option('--adapter-option <key=value>', about).argParser(collectAdapterOption)
 }
 
 /** Reads `adapteroptions` of contract.json. @throws WrongValue */

@@ -78,6 +78,8 @@ export async function wrap(
   command: ProgramCommand,
   listing: Listing
 ): Promise<[ProgramCommand, Listing]> {
+  if (adapter.name === 'stdio' && adapter.options.subcommands !== undefined && adapter.options.input !== 'arguments')
+    throw new CliError('"subcommands" restricts nothing without "input": "arguments": add that to "adapteroptions"')
   const binary = await findInstalled(command.binary)
   const values = parseSettings(command.settings ?? [])
   const asked = [(values.sandboxpaths ?? []) as string[], await findPaths(binary, command.args, listing)].flat()

@@ -345,7 +345,8 @@ export class ContractReads implements Reads, OrderedReads {
         this.#options.programs.use(config.program, async (installed) => {
           if (installed.program?.hash !== config.program) return 'switched'
           const whole = Object.assign(execution, installed)
-          if (this.#isServer(whole)) Object.assign(whole, { changed: await this.#advanceCopy(runner, version) })
+          if (adapterOf(whole.program ?? this.#options.config.contract) !== null)
+            Object.assign(whole, { changed: await this.#advanceCopy(runner, version) })
           turn.started()
           return await this.#execute(runner, whole, signal, startMs)
         }),
@@ -385,7 +386,7 @@ export class ContractReads implements Reads, OrderedReads {
     this.#borrowers.delete(warming)
   }
 
-  /** Tells an adapted server what has changed, so that it need not compare a large database with its copy. */
+  /** Tells an adapter what has changed, so that it need not compare a large database with its copy. */
   async #advanceCopy(runner: Reader, version: StateVersion): Promise<Execution['changed']> {
     // The copy's room lies among them.
     await this.#replicas.oldReplicasRemoved

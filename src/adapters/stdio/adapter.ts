@@ -1,0 +1,167 @@
+/**
+ * The stdio adapter runs the program once for each message, in the manner of CGI. The message is its standard input,
+ * or a command line (command-line.ts), and its standard output is the answer. A run that fails or times out becomes a
+ * refusal, and whatever it has written is undone (../undo-request.ts).
+ */
+
+import { isUtf8 } from 'node:buffer'
+import { rmSync } from 'node:fs'
+import { type Ledger, Refusal, type Request } from '../../sdk/contract.js'
+import { LedgerBudget, toAnswer } from '../budget.js'
+import { FileChanges, fileClock, nextFileTime } from '../changes.js'
+import { findBelow } from '../files.js'
+import { findMissing } from '../installed.js'
+import { LocalFiles } from '../local.js'
+import { describeStray, Mirror } from '../mirror.js'
+import { type AdapterOptions, MIRROR_FOLDER } from '../options.js'
+import { saveProfile } from '../profile.js'
+import { asStart, failLedger } from '../program.js'
+import { removeSpentJournal } from '../rollback-journal.js'
+import { CANNOT_UNDO, retries } from '../undo-request.js'
+import { checkpoint, findDatabases } from '../wal.js'
+import { world } from '../world.js'
+import { type CommandLine, parseCommandLine } from './command-line.js'
+import { CommandReader } from './reader.js'
+import { type Place, type Run, runCommand } from './run.js'
+import { RunFolders } from './run-folders.js'
+
+const LF = 0x0a
+
+/** What the user is told of a failed request. */
+interface Failure {
+  text: string
+  isTimeout: boolean
+}
+
+const withoutLineEnd = (bytes: Buffer): Buffer => (bytes.at(-1) === LF && isUtf8(bytes) ? bytes.subarray(0, -1) : bytes)
+
+/** Tools such as bc ignore a last line that has no end. */
+const withLineEnd = (bytes: Buffer): Buffer =>
+  bytes.at(-1) !== LF && isUtf8(bytes) ? Buffer.concat([bytes, Buffer.of(LF)]) : bytes
+
+export class StdioAdapter {
+  readonly #words: readonly string[]
+  readonly #options: AdapterOptions
+  readonly #stateDir: string
+  readonly #folders: RunFolders | undefined
+  readonly #local: LocalFiles
+  #reader: CommandReader | undefined
+  #mirror: Mirror | undefined
+  #budget: LedgerBudget | null = null
+  /**
+   * True once a request of this ledger has failed. Each later one then waits for a tick of the file clock, so that its
+   * writes can be told from earlier ones.
+   */
+  #hasFailure = false
+  /** The node starts the adapter of a newly deployed program with this variable. */
+  #isOnTrial = process.env.HP_TRIAL === '1'
+
+  constructor(words: readonly string[], options: AdapterOptions, stateDir = 'state') {
+    this.#words = words
+    this.#options = options
+    this.#stateDir = stateDir
+    this.#folders = options.scratch === false ? undefined : new RunFolders()
+    this.#local = new LocalFiles(options.scratch === false ? {} : options, stateDir)
+  }
+
+  async handle(request: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash'>) {
+    const { user, readOnly } = request
+    const followsRun = !readOnly && this.#budget !== null
+    if (!readOnly) this.#budget ??= new LedgerBudget(this.#options.requests)
+    const refusal = this.#budget?.admit(user) ?? null
+    if (refusal !== null) throw new Refusal(refusal)
+    const line = this.#parse(request.bytes)
+    if (followsRun) findDatabases(this.#stateDir).logged.forEach(checkpoint)
+    const number = String(this.#budget?.requests ?? 0)
+    const mirror = this.#openMirror(readOnly)
+    if (mirror.bin === undefined && this.#options.data !== undefined) await asStart(() => mirror.build())
+    mirror.attach(this.#stateDir, readOnly)
+    if (!readOnly) {
+      this.#local.prepare()
+      this.#local.noteStart()
+    }
+    const noted = readOnly ? undefined : retries.noted<Failure>()
+    if (noted !== undefined) {
+      // The later requests must get the same time and bytes as on a node that has had nothing to undo.
+      world.beginRequest()
+      throw this.#refuse(user, noted)
+    }
+    const isExact = !readOnly && (this.#hasFailure || !retries.areOffered)
+    const beganNs = isExact ? await nextFileTime() : fileClock()
+    const time = String(ledger.time)
+    const env = { HP_USER: user, HP_TIME: time, SOURCE_DATE_EPOCH: time, HP_LEDGER: ledger.hash, HP_REQUEST: number }
+    const run = await (readOnly ? this.#read(line, env, mirror) : this.#write(line, env))
+    if (run.stderr.length > 0) console.error(run.stderr.toString().trimEnd())
+    if (run.cut !== null || run.failure?.includes('not found')) console.error(`[adapter] ${run.failure}`)
+    const said = this.#options.stderr && run.cut === null ? run.stderr : Buffer.alloc(0)
+    const answer = withoutLineEnd(Buffer.concat([run.stdout, said]))
+    if (!readOnly && run.failure === null) mirror.fillCopiedLinks()
+    const stray = readOnly || run.failure !== null ? null : mirror.collect()
+    if (stray !== null) console.error(`[adapter] ${describeStray(stray)}`)
+    const fault = run.failure ?? (stray && describeStray(stray))
+    const reason = fault ?? this.#budget?.book(user, answer) ?? null
+    if (reason === null) {
+      if (!readOnly) this.#local.remove()
+      world.endRequest()
+      return toAnswer(answer)
+    }
+    const details = said.length > 0 ? `: ${said.toString().trim()}` : ''
+    const failure = { text: reason + details, isTimeout: run.cut === 'time' }
+    // Most failures have written nothing, as after a mistake in the input, and cost the other requests nothing.
+    if (!readOnly && !this.#options.survey && new FileChanges(this.#stateDir).findSince(beganNs) !== null)
+      await (retries.areOffered ? retries.undo(failure) : failLedger(`${reason}, ${CANNOT_UNDO}`))
+    throw this.#refuse(user, failure)
+  }
+
+  async endLedger(): Promise<void> {
+    const missing = this.#isOnTrial ? findMissing(this.#words, this.#stateDir) : null
+    if (missing !== null) failLedger(`${missing} is not installed, or cannot be started`)
+    this.#isOnTrial = false
+    if (this.#budget === null) return this.#openMirror(false).buildAhead()
+    this.#budget = null
+    this.#hasFailure = false
+    const { logged, journaled } = findDatabases(this.#stateDir)
+    for (const database of logged) checkpoint(database)
+    for (const database of journaled) removeSpentJournal(database)
+    if (!this.#options.survey) return
+    // This run undoes no failed request, so it may hold the socket of a killed daemon, which no state can.
+    for (const socket of findBelow(this.#stateDir, (entry) => entry.isSocket())) rmSync(socket)
+    const mirror = this.#openMirror(false)
+    saveProfile(this.#stateDir, { beside: mirror.survey(), sharesPackages: mirror.sharesPackages })
+  }
+
+  #openMirror(isForReads: boolean): Mirror {
+    this.#mirror ??= new Mirror(this.#options, this.#stateDir, isForReads ? 'adapter-read-program' : MIRROR_FOLDER)
+    return this.#mirror
+  }
+
+  #refuse(user: string, { text, isTimeout }: Failure): Refusal {
+    this.#hasFailure = true
+    if (isTimeout) this.#budget?.noteTimeout(user)
+    return new Refusal(text)
+  }
+
+  #run({ args, input }: CommandLine, env: Record<string, string>, place: Place): Promise<Run> {
+    const [words, bin, folders] = [this.#words, this.#mirror?.bin, this.#folders]
+    return runCommand({ ...place, words, args, input, env, bin, folders }, this.#options)
+  }
+
+  #read(line: CommandLine, env: Record<string, string>, mirror: Mirror): Promise<Run> {
+    const runner = (place: Place) => this.#run(line, { ...env, HP_READONLY: '1' }, place)
+    if (this.#folders === undefined) return runner({ stateDir: this.#stateDir })
+    this.#reader ??= new CommandReader(this.#options, this.#stateDir, mirror, this.#folders)
+    return this.#reader.serve(line, runner)
+  }
+
+  #write(line: CommandLine, env: Record<string, string>): Promise<Run> {
+    const run = () => this.#run(line, env, { stateDir: this.#stateDir })
+    return this.#folders?.lend(run) ?? run()
+  }
+
+  /** @throws Refusal */
+  #parse(message: Buffer): CommandLine {
+    if (this.#options.input !== 'arguments') return { args: [], input: withLineEnd(message) }
+    const { args, input } = parseCommandLine(message, this.#options.subcommands)
+    return { args, input: input.length === 0 ? input : withLineEnd(input) }
+  }
+}

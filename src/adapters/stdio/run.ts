@@ -1,0 +1,121 @@
+/** One run of a command: starts it, collects its output within the limits, and ends what it leaves behind. */
+import { closeSync } from 'node:fs'
+import { runningNow, setRunningTimeout } from '../../sdk/node/running-clock.js'
+import { ANSWER_BYTES_MAX } from '../budget.js'
+import { IS_SANDBOXED, isAlive, listGroup, listSandboxed } from '../machine.js'
+import type { AdapterOptions } from '../options.js'
+import { failLedger, NOT_FOUND, type Start, signalQuietly, startProgram, warnOperator } from '../program.js'
+import { awaitEnd, endProcesses, Quiet } from '../quiet.js'
+import type { CommandLine } from './command-line.js'
+import type { RunFolders } from './run-folders.js'
+import { openStreams } from './streams.js'
+
+const ERROR_BYTES_MAX = 4096
+/** The limit on CPU time, as a multiple of the timeout. It kills a run whose adapter has died. */
+const ORPHAN_FACTOR = 16
+/** Without the option `linger`, a request waits this long for the processes that its program has left behind. */
+const LEFTOVERS_MS = 1000
+
+export type Place = Pick<Start, 'stateDir' | 'prefix'>
+
+interface Command extends CommandLine, Place, Pick<Start, 'bin' | 'env'> {
+  words: readonly string[]
+  /** Undefined with the option `scratch: false`. */
+  folders: RunFolders | undefined
+}
+
+export interface Run {
+  stdout: Buffer
+  stderr: Buffer
+  /** Null if the program has exited with 0. */
+  failure: string | null
+  /** Why the adapter has killed the program, if it has. The output up to that moment differs between nodes. */
+  cut: 'time' | 'size' | null
+}
+
+function describeExit(code: number | null, signal: string | null): string | null {
+  if (code === NOT_FOUND) return `the program was not found, or exited with ${code}`
+  if (code === null) return `the program was killed by ${signal}`
+  return code === 0 ? null : `the program exited with ${code}`
+}
+
+/**
+ * Lists the processes that a run has left behind. A daemon leaves its process group, and is found only in a sandbox.
+ */
+const listLeftovers = (group: number): number[] => (IS_SANDBOXED ? listSandboxed().filter(isAlive) : listGroup(group))
+
+/** A program may leave its saving to a process in the background. */
+async function awaitLeftovers(group: number, endMs: number, linger: number | undefined): Promise<void> {
+  const pids = () => listLeftovers(group)
+  const leftMs = () => Math.max(0, endMs - runningNow())
+  if (await awaitEnd(pids, Math.min(linger ?? LEFTOVERS_MS, leftMs()))) return
+  await new Quiet(pids).wait(leftMs())
+  await endProcesses(pids, Math.min(LEFTOVERS_MS, leftMs()))
+  if (linger === 0) return
+  warnOperator(
+    'the program has left a process behind, which was stopped. If that saves by a timer, set the option `linger` in "adapteroptions" of contract.json'
+  )
+}
+
+/** Runs the program as the leader of a new process group, and leaves no process of that group behind. */
+export function runCommand({ words, input, folders, ...start }: Command, options: AdapterOptions): Promise<Run> {
+  const { timeout, home, linger } = options
+  const cpuSeconds = ORPHAN_FACTOR * timeout
+  // Only a command line pays for these, which take a further process.
+  const needsStreams = options.input === 'arguments' && process.platform === 'linux'
+  const streams = needsStreams && folders ? openStreams(folders.root, input) : null
+  const child = startProgram(words, {
+    ...start,
+    home,
+    runFolder: folders?.root,
+    preload: folders && (() => folders.provide('entropy')),
+    stdio: streams?.fds ?? 'pipe',
+    detached: true,
+    cpuSeconds
+  })
+  for (const fd of streams?.fds ?? []) closeSync(fd)
+  const outputs = streams?.outputs ?? [child.stdout, child.stderr]
+  const endMs = runningNow() + timeout * 1000
+  const killGroup = (): unknown => child.pid !== undefined && signalQuietly(-child.pid, 'SIGKILL')
+  const stdout: Buffer[] = []
+  let stdoutBytes = 0
+  let stderr = Buffer.alloc(0)
+  let cut: Pick<Run, 'cut' | 'failure'> | null = null
+  const stop = (why: Run['cut'], failure: string): void => {
+    cut ??= { cut: why, failure }
+    killGroup()
+    // A process that has left the group may hold the pipes.
+    for (const stream of [child.stdin, ...outputs]) stream?.destroy()
+  }
+  const cancelTimeout = setRunningTimeout(() => stop('time', `the program took more than ${timeout} s`), timeout * 1000)
+  child.stdin?.on('error', () => {}).end(input)
+  outputs[0]?.on('data', (chunk: Buffer) => {
+    stdoutBytes += chunk.length
+    if (stdoutBytes > ANSWER_BYTES_MAX) stop('size', `the program wrote more than ${ANSWER_BYTES_MAX} bytes`)
+    else stdout.push(chunk)
+  })
+  outputs[1]?.on('data', (chunk: Buffer) => {
+    if (stderr.length < ERROR_BYTES_MAX) stderr = Buffer.concat([stderr, chunk]).subarray(0, ERROR_BYTES_MAX)
+  })
+  const endings = streams?.outputs.map((stream) => new Promise((resolve) => stream.on('close', resolve))) ?? []
+  return new Promise((resolve) => {
+    // Only this node lacks the processes or the memory, so the request must not be blamed.
+    child.on('error', (error) => failLedger(`the program could not be started: ${error.message}`))
+    // The guard of a read kills its group. A daemon that has left it must not hold the pipes until the timeout.
+    child.on('exit', (_, signal) => {
+      if (start.prefix && signal === 'SIGKILL') endings.push(endProcesses(listSandboxed, 0))
+    })
+    child.on('close', async (code, signal) => {
+      await Promise.all(endings)
+      cancelTimeout()
+      const group = child.pid as number
+      if (cut === null && code === 0) await awaitLeftovers(group, endMs, linger)
+      else await endProcesses(() => listLeftovers(group), 0)
+      resolve({
+        stdout: Buffer.concat(stdout),
+        stderr,
+        ...(cut ?? { cut: null, failure: describeExit(code, signal) })
+      })
+    })
+  })
+}

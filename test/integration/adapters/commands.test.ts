@@ -1,0 +1,166 @@
+/** Command-line programs under the stdio adapter, with the node's own runner, sandbox and tracer. */
+import { spawnSync } from 'node:child_process'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { ADAPTER_FILE, type AdapterOptions, toArguments } from '../../../src/adapters/options.js'
+import { adaptedOf } from '../../../src/cli/project/adapters/port-rule.js'
+import { withScratchRule } from '../../../src/cli/project/adapters/scratch-rule.js'
+import { openAdapted, prepareAdapted } from '../../helpers/adapted.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { installed } from '../../helpers/devnet-talk.js'
+import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
+import { findTracingLack } from '../../helpers/tracing-lack.js'
+import { writeTree } from '../../helpers/trees.js'
+
+const ADAPTER = resolve('dist/program/hp-adapter.mjs')
+const REFUSED = 'nothing was saved: send a request'
+const FILES = { 'bin/db.json': '1', 'state/a': 'first', 'state/folder/b': 'second', 'state/old.log': 'x' }
+
+/** By default the program is a shell, so each message is a script. */
+const open = (adapteroptions: Partial<AdapterOptions> = {}, json = {}, keys = {}) =>
+  openAdapted({ adapter: 'stdio', binary: 'sh', adapteroptions, ...json }, FILES, keys)
+
+describe('a command', skipFor(findTracingLack()), () => {
+  it('gets its arguments unchanged, streams that have names, and shows its exit code', async () => {
+    const script = '[ "$1" = fail ] && exit 42; printf "<%s>" "$@"; cat /dev/stdin > /dev/stdout'
+    const { send, read } = await open({ input: 'arguments' }, { binargs: ['-c', script, 'sh'] })
+    const args = [
+      'it\'s "so"',
+      'two\nlines',
+      '$(touch x) `id` $HOME *',
+      'Привет 日本語 مرحبا',
+      'state/a',
+      'x=bin/b',
+      ''
+    ]
+    const quoted = args.map((each) => `'${each.replaceAll("'", "'\\''")}'`).join(' ')
+    const shown = `<${args.join('><')}>`
+    const { answers } = await send([`${quoted}\nrest`, JSON.stringify(args), 'fail', "'", 'x'.repeat(120 * 1024)])
+    expect(answers.slice(0, 4)).toEqual([
+      `${shown}rest`,
+      shown,
+      'the program exited with 42',
+      expect.stringContaining('quote')
+    ])
+    expect(answers[4]).toHaveLength(120 * 1024 + 2)
+    expect([await read(JSON.stringify(args)), await read('fail')]).toEqual([shown, answers[2]])
+  })
+
+  it('finds its folders empty in each run, whatever the last one has left', async () => {
+    const { send, read, dir } = await open({ local: ['state/var/', 'state/pid'] })
+    const script = `set -e; test ! -e pid; echo > pid; for at in $TMPDIR $XDG_CACHE_HOME $XDG_RUNTIME_DIR var; do ls -A $at; echo > $at/f; done; odd=/tmp/$(printf '\\377'); mkdir $odd $odd/in; chmod 0 $odd; echo new`
+    expect(await read(script)).toBe('new')
+    expect((await send([script, `${script}; exit 1`, script])).answers).toEqual([
+      'new',
+      'the program exited with 1',
+      'new'
+    ])
+    expect([await read(script), await read(script)]).toEqual(['new', 'new'])
+    expect([readdirSync(join(dir, 'state/var')), existsSync(join(dir, 'state/pid'))]).toEqual([[], false])
+  })
+
+  it.each(['on', 'off'])('may write scratch files in a read, but no data, with the sandbox %s', async (sandbox) => {
+    const { send, read, fileOf } = await open(
+      { disposable: ['state/deep/cache/'] },
+      { data: ['bin/db.json'] },
+      { sandbox }
+    )
+    const scratch = 'set -e; mkdir -p deep/cache; ls deep/cache; cp a deep/cache; cp a lock; cat lock; rm lock'
+    expect(await read(scratch)).toBe('first')
+    expect(await read('echo 2 > $HP_BIN/db.json; echo saved')).toContain(REFUSED)
+    await send(['printf later > a'])
+    const changes = [
+      'echo >> a',
+      'rm -r folder',
+      'mv a c',
+      'mv a $TMPDIR',
+      'mkdir new',
+      'chmod +x a',
+      'ln -s a c',
+      'touch c',
+      'cd folder; truncate -s 0 b',
+      'ln -s $HOME/c $TMPDIR/c; echo > $TMPDIR/c',
+      '(sleep 0.05; echo > a) &',
+      'echo 2 > $HP_BIN/db.json',
+      'cd $HP_BIN; echo 2 > db.json.new; mv db.json.new db.json'
+    ]
+    if (sandbox === 'on') changes.push('echo > /hp-contract/state/a')
+    // The program hides every error.
+    for (const change of changes)
+      expect(await read(`(${change}) >/dev/null 2>&1; echo saved`), change).toContain(REFUSED)
+    expect(await read('echo > c')).toMatch(/"state\/c".*"disposable"/)
+    expect([await read(scratch), fileOf('a'), await read('cat $HP_BIN/db.json')]).toEqual(['later', 'later', '1'])
+    expect(await read('kill $$')).toBe('the program was killed by SIGTERM')
+  })
+
+  it("does not take a user's file for a log, or miss a write through a mapping", NEEDS_PYTHON, async () => {
+    const { read } = await open()
+    expect(await read('echo >> "tool".log; echo done')).toBe('done')
+    const mapped = `python3 -Sc 'import mmap; f = open("a", "r+b"); m = mmap.mmap(f.fileno(), 0); m[0] += 1'`
+    for (const change of ['echo > trip.log', 'rm *.log', mapped]) expect(await read(change), change).toContain(REFUSED)
+  })
+
+  it('may print and store its working directory again in a read', async () => {
+    const { send, read } = await open()
+    expect((await send(['pwd | tee place'])).answers).toEqual([await read('pwd | tee place')])
+    expect(await read('pwd >> place')).toContain(REFUSED)
+  })
+
+  it('needs no copy of a large state until a read writes', installed('sqlite3'), async () => {
+    const { send, read, node } = await open()
+    const listRoom = () => readdirSync(join(node.state.metaDir, 'replicas/reader-1/room'))
+    await send(['sqlite3 db "create table t(a); insert into t values (zeroblob(34e6))"'])
+    const count = 'sqlite3 db "select count(*) from t"'
+    expect(await read(`mkdir -p folder; echo > $TMPDIR/a; echo > /dev/null; ${count}; pwd`)).toBe(
+      '1\n/hp-contract/state'
+    )
+    expect([await read('exit 3'), listRoom()]).toEqual(['the program exited with 3', []])
+    const ask = (script: string) => expect.poll(() => read(script), { timeout: 60_000 })
+    await ask('sqlite3 db "insert into t values (1)" 2>/dev/null; echo saved').toMatch(/send a request.*"table:t"/)
+    expect(listRoom()).toHaveLength(1)
+    await send(['sqlite3 db "pragma journal_mode = wal; insert into t values (1), (2)"'])
+    await ask(count).toBe('3')
+  })
+
+  it('runs as in release 0.10 with "scratch": false', async () => {
+    const { send, read, fileOf } = await open({ scratch: false, local: ['state/a'] })
+    const { answers } = await send(['echo "$TMPDIR,$XDG_CACHE_HOME,$LD_PRELOAD" > /tmp/a', 'cat /tmp/a'])
+    expect([answers[1], fileOf('a')]).toEqual([',/nonexistent/cache,/proc/hp-preload.so', 'first'])
+    expect(await read('touch history; cat a')).toBe('first')
+  })
+
+  it('gets agreed bytes in libgcrypt', installed('gpg'), async () => {
+    const script = 'gpg --homedir $TMPDIR --armor --gen-random 2 24'
+    const [one, other] = [await (await open()).send([script, script]), await (await open()).send([script, script])]
+    expect(one.answers).toEqual(other.answers)
+    expect(new Set(one.answers).size).toBe(2)
+  })
+
+  it('has an adapter that starts on Linux without /proc', () => {
+    const { stderr } = spawnSync('bwrap', ['--dev-bind', '/', '/', '--tmpfs', '/proc', process.execPath, ADAPTER])
+    expect(String(stderr)).toContain('Error: usage: hp-adapter.mjs')
+  })
+})
+
+it('refuses a list of subcommands that would restrict nothing', async () => {
+  const json = { adapter: 'stdio', binary: 'sh', adapteroptions: { subcommands: ['list'] } }
+  await expect(prepareAdapted(json, FILES)).rejects.toThrow('restricts nothing')
+})
+
+it('a deploy keeps the rules of an older adapter, until the project sets "scratch"', async () => {
+  const programOf = (options: object) => ({
+    binary: 'node',
+    args: [ADAPTER_FILE, ...toArguments({ name: 'stdio', options, words: ['sh'] })],
+    files: []
+  })
+  const deploy = async (adapter: string, inForce: object, next: object) => {
+    const dir = writeTree(await makeTempDir(), { [ADAPTER_FILE]: adapter })
+    return adaptedOf((await withScratchRule(programOf(next), programOf(inForce), dir)) ?? programOf(next))?.options
+  }
+  const current = readFileSync(ADAPTER, 'utf8')
+  expect(await deploy('older', {}, {})).toEqual({ scratch: false })
+  expect(await deploy(current, { scratch: false }, {})).toEqual({ scratch: false })
+  expect(await deploy('older', {}, { scratch: true })).toEqual({ scratch: true })
+  expect(await deploy(current, {}, {})).toEqual({})
+})
