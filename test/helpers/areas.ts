@@ -73,7 +73,7 @@ export const AREAS: Area[] = [
   area('scripts/bench/ scripts/reference/ scripts/release/ scripts/test-changed.ts scripts/generate-docs.ts'),
   area('scripts/record-release.ts scripts/gallery.ts scripts/console-picture.ts scripts/web-pictures.ts'),
   area('templates/web/ examples/market/', 'web- market templates integrations-guide service/deployment', INSTALLS),
-  area('examples/gallery/ test/gallery/', 'gallery'),
+  area('examples/gallery/ test/gallery/', 'gallery adapters/commands'),
   area('cfg/container/ cfg/kubernetes/ src/cli/container/ .dockerignore', 'cli/container/ container stays-closed'),
   area('cfg/monitoring/', 'monitoring'),
   area('cfg/hp-p2p src/cli/service/', 'service cli/service cli/root restic offsite-backups'),

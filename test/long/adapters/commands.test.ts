@@ -1,0 +1,113 @@
+/** Real command-line programs under the stdio adapter: those of docs/gallery.md, cryptographic libraries, and `check`. */
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { install, setRequestTimeout } from '../../gallery/install.js'
+import { GalleryNetwork } from '../../gallery/network.js'
+import { openAdapted } from '../../helpers/adapted.js'
+import { runCli } from '../../helpers/cli.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { installed, talk } from '../../helpers/devnet-talk.js'
+import { needs, skipFor } from '../../helpers/needs.js'
+import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
+import { findTracingLack } from '../../helpers/tracing-lack.js'
+import { writeTree } from '../../helpers/trees.js'
+
+const TRACED = { timeout: 600_000, ...skipFor(findTracingLack()) }
+/** In each text, @ stands for a name. */
+const GALLERY = [
+  { name: 'easy-rsa', tool: 'openssl', write: 'build-client-full @ nopass', read: 'show-cert @', shown: '= @' },
+  { name: 'khal', tool: 'khal', write: "new 2035-03-01 10:00 '@ $(id) 会議'", read: 'search @', shown: '@ $(id) 会議' },
+  { name: 'pass', tool: 'gpg', write: 'insert --multiline @\nthe code of @', read: 'show @', shown: 'the code of @' }
+]
+
+describe('on four validators of two releases, with reads and a kill', TRACED, () => {
+  for (const { name, tool, write, read, shown } of GALLERY)
+    it(name, installed(tool), async () => {
+      const project = await install(name, await makeTempDir())
+      await setRequestTimeout(project, 60)
+      const previous = buildRelease(PREVIOUS_RELEASE.commit, await makeTempDir())
+      const layout = { project, dir: join(await makeTempDir(), 'net'), nodes: 4, timeout: 60 }
+      await GalleryNetwork.with(layout, async (network) => {
+        const ask = async (node: number, route: string, line: string, user: string) => {
+          const body = line.replaceAll('@', user)
+          const response = await fetch(`${network.originOf(node)}/v1/${route}`, { method: 'POST', body })
+          return `${response.status} ${await response.text()}`
+        }
+        await network.killNode(2)
+        Object.assign(network.nodes[2] as object, { main: previous })
+        await network.startNode(2)
+        expect(await ask(0, 'request', write, 'ada')).toMatch(/^200/)
+        expect(await ask(0, 'read', write, 'eve')).toContain('nothing was saved: send a request')
+        await network.settle()
+        await network.killNode(3)
+        expect(await ask(1, 'request', write, 'bob')).toMatch(/^200/)
+        await network.startNode(3)
+        expect(await ask(3, 'request', read, 'ada')).toContain(shown.replace('@', 'ada'))
+        expect(await network.hasOneState()).toBe(true)
+        for (const node of [0, 1, 2, 3])
+          expect(await ask(node, 'read', read, 'bob')).toContain(shown.replace('@', 'bob'))
+        expect(await ask(0, 'read', read, 'eve')).not.toContain(shown.replace('@', 'eve'))
+        expect(network.countUnrest().differences).toBe(0)
+      })
+    })
+})
+
+const RANDOM_DEVICE = '#include <cstdio>\n#include <random>\nint main() { printf("%u", std::random_device()()); }'
+
+describe('a library gets agreed bytes', TRACED, () => {
+  for (const [library, tool, script] of [
+    ['OpenSSL', 'openssl', 'openssl genpkey -algorithm EC -pkeyopt group:P-256'],
+    ['GnuTLS', 'certtool', 'certtool --generate-privkey --key-type ecdsa'],
+    ['libsodium', 'minisign', 'cd $TMPDIR; minisign -G -W -p public -s secret'],
+    [
+      'libgcrypt',
+      'gpg',
+      'export GNUPGHOME=$TMPDIR; gpg --batch --passphrase "" --quick-gen-key a future-default; gpg -a --export'
+    ],
+    ['libstdc++', 'g++', 'test -e a.out || g++ ../bin/device.cc; ./a.out']
+  ] as const)
+    it(library, installed(tool), async () => {
+      const run = async () => {
+        const { send } = await openAdapted({ adapter: 'stdio', binary: 'sh' }, { 'bin/device.cc': RANDOM_DEVICE })
+        return (await send([script, script, script])).answers
+      }
+      const answers = await run()
+      expect(new Set(answers).size, answers[0]).toBe(3)
+      expect(await run()).toEqual(answers)
+    })
+})
+
+describe('check', TRACED, () => {
+  const check = async (program: string, ...more: string[]) =>
+    JSON.parse(
+      (await runCli(['check', program, '--adapter', 'stdio', '--rounds', '1', '--json', ...more], 600_000)).stdout
+    )
+
+  it('proposes arguments for a program that only prints its usage, and devnet takes them', async () => {
+    const found = { ok: false, okWithSettings: true, settings: { adapteroptions: { input: 'arguments' } } }
+    expect(await check('seq', '--input', '-s, 3')).toMatchObject(found)
+    expect(await talk(['seq', '--adapter', 'stdio', '--adapter-option', 'input=arguments'], ["-s ' $ ' 2"])).toEqual([
+      '1 $ 2'
+    ])
+  })
+
+  it('names NSS, which cannot get agreed bytes', installed('certutil'), async () => {
+    const { notes } = await check('certutil', '--binargs', '-N -d . --empty-password')
+    expect(notes.join()).toContain("entropy from the machine's memory and files in NSS")
+  })
+
+  it('proposes nothing for a filter that rejects its input', async () => {
+    const folder = writeTree(await makeTempDir(), { filter: '#!/bin/sh\nsed -n "s/..*/usage: add N/p"\n' })
+    expect((await check(join(folder, 'filter'))).settings).toEqual({})
+  })
+
+  it('names entropy from the processor', {
+    ...needs('x86-64', process.arch === 'x64'),
+    ...installed('g++')
+  }, async () => {
+    const program = join(await makeTempDir(), 'dice')
+    execFileSync('g++', ['-static-libstdc++', '-xc++', '-', '-o', program], { input: RANDOM_DEVICE })
+    expect((await check(program)).notes.join()).toMatch(/entropy from the processor.*RDRAND/)
+  })
+})
