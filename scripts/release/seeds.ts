@@ -39,5 +39,9 @@ export const KNOWN_SEEDS: Record<string, KnownSeeds> = {
   chaos: { seeds: [3, 7, 3001, 621_455], options: '--count 1 --seconds 45', minutes: 6 },
   topologies: { seeds: [10, 22], options: '--seeds 1', minutes: 6 },
   'drawn-servers': { seeds: [884_702], options: '--seeds 1', minutes: 1 },
-  core: { seeds: [9, 11, 49, 193, 342, 451, 10_026, 10_813, 16_846, 552_111], options: '--count 1', minutes: 1 }
+  core: {
+    seeds: [9, 11, 49, 193, 342, 451, 10_026, 10_813, 16_846, 552_111, 689_792],
+    options: '--count 1',
+    minutes: 1
+  }
 }

@@ -18,6 +18,19 @@ export type AbstentionReason =
   /** These reasons hold for the ledgers below `mayVoteFrom`. */
   | { cause: 'ledgers-lost' | 'parent-replaced' | 'history-incomplete' | 'lock-unreadable'; mayVoteFrom: number }
 
+/** What a node has stored about the last loss of its journal: when it was, or later the ledger that ended the abstention. */
+export type JournalLoss = { atMs: number } | { endedBy: number }
+
+/**
+ * An abstention that has ended still forbids the ledgers up to its last one. The new journal has no record of them, so
+ * nothing else would stop a validator that then loses those ledgers from signing for them again.
+ */
+export function abstentionAfterLoss(loss: JournalLoss | null, marginMs = CLOCK_MARGIN_MS): AbstentionReason[] {
+  if (loss === null) return []
+  if ('atMs' in loss) return [{ cause: 'journal-lost', untilMs: loss.atMs + marginMs }]
+  return [{ cause: 'ledgers-lost', mayVoteFrom: loss.endedBy + 1 }]
+}
+
 /** The others are a quorum without this validator, or they need its vote, or there are no others. */
 type Position = 'spare' | 'needed' | 'alone'
 
@@ -116,6 +129,12 @@ export class Abstention {
   /** The ledger that made the loss of the journal harmless: 0 without a loss, null until that ledger closes. */
   get endedBy(): number | null {
     return this.#endedBy
+  }
+
+  /** An upper bound on the ledgers that the validator has voted on, while it decides `seq`. Null if it cannot tell. */
+  boundVotes(seq: number): number | null {
+    const lost = this.#reasons.map((reason) => (reason.cause === 'ledgers-lost' ? reason.mayVoteFrom - 1 : 0))
+    return this.#endedBy === null ? null : Math.max(seq, ...lost)
   }
 
   noteClock(latestMs: number): void {

@@ -144,6 +144,10 @@ export class Consensus {
   get abstentionEndedBy(): number | null {
     return this.#abstention.endedBy
   }
+  /** An upper bound on the ledgers that this validator has voted on. Null if it lost its journal and cannot tell. */
+  get votedUntil(): number | null {
+    return this.#abstention.boundVotes(Math.max(this.seq, this.#journaled?.seq ?? 0))
+  }
   get isValidator(): boolean {
     return this.#members.has(this.#self)
   }

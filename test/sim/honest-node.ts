@@ -10,6 +10,7 @@ import type {
   PublicKey,
   Vote
 } from '../../src/base/model/index.js'
+import type { JournalLoss } from '../../src/consensus/abstention.js'
 import { isFulfilled } from '../../src/consensus/approvals.js'
 import type { Consensus } from '../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, Lock } from '../../src/consensus/events.js'
@@ -24,8 +25,8 @@ interface Disk {
   journal: (Journaled & { ownVotes: Vote[] }) | null
   inputsTaken: number
   approvals: ConfigApproval[]
-  /** When the journal was lost, on the clock of proposals; null for never. */
-  unsureSinceMs: number | null
+  /** Its time is on the clock of proposals. */
+  loss: JournalLoss | null
 }
 
 /** Everything that a crash takes. */
@@ -54,7 +55,7 @@ export class HonestNode implements Peer {
   readonly users: ProposalUser[]
   readonly #world: World
   readonly #genesis: Ledger
-  readonly #disk: Disk = { ledgers: [], journal: null, inputsTaken: 0, approvals: [], unsureSinceMs: null }
+  readonly #disk: Disk = { ledgers: [], journal: null, inputsTaken: 0, approvals: [], loss: null }
   readonly #slow: boolean
   readonly #clockRate: number
   /** How wrong its clock is that tells the time of the day. */
@@ -112,10 +113,7 @@ export class HonestNode implements Peer {
       config: ledgers.findLast(({ ledger }) => ledger.config !== null)?.ledger.config ?? world.profile.config,
       tip,
       journaled: journal,
-      abstentionReasons:
-        this.#disk.unsureSinceMs === null
-          ? []
-          : [{ cause: 'journal-lost', untilMs: this.#disk.unsureSinceMs + CLOCK_MARGIN_MS }],
+      abstentionReasons: world.core.abstentionAfterLoss(this.#disk.loss, CLOCK_MARGIN_MS),
       latestMs: this.#timeMs() + CLOCK_MARGIN_MS,
       timeouts: world.timeouts,
       wireOf: () => world.profile.wire
@@ -142,9 +140,9 @@ export class HonestNode implements Peer {
   }
 
   #markStart(core: Consensus): void {
-    const { journal, unsureSinceMs } = this.#disk
+    const { journal } = this.#disk
     const world = this.#world
-    if (core.abstention !== null && unsureSinceMs !== null) world.mark('silent validator')
+    if (core.abstention !== null && this.abstains) world.mark('silent validator')
     if (journal === null) return
     if (journal.seq > core.seq) world.mark('ledgers older than the journal')
     if (journal.seq === core.seq && journal.attested && !journal.proposal) world.mark('restart with an attestation')
@@ -193,7 +191,7 @@ export class HonestNode implements Peer {
     }
     if (world.random.chance(world.profile.journalLossRate) && world.maySpareJournal(this.index)) {
       this.#disk.journal = null
-      this.#disk.unsureSinceMs = this.#timeMs()
+      this.#disk.loss = { atMs: this.#timeMs() }
       world.mark('journal lost')
       world.trace.note(() => `node ${this.index} loses its journal`)
       if (world.random.chance(world.profile.backupRate)) {
@@ -224,7 +222,7 @@ export class HonestNode implements Peer {
 
   /** True while it must not vote, since it has lost its journal. */
   get abstains(): boolean {
-    return this.#disk.unsureSinceMs !== null
+    return this.#disk.loss !== null && 'atMs' in this.#disk.loss
   }
 
   /** Down for good. */
@@ -272,8 +270,7 @@ export class HonestNode implements Peer {
   }
 
   serveVotedUntil(): number | null {
-    if (this.#memory === null || this.#memory.core.abstentionEndedBy === null) return null
-    return Math.max(this.#memory.core.seq, this.#disk.journal?.seq ?? 0)
+    return this.#memory?.core.votedUntil ?? null
   }
 
   /** Hands the core an event and carries out what follows; events that come up meanwhile wait for their turn. */
@@ -545,8 +542,8 @@ export class HonestNode implements Peer {
   #trustJournal({ abstentionEndedBy }: Consensus, { header }: Ledger): void {
     const isAhead = header.timeMs > this.#timeMs() + CLOCK_MARGIN_MS
     if (isAhead && this.#world.profile.aheadMs > 0) this.#world.mark('agreed time ahead of the clocks')
-    if (this.#disk.unsureSinceMs === null || abstentionEndedBy === null || header.seq < abstentionEndedBy) return
-    this.#disk.unsureSinceMs = null
+    if (!this.abstains || abstentionEndedBy === null || header.seq < abstentionEndedBy) return
+    this.#disk.loss = { endedBy: abstentionEndedBy }
     if (isAhead) this.#world.mark('abstention ended by the word of others')
     this.#world.trace.note(() => `node ${this.index} knows what it has said again`)
   }

@@ -287,6 +287,14 @@ const FIRST_MUTANTS: Mutant[] = [
     needs: ({ journalLossRate }) => journalLossRate > 0
   },
   {
+    name: 'abstention forgotten once it has ended',
+    replacements: [{ file: ABSTENTION, from: 'mayVoteFrom: loss.endedBy + 1', to: 'mayVoteFrom: 0' }],
+    firstSeed: 689_792,
+    seedsMax: 3000,
+    expected: ['double-vote', 'double-proposal', 'fork'],
+    needs: ({ journalLossRate, ledgerLossRate }) => journalLossRate > 0 && ledgerLossRate > 0
+  },
+  {
     name: 'abstention without a journal ended by the clock alone',
     replacements: [{ file: ABSTENTION, from: ' || before.length >= quorum', to: '' }],
     firstSeed: 21,
@@ -316,7 +324,8 @@ const FIRST_MUTANTS: Mutant[] = [
 export const MUTANTS: Mutant[] = [...FIRST_MUTANTS, ...RULE_MUTANTS, ...PLEDGE_MUTANTS, ...HOTPOCKET_MUTANTS]
 
 const CONSENSUS = join(ROOT, 'src/consensus')
-const ENTRY = "export { Consensus } from './consensus.js'; export { closeLedger, tipOf } from './close-ledger.js'"
+const ENTRY =
+  "export { Consensus } from './consensus.js'; export { closeLedger, tipOf } from './close-ledger.js'; export * from './abstention.js'"
 
 const NO_INVARIANTS: Replacement[] = [
   { file: 'consensus.ts', from: 'this.#invariants.check(effect)', to: '' },

@@ -1,6 +1,7 @@
 import { genesisLedger } from '../../src/base/codec/ledger.js'
 import { LIMITS } from '../../src/base/codec/limits.js'
 import type { ConfigApproval, ConsensusConfig, Ledger, ProposalInput, PublicKey } from '../../src/base/model/index.js'
+import type { abstentionAfterLoss } from '../../src/consensus/abstention.js'
 import { type closeLedger, type LedgerTip, tipOf } from '../../src/consensus/close-ledger.js'
 import type { Consensus } from '../../src/consensus/consensus.js'
 import { DEFAULT_TIMEOUTS } from '../../src/consensus/events.js'
@@ -28,6 +29,7 @@ export interface Core {
   Consensus: typeof Consensus
   closeLedger: typeof closeLedger
   tipOf: typeof tipOf
+  abstentionAfterLoss: typeof abstentionAfterLoss
 }
 
 export interface Outcome {

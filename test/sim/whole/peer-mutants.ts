@@ -65,8 +65,8 @@ export const PEER_MUTANTS: WholeMutant[] = [
     replacements: [
       {
         file: 'engine/replication/driver/journal-note.ts',
-        from: 'return Number(sinceMs) || null',
-        to: 'return sinceMs === undefined ? 0 : null'
+        from: 'return { atMs: Number(sinceMs) }',
+        to: 'return null'
       }
     ],
     expected: ['said-twice'],

@@ -138,7 +138,7 @@ export class ConsensusDriver {
   }
   /** An upper bound on the ledgers that this validator has voted on. Null if it lost its journal and cannot tell. */
   get votedUntil(): number | null {
-    return this.abstentionEndedBy === null ? null : Math.max(this.seq, this.#own.restoredSeq)
+    return this.#core.votedUntil
   }
   /** True for a validator that does not abstain. */
   get mayVote(): boolean {

@@ -4,14 +4,15 @@
  *
  * An empty journal looks the same whether it is new or was deleted. The ledger store therefore keeps a note with the
  * journal's random salt and the time of a loss, or 0. If the salts differ at startup, one of the two files was lost or
- * replaced. The time stays in the note across restarts, until the abstention has ended.
+ * replaced. The time stays in the note across restarts, until the abstention has ended. The number of the ledger that
+ * ended it then takes its place, in the same value, so that no damage can keep the trust and lose that limit.
  */
 
 import type { Logger } from 'pino'
 import { networkIdOf } from '../../../base/codec/index.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { exists } from '../../../base/util/files.js'
-import { type AbstentionReason, CLOCK_MARGIN_MS } from '../../../consensus/abstention.js'
+import type { AbstentionReason, JournalLoss } from '../../../consensus/abstention.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { LedgerListener } from './chain.js'
 import type { ConsensusDriver } from './consensus-driver.js'
@@ -20,7 +21,8 @@ import { Journal, openJournalFile } from './journal.js'
 const JOURNAL = 'journal'
 /** A loss that is dated further ahead was noted by a wrong clock, and could make the node abstain for years. */
 const CLOCK_AHEAD_MS = 3_600_000
-const JOURNAL_NOTE = /^([0-9a-f]{32}) (\d{1,15})$/
+/** A leading 0 marks a ledger's number. Release 0.10 reads that as a loss in 1970, which is long over. */
+const JOURNAL_NOTE = /^([0-9a-f]{32}) (?:0(\d{0,14})|(\d{1,15}))$/
 /** `forget-votes` writes this in place of the note. */
 const FORGOTTEN = 'forgotten'
 
@@ -28,23 +30,28 @@ const FORGOTTEN = 'forgotten'
  * Compares the journal with the note, and updates the note. A loss stays noted over restarts, until `trustJournal`.
  *
  * @param isFresh the key cannot have signed anything yet
- * @returns when the journal was lost, ms since the epoch; null when it is complete
+ * @returns null if no journal was lost
  */
-export async function noteJournal(ledgers: LedgerStore, journal: Journal, isFresh: boolean): Promise<number | null> {
+export async function noteJournal(
+  ledgers: LedgerStore,
+  journal: Journal,
+  isFresh: boolean
+): Promise<JournalLoss | null> {
   const note = Buffer.from((await ledgers.getMeta(JOURNAL)) ?? []).toString()
   if (note === FORGOTTEN) {
     await trustJournal(ledgers, journal)
     return null
   }
-  const [, salt, sinceMs] = JOURNAL_NOTE.exec(note) ?? []
+  const [, salt, endedBy, sinceMs] = JOURNAL_NOTE.exec(note) ?? []
   const isKnown = salt === journal.salt
+  if (isKnown && endedBy !== undefined) return endedBy === '' ? null : { endedBy: Number(endedBy) }
   // A machine without a real-time clock boots with a past date, which would end the abstention before it began.
   const last = ledgers.getGenesis() === null ? null : await ledgers.header(ledgers.tip().seq)
   const nowMs = Math.max(Date.now(), last?.timeMs ?? 0)
-  if (isKnown && Number(sinceMs) < nowMs + CLOCK_AHEAD_MS) return Number(sinceMs) || null
+  if (isKnown && Number(sinceMs) < nowMs + CLOCK_AHEAD_MS) return { atMs: Number(sinceMs) }
   const lostAtMs = isFresh && !isKnown ? 0 : nowMs
   await ledgers.putMeta(JOURNAL, Buffer.from(`${journal.salt} ${lostAtMs}`))
-  return lostAtMs || null
+  return lostAtMs === 0 ? null : { atMs: lostAtMs }
 }
 
 /**
@@ -64,14 +71,11 @@ export async function beginJournal(ledgers: LedgerStore, path: string, newKey: P
   if (isNew) await trustJournal(ledgers, journal)
 }
 
-/** For a stopped node: true if it was restored, or has lost its journal, and has not voted again since. */
+/** For a stopped node: true if it was restored, or has lost its journal, and lacks the ledger that ends its abstention. */
 export async function hasLostJournal(ledgers: LedgerStore, path: string): Promise<boolean> {
   const note = Buffer.from((await ledgers.getMeta(JOURNAL)) ?? []).toString()
-  return note !== FORGOTTEN && (JOURNAL_NOTE.exec(note)?.[2] !== '0' || !(await exists(path)))
-}
-
-export function abstentionAfterLoss(lostAtMs: number | null): AbstentionReason[] {
-  return lostAtMs === null ? [] : [{ cause: 'journal-lost', untilMs: lostAtMs + CLOCK_MARGIN_MS }]
+  const endedBy = JOURNAL_NOTE.exec(note)?.[2]
+  return note !== FORGOTTEN && (endedBy === undefined || Number(endedBy) > ledgers.tip().seq || !(await exists(path)))
 }
 
 /** Makes the next start trust whatever journal it finds. */
@@ -79,12 +83,12 @@ export async function forgetJournal(ledgers: LedgerStore): Promise<void> {
   await ledgers.putMeta(JOURNAL, Buffer.from(FORGOTTEN))
 }
 
-/** Records that the journal is complete, so that the next start does not abstain. */
-export async function trustJournal(ledgers: LedgerStore, journal: Journal): Promise<void> {
-  await ledgers.putMeta(JOURNAL, Buffer.from(`${journal.salt} 0`))
+/** Records that the journal holds all that this validator has signed for the ledgers after `endedBy`. */
+export async function trustJournal(ledgers: LedgerStore, journal: Journal, endedBy = 0): Promise<void> {
+  await ledgers.putMeta(JOURNAL, Buffer.from(`${journal.salt} 0${endedBy || ''}`))
 }
 
-/** Clears the note of a loss once the ledger that ends the abstention is on disk. The core may be one ledger further. */
+/** Notes the ledger that ends the abstention, once it is on disk. The core may be one ledger further. */
 export function createJournalTrust(
   disk: { ledgers: LedgerStore; journal: Journal; abstentionReasons: readonly AbstentionReason[] },
   driver: ConsensusDriver,
@@ -96,7 +100,7 @@ export function createJournalTrust(
       if (!isLost || !driver.mayVote || driver.abstentionEndedBy === null || header.seq < driver.abstentionEndedBy)
         return
       isLost = false
-      await trustJournal(disk.ledgers, disk.journal)
+      await trustJournal(disk.ledgers, disk.journal, driver.abstentionEndedBy)
       log.info('this validator votes again')
     }
   }

@@ -59,11 +59,6 @@ export class OwnMessages {
     if (proposal && whole) this.#proposal = { proposal, whole, gossip: options.pool.forGossip(whole) }
   }
 
-  /** The newest ledger that had records in the journal at startup, or 0. */
-  get restoredSeq(): number {
-    return this.#newest.seq
-  }
-
   /** True for the proposals of the journal's lock. A compaction writes them again, also after a pledge is released. */
   isInLock(proposal: Hash): boolean {
     return this.#lock?.ledger.header.proposals.includes(proposal) ?? false

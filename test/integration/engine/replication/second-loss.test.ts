@@ -1,0 +1,69 @@
+/** A validator that loses its journal and then its latest ledgers, through the node's own start, store and driver. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { Signer } from '../../../../src/base/crypto/index.js'
+import { contractPaths, createContractDir, loadConfig } from '../../../../src/engine/config/index.js'
+import { KEYS } from '../../../../src/engine/ledger/keys.js'
+import { LedgerDb } from '../../../../src/engine/ledger/leveldb/db.js'
+import { openDisk } from '../../../../src/engine/replication/disk.js'
+import { ConsensusDriver } from '../../../../src/engine/replication/driver/consensus-driver.js'
+import { createJournalTrust } from '../../../../src/engine/replication/driver/journal-note.js'
+import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
+import { Lifecycle } from '../../../../src/engine/replication/lifecycle.js'
+import { IDLE_PARTNERS } from '../../../helpers/driver-parts.js'
+import { TRUE } from '../../../helpers/needs.js'
+import { quickDir } from '../../../helpers/quick-dir.js'
+import { certify, log, makeConfig, makeLedger, SIGNERS } from '../../../unit/engine/ledger/chain.js'
+
+const START_MS = Date.UTC(2026, 0, 1)
+
+async function start(dir: string) {
+  const config = await loadConfig(dir)
+  const signer = new Signer(config.keys)
+  const lifecycle = new Lifecycle(dir, log)
+  onTestFinished(() => lifecycle.stop())
+  const disk = await openDisk({ ...config, consensus: makeConfig([signer, ...SIGNERS.slice(0, 3)]) }, log, lifecycle)
+  const pool = new ProposalPool({ ...disk, signer, log, inputBytes: () => 1024, fetch: async () => [] })
+  const peers = { relaysGossip: false, publish: () => {}, repeatTo: () => {} }
+  const approvals = { own: [], hear: () => {} }
+  const options = { ...disk, signer, log, lifecycle, pool, peers, approvals, maxGossipBytes: 1024 }
+  const driver = await ConsensusDriver.create(options, disk.journalRecords)
+  lifecycle.onStop('consensus', () => driver.stop())
+  disk.chain.addListeners(createJournalTrust(disk, driver, log))
+  driver.connect(IDLE_PARTNERS)
+  driver.start()
+  /** Takes the others' ledgers, which are 25 s apart. Returns the first on which the validator may vote. */
+  const followUntilVoting = async (): Promise<number> => {
+    while (!driver.mayVote) {
+      const timeMs = START_MS + 25_000 * driver.seq
+      vi.mocked(Date.now).mockReturnValue(Math.max(Date.now(), timeMs))
+      const ledger = makeLedger((await disk.ledgers.link(driver.tip.seq))!, { timeMs })
+      await driver.certified(ledger, certify(ledger))
+      expect(driver.tip.hash).toBe(ledger.hash)
+    }
+    await lifecycle.stop()
+    return driver.seq
+  }
+  return { driver, followUntilVoting }
+}
+
+it.each([1, 2, 3])('abstains as far as before if ledger %i is damaged right after its abstention', async (seq) => {
+  const clock = vi.spyOn(Date, 'now').mockReturnValue(START_MS)
+  onTestFinished(() => clock.mockRestore())
+  const parent = await mkdtemp(join(quickDir(), 'hp-loss-'))
+  onTestFinished(() => rm(parent, { recursive: true }))
+  const dir = join(parent, 'node')
+  await createContractDir(dir, { binary: TRUE, extra: { sandbox: 'off' } })
+  expect(await (await start(dir)).followUntilVoting()).toBe(1)
+  await rm(contractPaths(dir).journal)
+  expect(await (await start(dir)).followUntilVoting()).toBe(4)
+
+  const db = await LedgerDb.open(contractPaths(dir).ledgers, log)
+  await db.write([{ type: 'del', key: KEYS.ledger(seq) }], { sync: true })
+  await db.close()
+  const { driver, followUntilVoting } = await start(dir)
+  expect([driver.seq, driver.votedUntil]).toEqual([seq, 3])
+  expect(await followUntilVoting()).toBe(4)
+  expect((await start(dir)).driver.mayVote).toBe(true)
+})
