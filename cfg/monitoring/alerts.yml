@@ -38,7 +38,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} saw a validator sign conflicting proposals or votes"
-          description: "Two nodes run with that validator's key, or the key was stolen. `hp-p2p status` names the validator. The alert lasts until you move its files out of hist/evidence."
+          description: "Two nodes run with that validator's key, or the key was stolen. `hp-p2p status` names the validator. After a restore among two or three validators, the alert ends with the next ledger. Otherwise it lasts until you move the files out of hist/evidence."
 
       - alert: HpBehind
         expr: hp_p2p_sync_state{state="catching-up"} == 1

@@ -170,7 +170,7 @@ export class Watch {
     }
   }
 
-  #see(node: number, { seq, lcl, warnings }: NodeStatus): void {
+  #see(node: number, { seq, lcl, warnings, conditions = [] }: NodeStatus): void {
     this.#tips[node] = seq
     const known = this.#hashes.get(seq)
     if (known === undefined) this.#hashes.set(seq, { hash: lcl, node })
@@ -183,7 +183,7 @@ export class Watch {
       this.#newest = seq
       this.#newestAtMs = nowMs
     }
-    for (const warning of warnings) {
+    for (const warning of [...warnings, ...conditions.map(({ cause }) => cause)]) {
       const [, key] = /validator ([0-9a-f]{64}) signed two/.exec(warning) ?? []
       if (key !== undefined && !this.excused.has(key)) this.fail(`node ${node} says: ${warning}`)
     }

@@ -71,6 +71,8 @@ const PROGRESS = {
     'give it more CPU time, a faster disk or a direct link'),
   'validator-equivocates': warning('validators', 'a validator has signed conflicting proposals or votes',
     'ask its operator whether its key runs twice; if not, remove it with `hp-p2p unl remove`. Others can check its files in hist/evidence with `hp-p2p verify --evidence`. Move them away to end this warning'),
+  'validator-signed-again': note('validators', 'a validator has signed twice for a ledger that needed every vote',
+    'nothing, if it was restored or lost data at that ledger. Otherwise ask its operator who else has its key. The evidence stays in hist/evidence'),
   'no-spare-validator': warning('quorum', 'the network halts if one more validator fails',
     'bring back the validators that do not vote'),
   'upgrade-pending': warning('upgrade', 'some validators keep the network on an older protocol',

@@ -50,10 +50,16 @@ export function examineMembers(node: NodeView): DoctorCheck[] {
 
 function examineEvidence({ driver: { evidence } }: NodeView): DoctorCheck[] {
   return [...new Set(evidence.map(({ validator }) => validator))].map((subject) => {
-    const pairs = evidence
-      .filter(({ validator }) => validator === subject)
-      .map(({ kind, seq, path }) => `two ${kind}s for ledger ${seq}${path === null ? ' (not saved yet)' : ''}`)
-    const found = `validator ${subject} signed ${pairs.join(' and ')}, which a restore or a recovery can also cause`
+    const own = evidence.filter(({ validator }) => validator === subject).sort((a, b) => a.seq - b.seq)
+    const pairs = own.map(
+      ({ kind, seq, path }) => `two ${kind}s for ledger ${seq}${path === null ? ' (not saved yet)' : ''}`
+    )
+    const signed = `validator ${subject} signed ${pairs.join(' and ')}`
+    if (own.every(({ state }) => state === 'excused'))
+      return raise('validator-signed-again', `${signed}, as a restored one does. That could not fork the chain`, null, {
+        subject
+      })
+    const found = `${signed}, which a restore or a recovery can also cause`
     return raise('validator-equivocates', found, null, { subject })
   })
 }

@@ -168,7 +168,7 @@ function readValidators(node: NodeView, { quorum, notVoting = [], slow = [] }: N
     [
       'validators_equivocating',
       'Validators that signed conflicting proposals or votes.',
-      new Set(node.driver.evidence.map(({ validator }) => validator)).size
+      new Set(node.driver.evidence.flatMap(({ validator, state }) => (state === 'excused' ? [] : validator))).size
     ],
     ['validator_connected', '1 if the validator is connected.', each(({ connected }) => connected)],
     ['validator_not_voting', '1 if the validator does not vote; `hp-p2p status` says why.', named(notVoting)],

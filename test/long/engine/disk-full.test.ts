@@ -84,7 +84,7 @@ describe('a node whose disk is full', needs('root, to mount a file system', isPo
     await cluster.node(2).start()
     await cluster.waitUntilReady()
     await cluster.waitUntilSettled()
-    for (const status of await cluster.statuses()) expect(status.warnings.join()).not.toContain('signed two')
+    for (const status of await cluster.statuses()) expect(JSON.stringify(status)).not.toContain('signed two')
     await cluster.stopAll()
     const chain = await checkOneChain(cluster.nodes)
     const notes = talkers.flatMap(({ answered }) => [...answered])

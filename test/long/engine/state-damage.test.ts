@@ -171,7 +171,7 @@ describe('a state that is altered under a running node', () => {
     await Promise.all(talkers.map((talker) => talker.stop()))
     await cluster.waitUntilReady()
     expect(await readFile(join(state, 'data', 'file1'), 'latin1')).toContain('content of file 1, ')
-    for (const status of await cluster.statuses()) expect(status.warnings.join()).not.toContain('signed two')
+    for (const status of await cluster.statuses()) expect(JSON.stringify(status)).not.toContain('signed two')
     const answered = talkers.flatMap((talker) => [...talker.answered])
     await checkAll(cluster, hurt, answered)
   })

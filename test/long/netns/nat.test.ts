@@ -39,7 +39,7 @@ async function findRelay(network: LabNetwork, one: string, other: string): Promi
 /** Stops all nodes: their chains are one, and hold so many inputs. */
 async function expectOneChain(network: LabNetwork, inputs: number): Promise<void> {
   await network.waitUntilSettled()
-  for (const status of await network.statuses()) expect(status.warnings.join()).not.toContain('signed two')
+  for (const status of await network.statuses()) expect(JSON.stringify(status)).not.toContain('signed two')
   await network.stop()
   const chain = await checkOneChain(network.processes)
   expect(inputsOf(chain)).toHaveLength(inputs)

@@ -50,7 +50,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'EventLog.early': 1024,
   'ForwardInbox.missing': ({ users }) => 1024 * users,
   'ForwardInbox.observers': perMember,
-  'EvidenceStore.entries': ({ members }) => 6 * members,
+  'EvidenceStore.entries': ({ members }) => (6 + 32) * members,
   // Pages of 4 KiB, 256 MiB at most.
   'HeldBlocks.blocks': 65_536,
   // Of the last ledger, of the one that is being written, and of the two after it.

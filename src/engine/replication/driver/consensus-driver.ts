@@ -64,6 +64,7 @@ export class ConsensusDriver {
       ...options,
       self: options.signer.publicKey,
       core,
+      evidenceChain: { agreed: () => core.config, configAt: async (seq) => options.ledgers?.configAt(seq) ?? null },
       relaysGossip: () => options.peers.relaysGossip,
       onBehind: (seq, from) => this.#partners.catchUp.hear(seq - 1, from),
       isCatchingUpWith: (validator) => this.#partners.catchUp.isBehind(validator),
@@ -103,7 +104,9 @@ export class ConsensusDriver {
       latestMs: Date.now() + CLOCK_MARGIN_MS,
       ...(options.timeouts === undefined ? {} : { timeouts: options.timeouts })
     })
-    return new ConsensusDriver(options, core, restored)
+    const driver = new ConsensusDriver(options, core, restored)
+    await driver.#intake.evidence.review(tip.seq)
+    return driver
   }
 
   get tip(): LedgerTip {

@@ -6,6 +6,7 @@ import type { ConfigApproval, ConsensusConfig, ExecutionResult, Hash, PublicKey 
 import type { AbstentionReason } from '../../../consensus/abstention.js'
 import type { LedgerTip } from '../../../consensus/close-ledger.js'
 import type { Timeouts } from '../../../consensus/events.js'
+import type { LedgerStore } from '../../ledger/index.js'
 import type { Lifecycle } from '../lifecycle.js'
 import type { Chain } from './chain.js'
 import type { Journal } from './journal.js'
@@ -20,6 +21,8 @@ export interface ConsensusDriverOptions {
   journal: Journal
   /** Where evidence of equivocation is saved. */
   evidenceDir?: string
+  /** Tells the quorum of the ledger that such evidence concerns. */
+  ledgers?: Pick<LedgerStore, 'configAt'>
   /** Reasons not to vote that were found at startup. The driver adds those that follow from the journal's records. */
   abstentionReasons: readonly AbstentionReason[]
   pool: ProposalPool

@@ -212,6 +212,7 @@ export class Effects {
     this.#options.pool.forgetBefore(ledger.header.seq)
     this.#intake.forgetUntil(ledger.header.seq)
     void this.#intake.evidence.save()
+    void this.#intake.evidence.review(ledger.header.seq)
     if (ledger.hash === this.#core.tip.hash) this.#renewApprovals()
   }
 

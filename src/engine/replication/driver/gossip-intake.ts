@@ -38,7 +38,7 @@ import { wireNeededBy } from '../../../base/model/wire-needs.js'
 import type { Consensus } from '../../../consensus/consensus.js'
 import type { ConsensusEvent } from '../../../consensus/events.js'
 import type { GossipValidation } from '../../../network/index.js'
-import { EVIDENCE_LEDGERS, EvidenceStore } from './evidence-store.js'
+import { EVIDENCE_LEDGERS, type EvidenceChain, EvidenceStore } from './evidence-store.js'
 import { HeardMessages } from './heard-messages.js'
 import { openProposal, partNamesOf } from './proposal-parts.js'
 import type { ProposalPool } from './proposal-pool.js'
@@ -50,6 +50,7 @@ export interface GossipIntakeOptions {
   pool: ProposalPool
   log: Logger
   evidenceDir?: string
+  evidenceChain?: EvidenceChain
   /** A read-only view of the core. Events reach the core only through `push`. */
   core: Pick<Consensus, 'tip' | 'seq' | 'round' | 'unl' | 'members' | 'quorum' | 'wire' | 'hasPrevoteQuorum'>
   push: (event: ConsensusEvent) => void
@@ -82,7 +83,7 @@ export class GossipIntake {
 
   constructor(options: GossipIntakeOptions) {
     this.#options = options
-    this.evidence = new EvidenceStore(options.evidenceDir, options.log)
+    this.evidence = new EvidenceStore(options.evidenceDir, options.log, options.evidenceChain)
   }
 
   /** Forgets the messages about the closed ledger `seq` and earlier ledgers. */

@@ -15,6 +15,7 @@ import { GossipIntake, type GossipIntakeOptions } from '../../../../src/engine/r
 import { type ProposalDraft, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
 import { callCli } from '../../../helpers/call-cli.js'
 import { quickDir } from '../../../helpers/quick-dir.js'
+import { makeConfig, SIGNERS } from '../../../unit/engine/ledger/chain.js'
 import { makeSigner } from '../../../unit/engine/replication/forwarding/helpers.js'
 
 const [networkId, ONE, TWO] = ['ab'.repeat(32), '01'.repeat(32), '02'.repeat(32)]
@@ -38,12 +39,15 @@ function proposal(changes: Partial<ProposalDraft> = {}): Signed {
 let dir: string
 let intake: GossipIntake
 
-function restart(): void {
+const among = (n: number, threshold = 67) => makeConfig(SIGNERS.slice(0, n), { threshold })
+
+function restart(agreed = among(4), configAt = async () => agreed): void {
   const members = new Set([own.publicKey, ann.publicKey])
   const core = { tip: { seq: SEQ - 1 }, seq: SEQ, round: 0, members, hasPrevoteQuorum: () => false }
   intake = new GossipIntake({
     ...{ networkId, self: own.publicKey, maxGossipBytes: 100_000, pool, log, evidenceDir: dir },
     ...{ push: () => {}, isFull: () => false, onBehind: () => {} },
+    evidenceChain: { agreed: () => agreed, configAt },
     core: core as unknown as GossipIntakeOptions['core']
   })
 }
@@ -128,6 +132,62 @@ describe('a node', () => {
     onTestFinished(() => clock.mockRestore())
     await intake.evidence.save()
     expect(readdirSync(dir)).toEqual([`${ann.publicKey}-proposal-${SEQ}.json`])
+  })
+})
+
+describe('a pair that a restore explains', () => {
+  const reportedAt = async (closedSeq: number) => {
+    await vi.waitUntil(() => intake.evidence.list().every(({ path }) => path !== null), 20_000)
+    await intake.evidence.review(closedSeq)
+    return intake.evidence.list().flatMap(({ seq, state }) => (state === 'excused' ? [] : seq))
+  }
+
+  it.each([
+    [2, 67],
+    [3, 67],
+    [5, 100]
+  ])('is kept, and excused once %i validators have closed its ledger', async (n, threshold) => {
+    restart(among(n, threshold))
+    for (const hash of [ONE, TWO]) hearVote(vote({ hash }))
+    expect([hearPair(), hearPair(), hearPair(SEQ + 1)]).toEqual(['accept', 'ignore', 'accept'])
+    expect(await reportedAt(SEQ - 1)).toEqual([SEQ, SEQ, SEQ + 1])
+    expect(await reportedAt(SEQ)).toEqual([SEQ + 1])
+    restart(among(4), async () => among(n, threshold))
+    expect([hearPair(), await reportedAt(SEQ + 1)]).toEqual(['ignore', []])
+    const proven = readdirSync(dir).map((name) =>
+      verifyEvidence(JSON.parse(readFileSync(join(dir, name), 'utf8')), networkId)
+    )
+    expect(proven).toHaveLength(3)
+  })
+
+  it.each([
+    ['among four', among(4), async () => among(4)],
+    ['of a lone validator', among(1), async () => among(1)],
+    ['if its own ledger had four validators', among(3), async () => among(4)],
+    ['while its config cannot be read', among(3), () => Promise.reject(new Error('damaged'))]
+  ])('stays reported %s', async (_name, agreed, configAt) => {
+    restart(agreed, configAt)
+    hearPair()
+    expect(await reportedAt(1e9)).toEqual([SEQ])
+  })
+
+  it.each([
+    ['in every ledger', 1, 2],
+    ['as rarely as restores would', 300, 32]
+  ])('does not clear a validator that goes on signing twice %s', async (_name, step, excused) => {
+    const signTwice = (seq: number) => intake.evidence.keep('vote', seq, [vote({ seq }), vote({ seq, hash: TWO })])
+    restart(among(3))
+    for (let count = 0; count < excused; count++) signTwice(SEQ + count * step)
+    expect(await reportedAt(1e9)).toEqual([])
+    restart(among(3))
+    signTwice(SEQ + excused * step)
+    expect(await reportedAt(1e9)).toEqual([SEQ + excused * step])
+    const files = readdirSync(dir)
+    restart(among(3))
+    for (let count = 1; count < 100; count++) signTwice(count * 1e5)
+    expect(await reportedAt(1e9)).toContain(SEQ + excused * step)
+    expect(readdirSync(dir)).toEqual(expect.arrayContaining(files))
+    expect(readdirSync(dir)).toHaveLength(step === 1 ? 34 : 35)
   })
 })
 
