@@ -5,36 +5,15 @@
  */
 import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
-import { setTimeout as delay } from 'node:timers/promises'
 import { isLogOfScript } from './database-logs.js'
 import { readStart, withFile } from './file-blocks.js'
+import { hasCoarseTime, nextFileTime, SECOND_NS } from './file-clock.js'
 import { orElse } from './machine.js'
 
-const SECOND_NS = 1_000_000_000n
-/** The kernel's clock for files advances at least every 10 ms. */
-const STEP_POLLS_MAX = 20
+export { fileClock, nextFileTime } from './file-clock.js'
+
 /** `watchContent` reads only this much, and counts each path as at least a block. */
 const COMPARED_BYTES = { all: 16 * 2 ** 20, block: 4096 }
-
-let probe: number | undefined
-
-/** Reads the coarse clock with which the kernel stamps files, by touching a file. It lags behind the system clock. */
-export function fileClock(): bigint {
-  if (probe === undefined) {
-    const folder = fs.mkdtempSync('/tmp/hp-clock-')
-    probe = fs.openSync(`${folder}/probe`, 'w')
-    fs.rmSync(folder, { recursive: true })
-  }
-  fs.fchmodSync(probe, 0o600)
-  return fs.fstatSync(probe, { bigint: true }).ctimeNs
-}
-
-/** Returns a time that is later than all writes so far, and no later than any that follows. */
-export async function nextFileTime(): Promise<bigint> {
-  const before = fileClock()
-  for (let poll = 0; poll < STEP_POLLS_MAX && fileClock() === before; poll++) await delay(1)
-  return fileClock()
-}
 
 /** True for the files that SQLite changes even when it only reads a database in WAL mode. */
 export const isMadeByReading = (path: string, size: bigint | undefined): boolean =>
@@ -177,9 +156,6 @@ export class FileChanges {
     return stats !== undefined && !isMadeByReading(path, stats.size) && isSince(stats, timeNs)
   }
 }
-
-/** Some file systems keep only whole seconds. */
-export const hasCoarseTime = ({ ctimeNs }: fs.BigIntStats): boolean => ctimeNs % SECOND_NS === 0n
 
 const isSince = (stats: fs.BigIntStats, timeNs: bigint): boolean =>
   stats.ctimeNs >= (hasCoarseTime(stats) ? timeNs - SECOND_NS : timeNs)

@@ -8,6 +8,7 @@
  */
 import { type Ledger, limits, Refusal, type Request, serve } from '../sdk/contract.js'
 import { marks } from '../sdk/node/marks.js'
+import { followStateClock } from './file-clock.js'
 import { HttpAdapter } from './http/adapter.js'
 import { budgetMsOf, DEFAULT_OPTIONS, parseArguments } from './options.js'
 import { failLedger, flushWarnings } from './program.js'
@@ -24,6 +25,7 @@ const Adapter = command.name === 'http' ? HttpAdapter : StdioAdapter
 const options = { ...DEFAULT_OPTIONS, ...command.options }
 if (options.world === false) world.leave()
 world.patienceMs = 1000 * options.timeout
+await followStateClock('state')
 const adapter = new Adapter(command.words, options)
 // Ask the node for more time per request than the adapter allows. The adapter's timeout then fires first, and spares
 // the network a retry.

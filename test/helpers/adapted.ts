@@ -26,9 +26,9 @@ export async function prepareAdapted(json: object, files: Tree) {
   return { project, contract: contractOf(await prepareProgram(project, { workDir: await makeTempDir() })) }
 }
 
-export async function openAdapted(json: object, files: Tree, keys: object = {}) {
+export async function openAdapted(json: object, files: Tree, keys: object = {}, parent?: string) {
   const { contract } = await prepareAdapted(json, files)
-  const dir = join(await makeTempDir(), 'node')
+  const dir = join(parent ?? (await makeTempDir()), 'node')
   const { binary, binargs } = contract
   await createContractDir(dir, { binary, binargs, extra: { ...contract.keys, exectimeout: 300_000, ...keys } })
   await contract.install(dir)

@@ -20,7 +20,7 @@ import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { TIMES_FILE } from '../../base/model/times-file.js'
 import { running } from '../../sdk/node/ledger-secrets.js'
-import { fileClock, nextFileTime } from '../changes.js'
+import { followStateClock, nextFileTime, reachFileTime, timeAfterWrites } from '../file-clock.js'
 import { type Entries, listEntries } from '../files.js'
 import { listMappedPaths, orElse } from '../machine.js'
 import { parentOf } from '../mirror-plan.js'
@@ -34,6 +34,8 @@ const DIGESTED_BYTES_MAX = 1024 * 1024
 const JOURNAL = /-(wal|shm|journal)$/
 
 export const RECORD_WRITTEN = `the server has written state/${TIMES_FILE}, which holds the times of its files: use another name`
+const UNFIT_CLOCK =
+  '[adapter] Note: the clock of this disk is too coarse or cannot be read, so the times of files may differ between nodes. Use ext4, XFS, Btrfs or ZFS.'
 
 interface Period {
   fromNs: bigint
@@ -94,12 +96,14 @@ export class FileTimes {
     if (ledgerMs === undefined || ledgerMs === this.#ledgerMs) return
     this.#ledgerMs = ledgerMs
     this.#moveTo(ledgerMs - 1)
-    if (this.#record === undefined) this.#load()
+    const isFirst = this.#record === undefined
+    if (isFirst) this.#load()
     if (!this.#record) return
+    if (isFirst && !(await followStateClock(this.stateDir))) console.error(UNFIT_CLOCK)
     if (isDeploy) this.#record.deployedNs = this.#nowNs
     this.#show(this.#record, ['', ...this.#unsettled])
     this.#unsettled.clear()
-    if (fileClock() < this.#restsSinceNs) await nextFileTime()
+    await reachFileTime(this.#restsSinceNs)
     this.#beginPeriod(this.#restsSinceNs, false)
   }
 
@@ -153,7 +157,7 @@ export class FileTimes {
 
   endLedger(): void {
     this.#ledgerMs = undefined
-    this.#restsSinceNs = fileClock() + 1n
+    this.#restsSinceNs = timeAfterWrites()
   }
 
   #load(): void {
@@ -167,7 +171,7 @@ export class FileTimes {
     if (this.#record === null) return
     const entries = this.list()
     this.#show(this.#record, [...entries.keys()], entries)
-    this.#restsSinceNs = fileClock() + 1n
+    this.#restsSinceNs = timeAfterWrites()
   }
 
   #moveTo(ms: number): void {

@@ -16,7 +16,9 @@
 #include "files.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 
 #include "system/system.h"
 #include "tracer/machine.h"
@@ -64,10 +66,29 @@ static long read_file_clock(void) {
   return TO_NS(facts.st_ctim);
 }
 
+/* Whether a change of the state could still get this real time, or an earlier one. ZFS, unlike /tmp, stamps files by the last tick. */
+static int is_state_behind(long now_ns) {
+  static long probe;
+  static enum { UNKNOWN, NO_OWN_CLOCK, OWN_CLOCK } kind;
+  struct statfs disk;
+  struct stat facts;
+  if (kind == UNKNOWN) {
+    kind = NO_OWN_CLOCK;
+    if (SYS(faccessat, AT_FDCWD, "state", W_OK) < 0 || SYS(statfs, "state", &disk) < 0) return 0;
+    unsigned type = disk.f_type;
+    if (type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC || type == TMPFS_MAGIC) return 0;
+    kind = OWN_CLOCK;
+    probe = SYS(openat, AT_FDCWD, "state", O_TMPFILE | O_WRONLY, 0600);
+  }
+  if (kind == NO_OWN_CLOCK) return 0;
+  if (SYS(fchmod, probe, 0600) < 0 || SYS(fstat, probe, &facts) < 0) return read_clock(CLOCK_REALTIME_COARSE) - LONGEST_TICK_NS <= now_ns;
+  return TO_NS(facts.st_ctim) <= now_ns;
+}
+
 /* Returns a real time that no change so far has exceeded, and that all later changes will. */
 static long await_tick(void) {
   long now_ns = read_clock(CLOCK_REALTIME);
-  for (int polls = 0; polls < TICK_POLLS_MAX && read_file_clock() <= now_ns; polls++)
+  for (int polls = 0; polls < TICK_POLLS_MAX && (read_file_clock() <= now_ns || is_state_behind(now_ns)); polls++)
     if (polls > 0) SYS(nanosleep, &(struct timespec){.tv_nsec = TICK_POLL_NS});
   return now_ns;
 }

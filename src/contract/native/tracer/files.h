@@ -11,6 +11,7 @@
 /* The wait for a tick of the real file clock. */
 #define TICK_POLLS_MAX 100
 #define TICK_POLL_NS 250000
+#define LONGEST_TICK_NS (10 * MILLISECOND_NS)
 
 struct file {
   unsigned long device, inode;
