@@ -114,6 +114,7 @@ export const AREAS: Area[] = [
   area(
     'src/sdk/',
     'sdk/ libraries/ guides/ users/ client templates resident program-faults erasure query dry-run old-librar',
+    'netns/multisig',
     ADAPTED,
     INSTALLS,
     'step:verdicts step:histories',

@@ -1,3 +1,4 @@
+import { COLLECT_MUTANTS } from './collect-mutants.js'
 import type { Replacement } from './replacements.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
 import { TRUST_MUTANTS } from './trust-mutants.js'
@@ -11,4 +12,4 @@ export interface UnitMutant {
   test: string
 }
 
-export const UNIT_MUTANTS: UnitMutant[] = [...PROGRESS_MUTANTS, ...TRUST_MUTANTS]
+export const UNIT_MUTANTS: UnitMutant[] = [...PROGRESS_MUTANTS, ...TRUST_MUTANTS, ...COLLECT_MUTANTS]

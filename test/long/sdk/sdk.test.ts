@@ -156,6 +156,15 @@ for (const { language, interpreter, program } of LIBRARIES) {
         ])
     })
 
+    if (language !== 'go') {
+      it('collects the values that the contract accepts', async () => {
+        const long = '€'.repeat(20_000)
+        expect(await user.request(['collect', validators[0], long])).toEqual(
+          Object.fromEntries(validators.slice(1).map((key) => [key, key + long]))
+        )
+      })
+    }
+
     it('answers reads, which change nothing', async () => {
       expect(await user.read('echo\n\x1e\n')).toEqual(Uint8Array.of(10, 30, 10))
       await expect(user.read(['set', 'a', 1])).rejects.toMatchObject({

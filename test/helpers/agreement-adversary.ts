@@ -1,9 +1,11 @@
-/** Runs `party.median` among honest nodes in virtual time, against liars and a network that a seed steers. */
-import type { Vote } from '../../src/sdk/node/agreement.js'
+/** Runs `median` or `collect` among honest nodes in virtual time, against liars and a network that a seed steers. */
+import { createHash } from 'node:crypto'
+import type { Agreement, AgreementOptions, Vote } from '../../src/sdk/node/agreement.js'
+import { Collect } from '../../src/sdk/node/collect.js'
 import { Median } from '../../src/sdk/node/median.js'
 import { Random } from '../sim/random.js'
 
-/** The unit of the default timeout, and the bounds within which protocols/messages.md promises a result. */
+/** The unit of a timeout of 5 s, and the bounds within which protocols/messages.md promises a result. */
 export const TIMING = { unitMs: 100, delayMs: 50, skewMs: 1000, timeoutMs: 5000 }
 /** An untimely network turns timely at this time. */
 const CALM_MS = 20_000
@@ -24,18 +26,86 @@ export interface Plan {
 }
 
 /** All that one honest node took in and gave out. The last one of a run is an observer. */
-export interface Trace {
+export interface Trace<Value, Result> {
   unl: string[]
   self: string
   absent: string[]
-  value: number
+  value: Value
   steps: { from: string | null; message: unknown; nowMs: number; wakeMs: number | null }[]
   said: Vote[]
-  result: number | null
+  result: Result | null
   endMs: number
 }
 
-export function runMedian({ seed, validators, fault, isTimely, fixedDelayMs, isKnownAbsent }: Plan): Trace[] {
+/** What a liar knows. */
+interface Scene<Value> {
+  random: Random
+  unl: string[]
+  honest: { self: string; value: Value }[]
+}
+
+/** A call of the party line, and the lies that are peculiar to it. */
+interface Call<Value, Result> {
+  drawValue(random: Random, node: string): Value
+  start(value: Value, options: AgreementOptions): Pick<Agreement<never, Result>, 'take' | 'step' | 'result'>
+  /** Tells a node the liar's value and report. */
+  open(scene: Scene<Value>, tell: (vote: Vote) => void): void
+  drawChoice(scene: Scene<Value>): unknown
+  /** `shared` draws the same for all nodes. */
+  propose(scene: Scene<Value>, round: number, shared: Random, tell: (vote: Vote) => void): void
+}
+
+const MEDIAN: Call<number, number> = {
+  drawValue: (random) => random.between(0, 9),
+  start: (value, options) => new Median(value, options),
+  open(scene, tell) {
+    tell(['value', 0, scene.random.chance(0.1) ? null : this.drawChoice(scene)])
+    tell(['low', 0, -1e300])
+    tell(['high', 0, 1e300])
+  },
+  drawChoice: ({ random, honest }) =>
+    random.pick([random.pick(OUTLIERS), random.pick(honest).value, random.pick(honest).value]),
+  propose(scene, round, shared, tell) {
+    tell(['propose', round, shared.pick([...OUTLIERS.map(() => this.drawChoice(scene)), 1000])])
+  }
+}
+
+const USABLE_LIES = ['"heads"', ' ["tails €"]']
+const UNUSABLE_LIES = ['"rejected"', '{', '1e999', '"\ud800"', `${'['.repeat(129)}${']'.repeat(129)}`]
+/** The usable values that liars send. One piece of junk is a sound vote of `collect`. */
+export const LIARS_VALUES = [...USABLE_LIES, '1']
+export const hashOf = (json: string): string => createHash('sha256').update(json).digest('hex')
+
+const COLLECT: Call<string, Record<string, string>> = {
+  drawValue: (_, node) => `"of ${node}"`,
+  start: (value, options) => new Collect(value, options, (json) => json !== '"rejected"'),
+  open({ random }, tell) {
+    const draw = () => random.pick(random.chance(0.8) ? USABLE_LIES : [...UNUSABLE_LIES, 7])
+    tell(['value', 0, draw()])
+    if (random.chance(0.3)) tell(['value', 0, draw()])
+    if (random.chance(0.3)) tell(['copy', 0, random.pick([[draw(), draw()], draw()])])
+  },
+  /** A true set with some entries missing, forged or moved, and at times with one too many. */
+  drawChoice({ random, unl, honest }) {
+    const hashes = unl.map((node) => {
+      const sent = honest.find(({ self }) => self === node)?.value ?? random.pick(USABLE_LIES)
+      if (random.chance(0.7)) return hashOf(sent)
+      return random.pick(['', '', hashOf('"forged"'), hashOf(random.pick(honest).value)])
+    })
+    return hashes.join() + (random.chance(0.1) ? ',' : '')
+  },
+  propose(scene, round, shared, tell) {
+    const set = this.drawChoice(scene.random.chance(0.8) ? { ...scene, random: shared } : scene)
+    tell(['has', 0, set])
+    tell(['propose', round, set])
+  }
+}
+
+export const runMedian = (plan: Plan) => run(MEDIAN, plan)
+export const runCollect = (plan: Plan) => run(COLLECT, plan)
+
+function run<Value, Result>(call: Call<Value, Result>, plan: Plan): Trace<Value, Result>[] {
+  const { seed, validators, fault, isTimely, fixedDelayMs, isKnownAbsent } = plan
   const random = new Random(seed)
   const unl = Array.from({ length: validators }, (_, index) => `v${index}`)
   const faulty = random.shuffle(unl).slice(0, fault === 'none' ? 0 : Math.floor((validators - 1) / 3))
@@ -53,8 +123,17 @@ export function runMedian({ seed, validators, fault, isTimely, fixedDelayMs, isK
     if (!slowness.has(kind + to)) slowness.set(kind + to, random.pick([20, 20, 20, 300, 3000]))
     return random.between(1, slowness.get(kind + to) as number)
   }
-  const traces = honest.map((self): Trace => {
-    return { unl, self, absent, value: random.between(0, 9), steps: [], said: [], result: null, endMs: Number.NaN }
+  const traces = honest.map((self): Trace<Value, Result> => {
+    return {
+      unl,
+      self,
+      absent,
+      value: call.drawValue(random, self),
+      steps: [],
+      said: [],
+      result: null,
+      endMs: Number.NaN
+    }
   })
   const hearers = new Map<string, (from: string | null, message: unknown) => void>()
   const lastMs = new Map<string, number>()
@@ -68,6 +147,7 @@ export function runMedian({ seed, validators, fault, isTimely, fixedDelayMs, isK
 
   // Each liar mostly backs what a node itself has said, which splits the nodes, and holds some of it back.
   const habits = new Map<string, number>()
+  const scene = { random, unl, honest: traces }
   const lie = (liar: string, speaker: string, [kind, round, value]: Vote) => {
     for (const to of honest) {
       const tell = (vote: Vote) => {
@@ -76,15 +156,15 @@ export function runMedian({ seed, validators, fault, isTimely, fixedDelayMs, isK
         if (!random.chance(habits.get(habit) as number)) return
         send(liar, to, random.chance(0.02) ? random.pick(JUNK) : vote, random.pick([0, 0, random.between(0, 1500)]))
       }
-      const any = () => random.pick([random.pick(OUTLIERS), random.pick(traces).value, random.pick(traces).value])
       if (kind === 'value' && to === speaker) {
-        tell(['value', 0, random.chance(0.1) ? null : any()])
-        tell(['low', 0, -1e300])
-        tell(['high', 0, 1e300])
-        if (random.chance(0.1)) for (const forged of ['ready', 'commit', 'done']) tell([forged, 0, any()])
+        call.open(scene, tell)
+        if (random.chance(0.1))
+          for (const forged of ['ready', 'commit', 'done']) tell([forged, 0, call.drawChoice(scene)])
       } else if (kind === 'leave') {
         tell(['leave', round, 0])
-        tell(['propose', round + 1, new Random(seed + round).pick([...OUTLIERS.map(any), 1000])])
+        call.propose(scene, round + 1, new Random(seed + round), tell)
+      } else if (kind === 'has' && to === speaker) {
+        tell([kind, round, value])
       } else if (['echo', 'ready', 'commit', 'done'].includes(kind) && (to === speaker || random.chance(0.3))) {
         tell([kind, round, value])
         if (kind === 'echo') for (const next of ['ready', 'commit']) tell([next, round, value])
@@ -101,15 +181,15 @@ export function runMedian({ seed, validators, fault, isTimely, fixedDelayMs, isK
       if (fault === 'lying') for (const liar of faulty) lie(liar, self, vote)
     }
     at(startsMs.get(self) as number, () => {
-      const median = new Median(trace.value, { unl, self, absent: new Set(absent), unitMs: TIMING.unitMs, say })
+      const agreement = call.start(trace.value, { unl, self, absent: new Set(absent), unitMs: TIMING.unitMs, say })
       let timerMs = 0
       const hear = (from: string | null, message: unknown) => {
         // A node that has its result goes on with its contract, and helps the others no more.
-        if (median.result !== undefined) return
-        if (from !== null) median.take(from, message)
-        const wakeMs = median.step(nowMs)
+        if (agreement.result !== undefined) return
+        if (from !== null) agreement.take(from, message)
+        const wakeMs = agreement.step(nowMs)
         trace.steps.push({ from, message, nowMs, wakeMs: Number.isFinite(wakeMs) ? wakeMs : null })
-        if (median.result !== undefined) Object.assign(trace, { result: median.result, endMs: nowMs })
+        if (agreement.result !== undefined) Object.assign(trace, { result: agreement.result, endMs: nowMs })
         if (wakeMs !== timerMs && wakeMs < GIVE_UP_MS) at(wakeMs, () => hear(null, null))
         timerMs = wakeMs
       }
