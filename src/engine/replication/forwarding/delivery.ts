@@ -28,6 +28,8 @@ export interface DeliveryOptions {
   send: (validator: PublicKey, forward: OutgoingForward, signal: AbortSignal) => Promise<ForwardAnswer>
   /** A validator has accepted the forward. */
   onTaken: (validator: PublicKey) => void
+  /** A validator has not accepted the forward, for whatever reason. */
+  onRefused: (validator: PublicKey) => void
   /** A validator did not answer. */
   onSilent: (validator: PublicKey) => void
   /** A validator has held the forward for several ledgers, with no sign that it was proposed. */
@@ -133,7 +135,7 @@ export class Delivery {
   }
 
   async #deliver(): Promise<void> {
-    const { validators, onTaken, log } = this.#options
+    const { validators, onTaken, onRefused, log } = this.#options
     const { signal } = this.#stopping
     while (!signal.aborted && this.#carriers.size < this.#wanted) {
       const target = validators().find((key) => !this.#carriers.has(key) && !this.#tried.has(key))
@@ -142,6 +144,7 @@ export class Delivery {
       if (signal.aborted) return
       if (verdict === 'refused') {
         this.#tried.add(target)
+        onRefused(target)
         log.debug(`validator ${target} does not take inputs of users of this node: ${reason}`)
         continue
       }

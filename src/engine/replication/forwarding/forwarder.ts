@@ -265,6 +265,7 @@ export class Forwarder {
         if (this.#choice.noteTaken(validator))
           log.info({ validator }, 'a validator accepts the inputs that this node forwards')
       },
+      onRefused: (validator) => this.#choice.noteRefused(validator),
       onSilent: (validator) => this.#choice.noteSilent(validator),
       onIdle: (validator) => {
         if (!this.#choice.noteIdle(validator, this.#seq)) return

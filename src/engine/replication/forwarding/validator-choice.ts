@@ -7,8 +7,10 @@ import type { PublicKey } from '../../../base/model/index.js'
 
 /** A validator that timed out comes last for this long. */
 const SHUNNED_MS = 10_000
-/** A validator that accepted a forward stays first for this long, unless it stops answering. */
+/** A validator that accepted a forward stays first for this long, unless it refuses one or stops answering. */
 const FAVOURITE_MS = 60_000
+/** Overloaded validators refuse in turn, and each change of the favourite is logged. */
+const FAVOURITE_MIN_MS = 2000
 /**
  * An idle validator is demoted for this many ledgers. Detection takes ledgers, so counting in ledgers leaves time to
  * detect all idle validators at any ledger rate.
@@ -66,6 +68,13 @@ export class ValidatorChoice {
       this.#favourite = this.#former === null ? null : { key: this.#former, untilMs: this.#now() + FAVOURITE_MS }
     }
     return isNew
+  }
+
+  /** A validator that ledgers leave out refuses every forward, and asking it first would cost each a round trip. */
+  noteRefused(key: PublicKey): void {
+    if (this.#favourite?.key !== key) return
+    const sinceMs = this.#favourite.untilMs - FAVOURITE_MS
+    if (this.#now() - sinceMs >= FAVOURITE_MIN_MS) this.#favourite.untilMs = 0
   }
 
   noteSilent(key: PublicKey): void {

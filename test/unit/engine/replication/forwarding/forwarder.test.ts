@@ -118,6 +118,19 @@ describe('a validator that falls silent', () => {
 })
 
 describe('an observer', () => {
+  it('stops asking its usual validator first once that refuses, but changes at most every two seconds', async () => {
+    const forward = (text: string) => {
+      observer.send(observer.user(), text)
+      return observer.said()
+    }
+    expect(await forward('a')).toEqual(['v1: a'])
+    observer.conduct.set('v1', 'refuse')
+    expect(await forward('b')).toEqual(['v1: b', 'v2: b'])
+    await vi.advanceTimersByTimeAsync(2000)
+    expect(await forward('c')).toEqual(['v1: c', 'v2: c'])
+    expect(await forward('d')).toEqual(['v2: d'])
+  })
+
   it('hands inputs to a validator in a signed forward, with the proofs of their users', async () => {
     const user = observer.user()
     const id = observer.send(user, 'a')
