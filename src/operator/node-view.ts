@@ -41,8 +41,8 @@ import type { ContractReads } from '../users/reads/service/contract-reads.js'
 import type { Gateway } from '../users/server/service/gateway.js'
 import type { Webhooks } from '../users/webhooks/service/webhooks.js'
 import type { QuorumStatus } from './admin-api/index.js'
+import type { Lateness } from './diagnosis/lateness.js'
 import type { OwnNonVotingReasons } from './diagnosis/own-non-voting-reasons.js'
-import type { Lateness } from './diagnosis/slow-validators.js'
 
 /** The parts of a running node that operators see. */
 export interface NodeView {

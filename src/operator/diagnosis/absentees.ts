@@ -9,8 +9,8 @@ import { explainAbstention, isAbstentionCause } from '../../consensus/abstention
 import type { NonVotingReason } from '../../network/index.js'
 import type { Absentee } from '../admin-api/index.js'
 import { type NodeView, quorumNeeded } from '../node-view.js'
+import { canJudgePace } from './lateness.js'
 import { IF_MOVED, mayLackPath } from './missing-peers.js'
-import { canJudgePace } from './slow-validators.js'
 import { type Obstacle, Voters, type VotersView } from './voters.js'
 
 /**

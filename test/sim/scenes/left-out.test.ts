@@ -1,6 +1,7 @@
 /** What operators are told about a validator that ledgers leave out is a prediction. These scenes check it. */
 import { expect, test } from 'vitest'
-import { findSlow, Lateness } from '../../../src/operator/diagnosis/slow-validators.js'
+import { Lateness } from '../../../src/operator/diagnosis/lateness.js'
+import { findSlow } from '../../../src/operator/diagnosis/slow-validators.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
 import { useCachedVerification } from '../../helpers/cached-verification.js'
 import { Random } from '../random.js'
