@@ -66,6 +66,7 @@ const RATE = 'a second'
 const CPU = 'CPU time for one answer, ms'
 export const P99 = '99th percentile, ms'
 const SPORADIC_PAUSE_MS = { least: 500, most: 2000 }
+const DISTANT_ANSWERS = 4
 const LONE_TURN_MS = 600
 const TRANSFERS_TURN_MS = 1500
 const READS_TURN_MS = 600
@@ -81,13 +82,13 @@ const TRANSFERS_BEFORE_KILL = 64
 
 /**
  * One user sends transfers one by one. The first answer does not count, because it meets a network that has just woken.
- * Unless `node` is given, the user moves on to the next node in each round, since CometBFT answers sooner at the node that proposes.
+ * The user moves on to the next node in each round, since CometBFT answers sooner at the node that proposes.
  */
 const loneUser =
-  (pauseMs: number, { hasOneDown }: Scene = {}, node?: number) =>
+  (pauseMs: number, { hasOneDown }: Scene = {}) =>
   ({ cluster, loads }: Network): Player =>
   async (round) => {
-    const user = await cluster.connect(node ?? round % (hasOneDown ? cluster.size - 1 : cluster.size))
+    const user = await cluster.connect(round % (hasOneDown ? cluster.size - 1 : cluster.size))
     await loads.oneByOne(user, 0)
     const { p50Ms, meanMs, maxMs, cpuMs, count } = await loads.oneByOne(user, LONE_TURN_MS + pauseMs, pauseMs)
     user.close()
@@ -153,6 +154,19 @@ const atRandom =
         return { 'median, ms': { waits, share: 0.5 }, [P99]: { waits, share: 0.99 } }
       }
     )
+
+/** Like `loneUser`, at one node. A turn has few of these slow answers, so the median is that of all turns. */
+const distantUser =
+  (node: number): Load =>
+  ({ cluster, loads }) =>
+  async () => {
+    const user = await cluster.connect(node)
+    await loads.oneByOne(user, 0)
+    const waits: number[] = []
+    while (waits.length < DISTANT_ANSWERS) waits.push((await loads.oneByOne(user, 0, PAUSE_MS)).maxMs)
+    user.close()
+    return { 'median, ms': { waits, share: 0.5 }, 'slowest, ms': { waits, share: 1 } }
+  }
 
 /** A turn is a pause and one transfer, at another node in each round. */
 const sporadic: Load = ({ cluster, loads }) =>
@@ -256,9 +270,9 @@ const pausedAt = (title: string, scene: Scene, node: number): Row => ({
   ...PAUSED,
   title: `Latency from idle, at ${title}`,
   scene,
-  playerOf: loneUser(PAUSE_MS, scene, node),
+  playerOf: distantUser(node),
   warmUp: { seconds: 2, load: alone },
-  seconds: 5,
+  seconds: 6,
   rivals: scene.layout?.observers ? [] : BANK
 })
 
