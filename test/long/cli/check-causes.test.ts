@@ -42,13 +42,13 @@ describe('check names the cause', { ...skipFor(lacks.join('; ') || null), timeou
 
 describe('check', () => {
   it('passes the example multisig', async () => {
-    // The example gives up on a peer after a second, which a busy machine can exceed. This copy keeps waiting.
+    // The example gives up on a peer after 10 s, which a busy machine can exceed. This copy keeps waiting.
     const folder = await makeTempDir()
     cpSync('examples/multisig', folder, { recursive: true })
     const program = join(folder, 'bin/multisig.mjs')
-    const parts = readFileSync(program, 'utf8').split('ROUND_MS = 1_000')
+    const parts = readFileSync(program, 'utf8').split('TIMEOUT_MS = 10_000')
     expect(parts).toHaveLength(2)
-    writeFileSync(program, parts.join('ROUND_MS = 600_000'))
+    writeFileSync(program, parts.join('TIMEOUT_MS = 600_000'))
     expect(await check(folder)).toMatchObject({ ok: true, notes: lacks })
   })
 
