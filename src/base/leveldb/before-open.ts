@@ -7,7 +7,7 @@ import { readdir, readFile, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { syncDir } from '../util/durable-file.js'
-import { isAbsence, makeDirs } from '../util/files.js'
+import { isAbsence, makeDirs, statOrNull } from '../util/files.js'
 import { errorCodeOf } from '../util/thrown.js'
 import { LOST, logsAmong, logsWithSpares, numberOf, spareOf } from './file-names.js'
 
@@ -31,7 +31,7 @@ export async function undoCleanup(dir: string, log: Pick<Logger, 'warn'>): Promi
   // Older spares are stale, as after a release that does not know them.
   const oldest = oldestLog || (logs[0] ?? 0)
   for (const name of logsWithSpares(names)) {
-    if (names.includes(name) || numberOf(name) < oldest) continue
+    if (numberOf(name) < oldest || (names.includes(name) && !(await isRotated(join(dir, name))))) continue
     await rename(spareOf(join(dir, name)), join(dir, name))
     await syncDir(dir)
     logs.push(numberOf(name))
@@ -47,6 +47,13 @@ export async function undoCleanup(dir: string, log: Pick<Logger, 'warn'>): Promi
       `The write-ahead log (*.log) in ${dir} was deleted, and the newest writes may be lost: see "Deleted files" in docs/recovery.md`
     )
   }
+}
+
+/** Log rotation leaves a new, empty file in the log's place. */
+async function isRotated(path: string): Promise<boolean> {
+  // The spare comes first, because the log of an open database may grow meanwhile.
+  const spare = await statOrNull(spareOf(path))
+  return spare !== null && spare.size > 0 && (await statOrNull(path))?.size === 0
 }
 
 /** LevelDB reports a missing or unreadable file itself. */

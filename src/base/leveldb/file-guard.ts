@@ -41,6 +41,8 @@ export class LevelFileGuard {
   readonly #losses: FileLoss[] = []
   #lostTables: string[] = []
   #callsToSkip = 0
+  /** A flush that fails, as on a full disk, also begins a new log. The old log's spare is then the only copy on disk. */
+  #isFlushDue = false
   #queue: Promise<unknown> = Promise.resolve()
 
   private constructor(level: Level) {
@@ -130,9 +132,11 @@ export class LevelFileGuard {
     const hasGrown = log !== undefined && log.size > sizeBefore
     if (kind === null && (hasGrown || !hasWritten)) return
     // LevelDB begins a new log every few megabytes. It then flushes the old one and deletes it.
-    const next = await this.#followLog()
+    const next = this.#isFlushDue ? undefined : await this.#followLog()
     if (next !== undefined && (!hasWritten || hasGrown || next.size > 0)) return
+    this.#isFlushDue = true
     await this.#replaceLog()
+    this.#isFlushDue = false
     if (next === undefined && log && kind) this.#losses.push({ path: log.path, kind })
   }
 

@@ -13,6 +13,17 @@ import type { FileLoss, LossKind } from './watched-file.js'
 /** An editor also removes or empties a file while it saves, so a loss must last for this many checks. */
 const CHECKS_BEFORE_RESCUE = 3
 
+/** An edit that removes a typo from the end of a JSON file also leaves a prefix of it. */
+function isWholeObject(latin1: string): boolean {
+  try {
+    // This skips a byte order mark, and the zero bytes of UTF-16.
+    JSON.parse(latin1.replace(/^[^{]*/, '').replaceAll('\0', ''))
+    return true
+  } catch {
+    return false
+  }
+}
+
 export class RememberedFile {
   #known: { text: string; mode: number; stamp: string } | undefined
   #checksLost = 0
@@ -29,7 +40,7 @@ export class RememberedFile {
       if (stamp === this.#known?.stamp) return null
       const text = fs.readFileSync(this.path, 'latin1')
       const [now, before] = [text.trimEnd(), this.#known?.text.trimEnd() ?? '']
-      if (now.length < before.length && before.startsWith(now)) return 'truncated'
+      if (now.length < before.length && before.startsWith(now) && !isWholeObject(now)) return 'truncated'
       this.#known = { text, mode: mode & 0o777, stamp }
       return null
     } catch (error) {

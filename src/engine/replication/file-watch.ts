@@ -4,6 +4,7 @@
  * writes, so no vote or answer depends on this timer.
  */
 
+import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import type { LevelFileGuard } from '../../base/leveldb/file-guard.js'
@@ -13,6 +14,7 @@ import { isWithin } from '../../base/util/is-within.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import { genesisFileOf } from '../ledger/genesis-file.js'
+import { DirectoryWatch } from './directory-watch.js'
 import type { Disk } from './disk.js'
 import type { Lifecycle } from './lifecycle.js'
 
@@ -34,6 +36,9 @@ interface Parts {
   log: Logger
 }
 
+const isStoredIn = (file: string, dir: string): boolean =>
+  isWithin(file, dir) && lstatSync(file, { throwIfNoEntry: false })?.isFile() === true
+
 export class FileWatch {
   /** The newest losses, oldest first. */
   rescued: (FileLoss & { atMs: number })[] = []
@@ -41,6 +46,7 @@ export class FileWatch {
   readonly failures = new Map<string, string>()
   lostTables: string[] = []
   readonly #parts: Parts
+  readonly #hist: DirectoryWatch
   readonly #owners: Map<string, FileOwner>
 
   constructor(parts: Parts) {
@@ -52,10 +58,11 @@ export class FileWatch {
     const small = [
       paths.config,
       // A key elsewhere is managed by something else, which may remove it on purpose.
-      ...(config.keyFile !== undefined && isWithin(config.keyFile, paths.cfg) ? [config.keyFile] : []),
+      ...(config.keyFile !== undefined && isStoredIn(config.keyFile, paths.cfg) ? [config.keyFile] : []),
       genesisFileOf(paths.ledgers)
     ]
     this.#parts = parts
+    this.#hist = new DirectoryWatch(paths.hist)
     this.#owners = new Map<string, FileOwner>([
       ...small.map((path) => [path, new RememberedFile(path)] as const),
       [paths.integrations, integrations],
@@ -75,8 +82,7 @@ export class FileWatch {
       clearInterval(timer)
       await polling
       await this.#poll(true)
-      if (lifecycle.directory.problem === null)
-        await Promise.all([disk.ledgers.files.emptyLog(), network.files.emptyLog()])
+      if (this.#hist.problem === null) await Promise.all([disk.ledgers.files.emptyLog(), network.files.emptyLog()])
     })
   }
 
@@ -86,6 +92,8 @@ export class FileWatch {
       // A directory that was moved or removed must not come back.
       if (lifecycle.directory.problem !== null) return
       try {
+        // Neither must one that was wiped: its key would start again without its votes.
+        this.#hist.check()
         for (const loss of await owner.rescue(isLastChance)) {
           log.warn(`${loss.path} was ${loss.kind} while the node ran, and the node has saved its data`)
           this.rescued = [...this.rescued, { ...loss, atMs: Date.now() }].slice(-LOSSES_KEPT)

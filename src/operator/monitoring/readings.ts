@@ -5,6 +5,7 @@
 
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { SPARE } from '../../base/leveldb/file-names.js'
 import type { WebhookStatus } from '../../base/model/webhook.js'
 import { measureSizedDisk } from '../../base/system/disk-room.js'
 import { statOrNull } from '../../base/util/files.js'
@@ -82,7 +83,8 @@ export function createSampler(node: NodeView, admin: AdminSource): () => Promise
 /** Files are examined one at a time, which leaves the thread pool to consensus. A compaction may remove some meanwhile. */
 async function measureFolder(path: string): Promise<number> {
   let bytes = 0
-  for (const name of await readdir(path)) bytes += (await statOrNull(join(path, name)))?.size ?? 0
+  for (const name of await readdir(path))
+    if (!name.startsWith(SPARE)) bytes += (await statOrNull(join(path, name)))?.size ?? 0
   return bytes
 }
 

@@ -10,6 +10,9 @@ import { SetAside } from '../../../src/base/util/set-aside.js'
 import { LedgerDb } from '../../../src/engine/ledger/leveldb/db.js'
 import { openJournalFile } from '../../../src/engine/replication/driver/journal-file.js'
 import { DeliveredMark } from '../../../src/engine/replication/execution/delivered.js'
+import { FileWatch } from '../../../src/engine/replication/file-watch.js'
+import { Lifecycle } from '../../../src/engine/replication/lifecycle.js'
+import { canMountDisks, fillDisk, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
 import { log, makeBytes, quickDir, Sandbox } from '../../unit/engine/state/helpers.js'
 
 const HARMS: Record<string, (path: string) => void> = {
@@ -31,8 +34,8 @@ function makeBox(): Sandbox {
 const find = (dir: string, pattern: RegExp) =>
   fs.readdirSync(dir).flatMap((name) => (pattern.test(name) ? [join(dir, name)] : []))
 
-async function openDb() {
-  const path = join(makeBox().dir, 'ledgers')
+async function openDb(dir = makeBox().dir) {
+  const path = join(dir, 'ledgers')
   const db = await LedgerDb.open(path, log)
   onTestFinished(() => db.close())
   const values: Buffer[] = []
@@ -193,6 +196,30 @@ describe('the ledger store', () => {
     expect(await countLost(remove(/\.log$|^spare/))).toBe(0)
   })
 
+  it('gets back a log that is rotated after a kill', async () => {
+    const { write, countLost } = await openDb()
+    await write()
+    expect(await countLost((copy) => find(copy, /\.log$/).forEach(HARMS.rotated!))).toBe(0)
+  })
+
+  it.runIf(canMountDisks()).each(['before', 'after'])(
+    'keeps a log that is deleted %s a flush fails on a full disk',
+    async (when) => {
+      const disk = join(makeBox().dir, 'disk')
+      mountSmallDisk(disk, 1)
+      onTestFinished(() => releaseDisk(disk))
+      const { db, path, write, countLost } = await openDb(disk)
+      await write()
+      fillDisk(disk)
+      if (when === 'after') await db.compact('/', '/~')
+      remove(/\.log$/)(path)
+      for (let polls = 0; polls < 3; polls++)
+        expect.soft(await db.files.rescue().then(String, String)).toMatch(/No space/)
+      await db.close()
+      expect(await countLost()).toBe(0)
+    }
+  )
+
   it('names a deleted table', async () => {
     const { db, path, write } = await openDb()
     await write()
@@ -206,5 +233,54 @@ describe('the ledger store', () => {
     const { path, write } = await openDb()
     fs.rmSync(path, { recursive: true })
     await expect(write()).rejects.toThrow(/was deleted while the node ran/)
+  })
+})
+
+describe('what an operator does on purpose', () => {
+  /** Returns the node's directory after a stop. */
+  async function runNode(config: string, meanwhile: (at: (name: string) => string) => void): Promise<string> {
+    const dir = join(makeBox().dir, 'node')
+    const at = (name: string) => join(dir, name)
+    for (const name of ['cfg', 'hist']) fs.mkdirSync(at(name), { recursive: true })
+    for (const name of ['cfg/hp.cfg', 'hist/ledgers.genesis', '../key']) fs.writeFileSync(at(name), config)
+    fs.symlinkSync(at('../key'), at('cfg/key'))
+    const files = { rescue: () => [], findLostTables: () => [], emptyLog() {} }
+    const stores = {
+      disk: { ledgers: { files }, state: files, journalFile: files },
+      delivered: files,
+      network: { files }
+    }
+    const lifecycle = new Lifecycle(dir, log)
+    new FileWatch({
+      ...stores,
+      config: { dir, keyFile: at('cfg/key') },
+      integrations: { onChange() {} },
+      lifecycle,
+      log
+    } as never)
+    meanwhile(at)
+    await lifecycle.stop()
+    return dir
+  }
+
+  it.each([
+    ['{"a":{}}}', '{"a":{}}', '{"a":{}}'],
+    ['\ufeff{}\n:wq', '\ufeff{}', '\ufeff{}'],
+    ['{"a":{}}', '{"a":{}', '{"a":{}}']
+  ])('hp.cfg that is shortened from %j to %j ends as %j', async (before, saved, after) => {
+    const dir = await runNode(before, (at) => fs.writeFileSync(at('cfg/hp.cfg'), saved))
+    expect(fs.readFileSync(join(dir, 'cfg/hp.cfg'), 'utf8')).toBe(after)
+  })
+
+  it('a wiped directory stays empty', async () => {
+    const dir = await runNode('{}', (at) => {
+      for (const name of ['cfg', 'hist']) fs.rmSync(at(name), { recursive: true })
+    })
+    expect(fs.readdirSync(dir)).toEqual([])
+  })
+
+  it('a key that cfg/ only links to stays removed', async () => {
+    const dir = await runNode('{}', (at) => fs.rmSync(at('../key')))
+    expect(fs.existsSync(join(dir, '../key'))).toBe(false)
   })
 })
