@@ -53,6 +53,8 @@ class Site {
   /** No `history` that this directory has had and left asks for the ledgers before this one. */
   givenUpBefore = 1
   roomBytes = 2 ** 30
+  /** What the folder held when the last copy began. */
+  beforeCopy: string[] = []
   readonly made = new Map<string, { seqs: Set<number>; history: number | 'full'; givenUpBefore: number }>()
   readonly #snapshots = new Map<string, Snapshot>()
   #genesis: Genesis | undefined
@@ -165,7 +167,13 @@ class Site {
     const write = () =>
       backUp(this, folder, { keep, prune: kind === 'folder', ...(kind === 'rclone' && { recipients }) })
     if (kind === 'folder') return write()
-    const steps: CopySteps = { write, untilSignal: (work) => work(new AbortController().signal) }
+    const steps: CopySteps = {
+      write,
+      untilSignal: (work) => {
+        this.beforeCopy = this.list(folder)
+        return work(new AbortController().signal)
+      }
+    }
     const destination = {
       name: 'far:',
       list: async () => this.list().map((name) => ({ name, bytes: fs.statSync(join(far, name)).size })),
@@ -216,17 +224,19 @@ it.for(SEEDS.flatMap((seed) => KINDS.map((kind) => [kind, seed] as const)))(
       'new directory': () => site.beginAnew(),
       gap: () => site.skip(random.between(20, 200))
     }
-    const keep = random.between(1, 3)
-    const story = [`keep ${keep}`]
+    const steps = [3, 2, 2, 1].flatMap((keep) =>
+      random.shuffle(Object.entries(changes)).map((each) => [keep, ...each] as const)
+    )
+    const story: string[] = []
     await site.grow(300)
-    await site.night(keep)
-    for (const [what, change] of [1, 2, 3, 4].flatMap(() => random.shuffle(Object.entries(changes)))) {
+    await site.night(1)
+    for (const [keep, what, change] of steps) {
       await change()
       await site.grow(random.between(1, 60))
       const [here, there, isFull] = [site.list(site.folder), site.list(site.far), random.chance(0.3)]
       site.roomBytes = isFull ? site.sizeOf(here) * (0.8 + random.fraction()) : 2 ** 30
       const made = await site.night(keep).catch((error: Error & { neededBytes: number }) => error)
-      story.push(`${what}, history ${site.history}${isFull ? ', full disk' : ''}: ${made}`)
+      story.push(`${what}, keep ${keep}, history ${site.history}${isFull ? ', full disk' : ''}: ${made}`)
       const why = story.join('\n')
       const older = (place: string) => site.list(place).filter((name) => name !== made)
       if (made instanceof Error) {
@@ -237,7 +247,9 @@ it.for(SEEDS.flatMap((seed) => KINDS.map((kind) => [kind, seed] as const)))(
         continue
       }
       expect(site.list(), why).toContain(made)
-      if (kind !== 'folder') expect(predict(site, there, keep - 1), why).toContainEqual(older(site.far))
+      // The folder may have spared a backup that the other place needs only now.
+      const reachable = [...new Set([...there, ...site.beforeCopy])].filter((name) => name !== made).sort()
+      if (kind !== 'folder') expect(predict(site, reachable, keep - 1), why).toContainEqual(older(site.far))
       // On a full disk, fewer backups count as the newest, both before the new one is written and afterwards.
       const thin = (names: string[], counts: number[]) => counts.flatMap((count) => predict(site, names, count))
       const allowed = isFull
