@@ -86,6 +86,18 @@ describe('party.collect', () => {
     expect(await ada.request('go')).toEqual([`${2n ** 70n + 1n}`, [null, null, null, null]])
   })
 
+  it.each([
+    ['a median', 'party.median(1)'],
+    ['a refused call', 'party.collect(1, { accept: () => false }).catch(() => {})']
+  ])('waits for a slow validator that has missed %s', async (_, first) => {
+    const { ada, keys } = await startWith(`{
+      if (node === unl[0]) await party.receive(300)
+      await ${first}
+      return party.collect(1)
+    }`)
+    expect(Object.keys(await ada.request('go'))).toEqual(keys)
+  })
+
   it('gives the result to a node whose own value is rejected, and logs why', async () => {
     const { ada, keys, logged } = await startWith(
       'party.collect(node === unl[0] ? null : { node }, { accept: (value, from) => value.node === from })'

@@ -102,7 +102,8 @@ export class Collect extends Agreement<string, Record<string, string>> {
       const json = this.#texts.get(hash)
       return json === undefined ? [] : [[unl[at], json] as const]
     })
-    this.#forwardOnce(known.filter(([node]) => node !== self).map(([, json]) => json))
+    // Nobody hears an observer, and its copies would only count against its limit.
+    if (unl.includes(self)) this.#forwardOnce(known.filter(([node]) => node !== self).map(([, json]) => json))
     return hashes.every((hash) => hash === MISSING || this.#texts.has(hash)) ? Object.fromEntries(known) : undefined
   }
 

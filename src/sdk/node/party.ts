@@ -58,8 +58,8 @@ export class Party implements PartyLine {
   readonly #self: string
   readonly #line: Line | null
   readonly #clock: Clock
-  /** The validators that said nothing in the last agreement. */
-  #absent = new Set<string>()
+  /** The validators that said nothing in the last call of each kind. A median gives up on them too soon for a set. */
+  readonly #absent = { median: new Set<string>(), collect: new Set<string>() }
   #isListening = false
   #used = { messages: 0, bytes: 0, waitMs: 0 }
   #countedUntilMs = 0
@@ -107,7 +107,7 @@ export class Party implements PartyLine {
   async median(value: number | null, timeoutMs = 5000): Promise<number> {
     if (typeof (value ?? 0) !== 'number') throw new TypeError(`a median needs a number or null, not a ${typeof value}`)
     const own = Number.isFinite(value) ? value : null
-    const median = await this.#agree(timeoutMs, (options) => new Median(own, options))
+    const median = await this.#agree('median', timeoutMs, (options) => new Median(own, options))
     if (median === null) throw new Refusal('the validators agreed on no number')
     return median
   }
@@ -121,13 +121,14 @@ export class Party implements PartyLine {
         console.error(`party.collect leaves out this node's own value: accept ${objection}`)
       return objection === null
     }
-    const texts = await this.#agree(timeoutMs, (setup) => new Collect(toJson(value), setup, isAccepted))
+    const texts = await this.#agree('collect', timeoutMs, (setup) => new Collect(toJson(value), setup, isAccepted))
     if (texts === null) throw new Refusal('the validators agreed on no set of values')
     return Object.fromEntries(Object.entries(texts).map(([node, json]) => [node, parseExact(json) as Value]))
   }
 
   /** Runs an agreement under the next topic. Returns null if it has no result in time. */
   async #agree<Choice extends number | string, Result>(
+    kind: 'median' | 'collect',
     timeoutMs: number,
     start: (options: AgreementOptions) => Agreement<Choice, Result>
   ): Promise<Result | null> {
@@ -136,7 +137,7 @@ export class Party implements PartyLine {
     const agreement = start({
       unl: this.#unl,
       self: this.#self,
-      absent: this.#absent,
+      absent: this.#absent[kind],
       unitMs: timeoutMs / AGREEMENT_UNITS,
       say: (vote) => this.#say(topic, vote)
     })
@@ -147,7 +148,8 @@ export class Party implements PartyLine {
       for (const { node, json } of [first, ...(this.#inbox.get(topic)?.splice(0) ?? [])])
         agreement.take(node, JSON.parse(json))
     }
-    this.#absent = new Set(agreement.silent)
+    // A refused `collect` may not have waited for anybody, and the next one would then lack a healthy validator.
+    if (kind === 'median' || agreement.result) this.#absent[kind] = new Set(agreement.silent)
     return agreement.result ?? null
   }
 

@@ -87,7 +87,9 @@ class _Collect(_Agreement):
     def _conclude(self, choice: str) -> dict[str, str] | None:
         hashes = {node: hash_ for node, hash_ in zip(self._unl, choice.split(",")) if hash_}
         known = {node: self._texts[hash_] for node, hash_ in hashes.items() if hash_ in self._texts}
-        self._forward_once([text for node, text in known.items() if node != self._own])
+        # Nobody hears an observer, and its copies would only count against its limit.
+        if self._own in self._unl:
+            self._forward_once([text for node, text in known.items() if node != self._own])
         return known if len(known) == len(hashes) else None
 
     def _forward_once(self, texts: list[str]) -> None:

@@ -37,8 +37,8 @@ class PartyLine:
         self._line, self._unl, self._own, self._marks = line, set(unl), own, marks or _Marks({})
         # A test's line has a clock of its own, so that timeouts take no time.
         self._now: Callable[[], float] = getattr(line, "now", _running_clock.now)
-        # The validators that said nothing in the last agreement.
-        self._absent: set[str] = set()
+        # The validators that said nothing in the last call of each kind. A median gives up on them too soon for a set.
+        self._absent: dict[str, set[str]] = {"median": set(), "collect": set()}
         # Unread messages by topic. A topic is the number of a request and of a round within it.
         self._inbox: dict[bytes, deque[tuple[str, bytes]]] = defaultdict(deque)
         self._request = self._round = self._sent_messages = self._sent_bytes = 0
@@ -82,7 +82,7 @@ class PartyLine:
         if value is not None and not hasattr(value, "__float__"):
             raise TypeError(f"a median needs a number or None, not a {type(value).__name__}")
         own = None if value is None else _finite_of(float(value))
-        median = self._agree(timeout, lambda *options: _Median(own, *options))
+        median = self._agree("median", timeout, lambda *options: _Median(own, *options))
         if median is None:
             raise Refusal("the validators agreed on no number")
         return int(median) if median.is_integer() else median
@@ -106,12 +106,12 @@ class PartyLine:
                 print(f"party.collect leaves out this node's own value: accept {objection}", file=sys.stderr)
             return bool(_refuse_coroutine(verdict))
 
-        texts = self._agree(timeout, lambda *options: _Collect(_to_json(value).decode(), *options, accept=is_accepted))
+        texts = self._agree("collect", timeout, lambda *options: _Collect(_to_json(value).decode(), *options, accept=is_accepted))
         if texts is None:
             raise Refusal("the validators agreed on no set of values")
         return {node: _parse_json(text.encode()) for node, text in texts.items()}
 
-    def _agree(self, timeout: float, start: Callable[..., _Agreement]) -> Any:
+    def _agree(self, kind: str, timeout: float, start: Callable[..., _Agreement]) -> Any:
         """Runs an agreement under the next topic. Returns None if it has no result in time."""
         self._round += 1
         topic, end = b"%d.%d" % (self._request, self._round), self._now() + timeout
@@ -119,14 +119,16 @@ class PartyLine:
         def say(vote: object) -> None:
             self._say(topic, vote)
 
-        agreement, wake = start(sorted(self._unl), self._own, self._absent, timeout / self._AGREEMENT_UNITS, say), end
+        agreement, wake = start(sorted(self._unl), self._own, self._absent[kind], timeout / self._AGREEMENT_UNITS, say), end
         while not agreement.is_over and self._now() < end and self._waited < Limits.party_wait_seconds:
             message = self._next(topic, min(wake, end))
             while message:
                 agreement.take(message[0], _parse_json(message[1]))
                 message = self._next(topic, 0)
             wake = agreement.step(self._now())
-        self._absent = agreement.silent()
+        # A refused `collect` may not have waited for anybody, and the next one would then lack a healthy validator.
+        if kind == "median" or agreement.result:
+            self._absent[kind] = agreement.silent()
         return agreement.result
 
     def _exchange(self, value: object, timeout: float) -> Iterator[tuple[str, bytes]]:

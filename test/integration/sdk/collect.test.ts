@@ -39,11 +39,11 @@ function expectAgreement(plan: Plan): { size: number; endMs: number } {
   return { size: Object.keys(result).length, endMs: Math.max(...traces.map(({ endMs }) => endMs)) }
 }
 
-/** The validator `a` of four. `hear` gives it a vote from each of the named validators. */
-function startNode() {
+/** A node beside or among the validators `a` to `d`. `hear` gives it a vote from each of the named validators. */
+function startNode(self = 'a') {
   const said: Vote[] = []
   const accept = vi.fn((json: string) => json !== 'null')
-  const options = { unl: [...'abcd'], self: 'a', absent: new Set<string>(), unitMs: 100 }
+  const options = { unl: [...'abcd'], self, absent: new Set<string>(), unitMs: 100 }
   const collect = new Collect('1', { ...options, say: (vote) => said.push(vote) }, accept)
   const hear = (nodes: string, vote: Vote, nowMs = 0) => {
     for (const node of nodes) collect.take(node, vote)
@@ -128,6 +128,13 @@ describe('collect on the party line', { timeout: IS_LONG ? 900_000 : 60_000 }, (
     expect(saidAs('echo')).toEqual([set])
     hear('abc', ['done', 0, set])
     expect(saidAs('copy')).toEqual([[largest], [largest]])
+  })
+
+  it('forwards nothing from an observer, which would reach the limit of bytes before the validators', () => {
+    const { hear, saidAs } = startNode('observer')
+    hear('abcd', ['value', 0, '1'])
+    expect(hear('abc', ['done', 0, setOf('1', '1', '1', '')])).toEqual({ a: '1', b: '1', c: '1' })
+    expect(saidAs('copy')).toEqual([])
   })
 
   it('waits for the true copy of a value that it has missed, and ignores a flood', () => {
