@@ -88,6 +88,13 @@ export class PartyLine implements MessageEvents {
     return this.#receivedBytes > 0
   }
 
+  /** True if other validators are connected, have all ended, and none of their messages was lost. */
+  get hasHeardAll(): boolean {
+    const { connected, self } = this.#options
+    const others = connected().flatMap((key) => (key === self ? [] : (this.#senders.get(key) ?? [])))
+    return others.length > 0 && others.every(({ isComplete }) => isComplete)
+  }
+
   /** False on the only validator. */
   get hasOthers(): boolean {
     return this.#senders.size > 1

@@ -10,6 +10,7 @@ export class SenderOrder {
   readonly #limits: OrderLimits
   readonly #held = new Map<number, Uint8Array>()
   #next = 0
+  #count = 0
   #bytes = 0
   #endAt: number | null = null
 
@@ -25,6 +26,11 @@ export class SenderOrder {
   /** True when the sender said that it is done and all its messages were passed on. */
   get hasEnded(): boolean {
     return this.#endAt !== null && this.#next >= this.#endAt
+  }
+
+  /** True when the sender has ended, and none of its messages was skipped. */
+  get isComplete(): boolean {
+    return this.#count === this.#endAt
   }
 
   /** The ordinal of the message that is to come next. */
@@ -43,6 +49,7 @@ export class SenderOrder {
     if (this.#held.has(ordinal)) return false
     if (this.#endAt !== null && ordinal >= this.#endAt) return false
     if (this.#bytes + data.length > this.#limits.bytes) return false
+    this.#count++
     this.#bytes += data.length
     this.#held.set(ordinal, data)
     return true

@@ -4,7 +4,9 @@
  * abandoned, and the executor copies the agreed result.
  *
  * The node cannot see what a program waits for, so it guesses: the line is in use, the program is idle, and its
- * library's marks, if there are any, do not say otherwise. A wrong guess costs only time:
+ * library's marks, if there are any, do not say otherwise. These rules limit the cost of a wrong guess:
+ * - A program that has missed no message probably waits for something else, such as a server to which it alone submits
+ *   the signed document. It may finish, unless the node has stalled or its last late result was not agreed.
  * - Nothing is abandoned before its result is agreed, so consensus never sees the failure.
  * - The executor repeats the execution if it cannot copy, and a repetition is never abandoned.
  * - The patience doubles until the node is in step again. A contract may wait a fixed time on every node, and a node
@@ -43,13 +45,15 @@ export class PartyLineWaits {
   readonly #sources: Sources
   #patienceMs = PATIENCE_MS
   #stalledMs = stalledSoFarMs()
+  /** Whether the last execution that used the line was late. */
+  #wasLate = false
 
   constructor(sources: Sources) {
     this.#sources = sources
   }
 
   watch(
-    { seq, isUntimed }: Pick<Execution, 'seq' | 'isUntimed'>,
+    { seq, isUntimed, continues }: Pick<Execution, 'seq' | 'isUntimed' | 'continues'>,
     line: PartyLine,
     clock: { readonly isWaiting: boolean | undefined } | null
   ): WatchedExecution {
@@ -60,6 +64,8 @@ export class PartyLineWaits {
     let longest: PartyLineWait | undefined
     let last: PartyLineWait | undefined
     const isUsed = () => line.sentMessages > 0 || line.hasHeard || hasMarkedWait
+    const hasStalled = () => stalledSoFarMs() - this.#stalledMs >= STALL_MS
+    const mayFinish = () => !clock?.isWaiting && (continues || !this.#wasLate) && !hasStalled() && line.hasHeardAll
     return {
       poll: (idleMs) => {
         const nowMs = activeNow()
@@ -70,21 +76,22 @@ export class PartyLineWaits {
         last = isWaiting && idleMs >= REPORTED_WAIT_MS ? { ms: idleMs, ...line.findSilent() } : undefined
         if (last !== undefined && last.ms > (longest?.ms ?? 0)) longest = last
         const isOverdue = Math.min(idleMs, nowMs - agreedAtMs) >= this.#patienceMs
-        return isWaiting && isOverdue && line.hasOthers && !isUntimed ? ABANDONED : null
+        return isWaiting && isOverdue && line.hasOthers && !isUntimed && !mayFinish() ? ABANDONED : null
       },
       finish: (failure) => {
-        const hasStalled = stalledSoFarMs() - this.#stalledMs >= STALL_MS
+        const wasStalled = hasStalled()
         this.#stalledMs = stalledSoFarMs()
         if (failure === ABANDONED) {
           // More time does not help a contract that has spoken and heard nobody.
           if (line.hasHeard || line.sentMessages === 0) this.#patienceMs *= 2
+          this.#wasLate = true
           return { isLate: true, isAbandoned: true }
         }
         if (!isUsed()) return undefined
         const isBehind = beganLate || activeNow() - agreedAtMs >= PATIENCE_MS
         if (!isBehind) this.#patienceMs = PATIENCE_MS
-        const isLate = line.hasOthers && (isBehind || hasStalled)
-        return { isLate, isAbandoned: false, wait: failure === null ? longest : last }
+        this.#wasLate = line.hasOthers && (isBehind || wasStalled)
+        return { isLate: this.#wasLate, isAbandoned: false, wait: failure === null ? longest : last }
       }
     }
   }

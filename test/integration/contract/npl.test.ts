@@ -66,6 +66,19 @@ describe('a contract that waits on the party line', { timeout: 60_000 }, () => {
     expect((await runner.execute(execution(1))).party).toEqual({ isLate: true, isAbandoned: true })
   })
 
+  it('finishes slow work of its own, such as submitting the document, if it has missed no message', async () => {
+    const runner = start('printf x >&4; read -r <&3; sleep 1; printf submitted >&6')
+    runner.setNplPeers(() => NODES)
+    for (const node of [1, 2, 3]) {
+      hear(runner, 1, node)
+      runner.deliverNpl({ seq: 1, lcl: execution().lcl, sender: NODES[node] as string, ordinal: 1, end: true })
+    }
+    runner.tipSeq = () => 2
+    const outcome = await runner.execute(execution())
+    expect(outcome.reason).toBeNull()
+    expect(textOf(outcome)).toBe('submitted')
+  })
+
   it('names the silent validators at its timeout, but not in the reason that users get', async () => {
     const runner = start('printf x >&4; printf y >&4; cat <&3', 4000)
     for (const ordinal of [0, 1]) hear(runner, 1, 1, ordinal)

@@ -18,10 +18,15 @@ const LATE = {
   sends: true,
   hears: true,
   closes: false,
+  connected: [] as string[],
+  /** The total in the end message of the validator that is heard, of whose messages one arrives. */
+  total: null as number | null,
+  continues: true,
   isUntimed: false,
   members: [SELF, HEARD, SILENT],
   isWaiting: undefined as boolean | undefined
 }
+const HEARD_ALL = { connected: [HEARD], total: 1 }
 const ON_TIME = { agreedAfterMs: Number.POSITIVE_INFINITY }
 
 /** Returns a function that plays one execution under the real watchdog. */
@@ -32,10 +37,12 @@ function openNode() {
     const scene = { ...LATE, ...changes, seq: 1, lcl: keyOf(9) }
     const startMs = performance.now()
     agreedAtMs = startMs + scene.agreedAfterMs
-    const line = new PartyLine({ ...scene, self: SELF, limits, connected: () => [], send: () => {}, onLimit: () => {} })
+    const connected = () => scene.connected
+    const line = new PartyLine({ ...scene, self: SELF, limits, connected, send: () => {}, onLimit: () => {} })
     line.start(() => new PassThrough())
     if (scene.sends) line.onMessage(Buffer.from('x'), 1)
     if (scene.hears) line.receive({ ...scene, sender: HEARD, ordinal: 0, data: Buffer.from('x') })
+    if (scene.total !== null) line.receive({ ...scene, sender: HEARD, ordinal: scene.total, end: true })
     if (scene.closes) line.onClosed()
     const { poll, finish } = waits.watch(scene, line, scene)
     const measure = () => ({ count: 1, cpuSeconds: (scene.cpuShare * (performance.now() - startMs)) / 1000 })
@@ -65,6 +72,20 @@ it('a contract that always waits a second gets the time to finish, until the nod
   const run = openNode()
   const abandoned = [LATE, LATE, LATE, LATE, ON_TIME, LATE].map((scene) => run(scene)?.isAbandoned)
   expect(abandoned).toEqual([true, true, false, false, false, true])
+})
+
+it('a contract that has missed no message may finish, unless its last late result was not agreed', () => {
+  const run = openNode()
+  const abandoned = [false, true, true, false].map((continues) => run({ ...HEARD_ALL, continues })?.isAbandoned)
+  expect(abandoned).toEqual([false, false, false, true])
+})
+
+it.each([
+  ['a message is lost', { total: 2 }],
+  ['a connected validator has not ended', { connected: [HEARD, SILENT] }],
+  ['its library waits for more', { isWaiting: true }]
+])('an execution is abandoned after an end message if %s', (_, changes) => {
+  expect(openNode()({ ...HEARD_ALL, ...changes })?.isAbandoned).toBe(true)
 })
 
 it('a node that hears nobody never waits longer', () => {
