@@ -32,8 +32,8 @@ export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
   runFolder?: string | undefined
   /** A user's arguments, which follow the program's own, and are not rewritten. */
   args?: string[]
-  /** A program that starts the command. */
-  prefix?: string[]
+  /** The start of a command line of src/contract/native/write-guard, which takes the shell's place. */
+  guard?: string[]
   /** Returns the path of a further library to preload in the agreed world. */
   preload?: (() => string) | undefined
   /** A limit on CPU time. It is set only for a run that serves one request and exits. */
@@ -101,19 +101,7 @@ function homeVariables({
 
 export function startProgram(
   words: readonly string[],
-  {
-    stateDir,
-    bin: mirror,
-    env,
-    home,
-    scratch,
-    runFolder,
-    args = [],
-    prefix = [],
-    preload,
-    cpuSeconds,
-    ...options
-  }: Start
+  { stateDir, bin: mirror, env, home, scratch, runFolder, args = [], guard, preload, cpuSeconds, ...options }: Start
 ): ChildProcess {
   const bin = mirror ?? findBin(stateDir)
   const limits = [memoryKib && `ulimit -d ${memoryKib}`, cpuSeconds && `ulimit -t ${cpuSeconds} 2>/dev/null`]
@@ -125,7 +113,8 @@ export function startProgram(
   const libraries = preload && LD_PRELOAD && `${LD_PRELOAD}:${preload()}`
   const script = [...limits, libraries && 'export LD_PRELOAD="$1"; shift', 'unset PWD OLDPWD', 'exec "$@"']
   const shell = ['/bin/sh', '-c', script.filter(Boolean).join('; '), 'sh', ...(libraries ? [libraries] : [])]
-  const [file = '', ...rest] = [...agreed.prefix, ...prefix, ...shell, ...findCommand(words, bin), ...args]
+  const starter = guard ? [...guard, String(memoryKib ?? 0), String(Math.ceil(cpuSeconds ?? 0))] : shell
+  const [file = '', ...rest] = [...agreed.prefix, ...starter, ...findCommand(words, bin), ...args]
   const ofModule = words[0]?.endsWith('.wasm') && wasiVariables()
   const { HP_ENV: _, HP_CLOSE_WATCH: _any, HP_MEMORY_WATCH: _memory, ...inherited } = process.env
   // A module's variables must not steer the Node.js that runs it.
@@ -138,6 +127,7 @@ export function startProgram(
     env: {
       ...folders,
       ...base,
+      ...(guard && { PWD: undefined }),
       ...homeVariables({ stateDir, home, scratch, runFolder }),
       ...(libraries ? withoutPreload : agreed.env),
       ...env,

@@ -75,10 +75,10 @@ export class CommandReader {
     return folders.lend(async () => {
       if (!HAS_GUARD) return await runner({ stateDir })
       const report = `${folders.root}/attempts`
-      const prefix = [folders.provide('write-guard'), mode, fs.realpathSync.native(this.stateDir), report]
+      const guard = [folders.provide('write-guard'), mode, fs.realpathSync.native(this.stateDir), report]
       const fd = fs.openSync(report, 'w')
       try {
-        const run = await runner({ stateDir, prefix })
+        const run = await runner({ stateDir, guard })
         return fs.fstatSync(fd).size === 0 ? run : null
       } finally {
         fs.closeSync(fd)

@@ -16,7 +16,7 @@ const ORPHAN_FACTOR = 16
 /** Without the option `linger`, a request waits this long for the processes that its program has left behind. */
 const LEFTOVERS_MS = 1000
 
-export type Place = Pick<Start, 'stateDir' | 'prefix'>
+export type Place = Pick<Start, 'stateDir' | 'guard'>
 
 interface Command extends CommandLine, Place, Pick<Start, 'bin' | 'env'> {
   words: readonly string[]
@@ -103,7 +103,7 @@ export function runCommand({ words, input, folders, ...start }: Command, options
     child.on('error', (error) => failLedger(`the program could not be started: ${error.message}`))
     // The guard of a read kills its group. A daemon that has left it must not hold the pipes until the timeout.
     child.on('exit', (_, signal) => {
-      if (start.prefix && signal === 'SIGKILL') endings.push(endProcesses(listSandboxed, 0))
+      if (start.guard && signal === 'SIGKILL') endings.push(endProcesses(listSandboxed, 0))
     })
     child.on('close', async (code, signal) => {
       await Promise.all(endings)

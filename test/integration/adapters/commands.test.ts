@@ -101,6 +101,12 @@ describe('a command', skipFor(findTracingLack()), () => {
     for (const change of ['echo > trip.log', 'rm *.log', mapped]) expect(await read(change), change).toContain(REFUSED)
   })
 
+  it('starts in a read as in a ledger, with the same limits', async () => {
+    const { send, read } = await open()
+    const script = 'echo $0; ulimit -d; ls /proc/self/fd'
+    expect(await read(script)).toBe((await send([script])).answers[0])
+  })
+
   it('may print and store its working directory again in a read', async () => {
     const { send, read } = await open()
     expect((await send(['pwd | tee place'])).answers).toEqual([await read('pwd | tee place')])

@@ -2,10 +2,11 @@
  * Runs a command, and reports whether it tries to write to a read-only folder. The exit code does not tell that, because a
  * program may ignore the error. The stdio adapter uses this for reads (src/adapters/stdio/reader.ts). Needs Linux 5.9.
  *
- *   write-guard stop|note FOLDER REPORT PROGRAM [ARGUMENT...]
+ *   write-guard stop|note FOLDER REPORT MEMORY_KIB CPU_SECONDS PROGRAM [ARGUMENT...]
  *
  * Each attempt appends a byte to the file REPORT. With `stop`, the first one kills the process group, and whatever cannot be
  * judged counts as an attempt too. With `note`, the command runs on.
+ * It also sets the limits that are not 0, and searches PATH. That saves the shell, whose start costs as much as the guard.
  *
  * A seccomp filter passes the calls that may write to this process (seccomp_unotify(2)), and all others run at full speed.
  * This is no security boundary: the read-only mount is.
@@ -18,6 +19,7 @@
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 
@@ -204,9 +206,34 @@ static int serve(int pidfd, int timeout_is_zero) {
   }
 }
 
+static void set_limit(int resource, const char *digits, long unit) {
+  long value = 0;
+  while (*digits) value = 10 * value + unit * (*digits++ - '0');
+  if (value) SYS(prlimit64, 0, resource, (&(struct rlimit){value, value}));
+}
+
+/* It overwrites the four words before `command`. */
+static void execute(char **command, char **environment) {
+  static char path[2 * PATH_BYTES + 2];
+  const char *folders = "", *at = *command;
+  for (char **variable = environment; *variable; variable++)
+    if (is_equal(*variable, "PATH=", 5)) folders = *variable + 5;
+  while (*at && *at != '/' && at - *command < PATH_BYTES) at++;
+  if (*at) SYS(execve, *command, command, environment);
+  for (long error = -ENOENT; !*at && *folders && error == -ENOENT; folders += *folders == ':') {
+    char *to = path;
+    while (*folders && *folders != ':' && to - path < PATH_BYTES) *to++ = *folders++;
+    put_text(put_text(to, "/"), *command);
+    error = SYS(execve, path, command, environment);
+  }
+  /* A shell runs a script that has no #! line, and words every failure as it does in a ledger. */
+  static char *const SHELL[] = {"/bin/sh", "-c", "exec \"$@\"", "sh"};
+  SYS(execve, *SHELL, __builtin_memcpy(command - 4, SHELL, sizeof SHELL), environment);
+}
+
 _Noreturn void run(long *stack) {
   char **words = (char **)(stack + 2), **environment = (char **)(stack + stack[0] + 2);
-  if (stack[0] < 5) end(CANNOT_EXECUTE);
+  if (stack[0] < 7) end(CANNOT_EXECUTE);
   stops = *words[0] == 's';
   guarded = words[1];
   /* The listener gets the lowest free descriptor, so the report and the pidfd must find that one taken. */
@@ -218,7 +245,9 @@ _Noreturn void run(long *stack) {
   if (child == 0) {
     SYS(close, LISTENER);
     if (install_filter() != LISTENER) act_on(UNKNOWN);
-    SYS(execve, words[3], words + 3, environment);
+    set_limit(RLIMIT_DATA, words[3], 1024);
+    set_limit(RLIMIT_CPU, words[4], 1);
+    execute(words + 5, environment);
   }
   if (child <= 0) end(CANNOT_EXECUTE);
   /* A signal to the program's group is not meant for the guard. */
