@@ -36,7 +36,10 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'operator/offline/last-votes.ts': [1, 'only for a damaged journal, which is set aside [recover]'],
   'operator/offline/recover.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'operator/offline/recovery-plan.ts': [2, 'only if no survivor has what the journal shows [recover]'],
-  'operator/diagnosis/catalogue.ts': [1, 'moves only evidence, which the node does not need [evidence]'],
+  'operator/diagnosis/catalogue.ts': [
+    2,
+    'moves only evidence [evidence]; restores only after a loss, and keeps the directory [cleanups]'
+  ],
   'engine/replication/driver/evidence-store.ts': [1, 'moves only evidence, which the node does not need [evidence]'],
   'engine/replication/driver/journal-format.ts': [3, 'only for a journal that the node cannot use [journal, rekey]'],
   'engine/replication/driver/journaled.ts': [1, 'only for a damaged journal; the validator then abstains [journaled]'],
