@@ -430,6 +430,10 @@ export class LedgerStore extends LedgerReader {
     return Math.min(this.#holds.execution, this.#holds.webhooks)
   }
 
+  get isPinned(): boolean {
+    return this.#pins > 0
+  }
+
   /** Suspends pruning and prepending for a reader of a long range, until the reader calls the returned function. */
   async pin(): Promise<() => void> {
     let isPinned = true

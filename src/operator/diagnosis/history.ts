@@ -16,17 +16,19 @@ const STOPPED_CHECK_MS = 3000
 const ROOM_ADVICE = 'free some space or enlarge the disk, and keep the nodes that have them running'
 const WAITING_ADVICE =
   'keep the nodes that have them running. If there are none, stop this node and give `hp-p2p ledger import` a backup that has them'
+const PAUSED_ADVICE = 'let that finish; if it hangs, end it or the program that reads its output'
 const OLDER_ADVICE =
   'connect a node of release 0.10 or later that has them, or stop this node and give `hp-p2p ledger import` a backup or an export that has them'
 
 function examineOlder(
-  { left, leftMs, obstacle }: NonNullable<HistoryStatus['older']>,
+  { left, leftMs, obstacle, isPaused }: NonNullable<HistoryStatus['older']>,
   lacksRoom: boolean
 ): DoctorCheck {
   const what = `about ${formatCount(left, 'old ledger')}`
   if (lacksRoom) return raise('history-missing', `${what} cannot be fetched: the disk is too full`, ROOM_ADVICE)
   if (obstacle !== null) return raise('history-missing', `${what} cannot be fetched: ${obstacle}`, OLDER_ADVICE)
   const found = `the node has yet to fetch ${what}`
+  if (isPaused) return raise('history-fetching', `${found}, and waits for a backup or an export`, PAUSED_ADVICE)
   // Until some have arrived, it is unknown whether any node has them.
   if (leftMs === null) return raise('history-fetching', found, WAITING_ADVICE)
   return raise('history-fetching', `${found}, which should take ${describeSpan(Math.max(1000, leftMs))}`)

@@ -28,6 +28,8 @@ import { FEW_LEDGERS, USUAL_BACKLOG } from './copy-or-replay.js'
 /** A copy is retried with a newer ledger when peers could not keep the state long enough. */
 const COPY_TRIES = 5
 const COPY_RETRY_MS = 50
+/** Just after a join, it is normal that no peer offers the state yet. The log warns only if that lasts this long. */
+const UNAVAILABLE_GRACE_MS = 10_000
 /** No state is copied for this long after a state that the file system could not hold. */
 const NOT_KEPT_PAUSE_MS = 30_000
 /**
@@ -62,6 +64,8 @@ export class StateRepair {
   #isDamaged = false
   #isRewritten = false
   #nextCopyMs = 0
+  /** Since when copies have failed, and the last cause that was logged. */
+  #failing: { sinceMs: number; logged?: string } | null = null
   #nextRereadMs = 0
   /** The last pass that has met an error. Each pass logs only its first. */
   #failedPass: Verifier | null = null
@@ -196,7 +200,7 @@ export class StateRepair {
     }
     try {
       await copyState(root, { network, state, log, signal, onProgress })
-      this.copyFailure = null
+      this.copyFailure = this.#failing = null
       this.lostFile = null
       this.#isDamaged = false
       return true
@@ -214,7 +218,11 @@ export class StateRepair {
 
   /** A copy is retried every few seconds, maybe for hours, so only a new cause is logged. */
   #noteFailure(error: Error): void {
-    if (error.message !== this.copyFailure?.message) {
+    this.#failing ??= { sinceMs: performance.now() }
+    const mayHeal =
+      isStateError(error, 'unavailable') && performance.now() - this.#failing.sinceMs < UNAVAILABLE_GRACE_MS
+    if (!mayHeal && error.message !== this.#failing.logged) {
+      this.#failing.logged = error.message
       const advice = '`hp-p2p doctor` says what can be done'
       this.#options.log.warn(`the agreed state could not be copied now: ${error.message}; ${advice}`)
     }

@@ -41,12 +41,15 @@ export interface LedgerBackfillStatus {
   leftMs: number | null
   /** Why nothing arrives, or null. */
   obstacle: string | null
+  /** Set while a reader has pinned the store, which then takes no older ledgers. */
+  isPaused?: true
 }
 
 export class LedgerBackfill {
   readonly #demotions = new Demotions()
   #fetch: Fetch | null = null
   #fetches = 0
+  #isStoring = false
   #bytesPerLedger = 1
   readonly #sample = { runs: 0, ledgers: 0, bytes: 0 }
   #failingSinceMs: number | null = null
@@ -64,6 +67,8 @@ export class LedgerBackfill {
     const left = Math.max(1, Math.min(this.#leftByTime, countLedgers(subtractRanges([awaited], ledgers.earlier()))))
     const [start, second] = this.#paces
     const leftMs = start && second ? (left * (performance.now() - start.atMs)) / (start.first - ledgers.first()) : null
+    // A run that waits for the store has been supplied, whatever has failed before it.
+    if (this.#isStoring && ledgers.isPinned) return { left, leftMs: null, obstacle: this.#fault, isPaused: true }
     return { left, leftMs, obstacle: this.#fault ?? (this.failingMs > STALLED_MS ? 'no peer supplies them' : null) }
   }
 
@@ -125,12 +130,15 @@ export class LedgerBackfill {
       this.#sample.runs++
       this.#sample.ledgers += run.ledgers.length
       this.#sample.bytes += bytes
+      this.#isStoring = true
       return await ledgers.prepend(proven, signal)
     } catch (error) {
       if (error instanceof LedgerStoreError) this.#fault = error.message
       if (!(error instanceof CodecError)) throw error
       network.report(peer, 'wrong-answer', error.message)
       return false
+    } finally {
+      this.#isStoring = false
     }
   }
 

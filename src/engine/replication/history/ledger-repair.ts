@@ -79,7 +79,7 @@ export class LedgerRepair {
   async #repairLedgers(seq: number, trust: TrustChain): Promise<boolean> {
     const { ledgers, signal } = this.#options
     let last = seq
-    while (last < ledgers.tip().seq && (await this.#readLink(last + 1)) === null) last++
+    while (!signal.aborted && last < ledgers.tip().seq && (await this.#readLink(last + 1)) === null) last++
     const fetch = this.#createFetch(seq)
     for (let at = last; at >= ledgers.first() && !signal.aborted; at--) {
       // The ledger below may be intact, and still not be the parent of this ledger.

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ClassicLevel } from 'classic-level'
+import { pino } from 'pino'
 import { expect, it, vi } from 'vitest'
 import { CodecError, encodeLedgerRecord, encodeOutputList, outputsRootOf } from '../../../../src/base/codec/index.js'
 import { HistoryRun } from '../../../../src/base/codec/pb/sync.js'
@@ -10,7 +11,9 @@ import { type LedgerStore, verifyKept } from '../../../../src/engine/ledger/inde
 import { LedgerDb } from '../../../../src/engine/ledger/leveldb/db.js'
 import { proveRun } from '../../../../src/engine/ledger/prepend.js'
 import { readHistoryRun } from '../../../../src/engine/replication/fetch/history-runs.js'
+import { LedgerBackfill } from '../../../../src/engine/replication/history/ledger-backfill.js'
 import { exportLedgers, importLedgers } from '../../../../src/operator/backup/ledger-file.js'
+import { examineOutputs } from '../../../../src/operator/diagnosis/history.js'
 import { Random } from '../../../sim/random.js'
 import { certify, input, makeLedger, SIGNERS, USERS } from '../../../unit/engine/ledger/chain.js'
 import { appendAll, makeChangingChain } from '../../../unit/engine/ledger/changing-chain.js'
@@ -146,6 +149,21 @@ it('keeps its first ledger while a reader has pinned it', async () => {
   expect(store.first()).toBe(91)
   unpin()
   expect([await prepending, store.first()]).toEqual([true, 86])
+})
+
+it('reports a backfill that waits for a reader, and blames no peer', async () => {
+  const [whole, ledgers] = [await recentStore(STEPS, 0), await recentStore(STEPS, 90)]
+  await ledgers.older.expect('full')
+  const network = { connected: () => [], request: async () => HistoryRun.encode(await readHistoryRun(whole, 90, 5)) }
+  const peers = { validators: () => [USER] }
+  const backfill = new LedgerBackfill({ ledgers, network: network as never, peers, log: pino({ level: 'silent' }) })
+  const report = () => examineOutputs({ older: backfill.status } as never)[0]?.found
+  const unpin = await ledgers.pin()
+  const step = backfill.step(new AbortController().signal)
+  await expect.poll(report, { timeout: 10_000 }).toContain('waits for a backup')
+  unpin()
+  expect(await step).toBe(true)
+  expect(report()).not.toContain('backup')
 })
 
 it('loses nothing to an erasure that has begun before', async () => {
