@@ -10,7 +10,7 @@ import { asOwnerOf, closedError } from '../base/system/directory-owner.js'
 import { shellWord } from '../base/util/shell-word.js'
 import { errorCodeOf } from '../base/util/thrown.js'
 import { contractPaths, isContractDir, peerToMultiaddr, refuseHalfMoved } from '../engine/config/index.js'
-import { explainProject, refuseLostConfig } from '../engine/config/read.js'
+import { adviseOnNoNode, explainProject, refuseLostConfig } from '../engine/config/read.js'
 import { CliError, EXIT, usageError } from './errors.js'
 import { DEV_NETWORK } from './project/build.js'
 import { isServiceDir, listServiceDirs } from './service/places.js'
@@ -131,5 +131,5 @@ export async function explainNoNode(dir: string): Promise<Error> {
     return new CliError(`there is no node in ${dir}, but a service in ${moved}: ${remedy}`)
   }
   await refuseLostConfig(dir)
-  return new CliError(project ?? `${dir} is not a node directory (it has no cfg/hp.cfg): \`hp-p2p new\` creates one`)
+  return new CliError(project ?? `${dir} is not a node directory (it has no cfg/hp.cfg): ${await adviseOnNoNode(dir)}`)
 }

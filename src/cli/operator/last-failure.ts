@@ -1,17 +1,23 @@
 /**
  * Lets `status` say why no node runs. Under a supervisor nobody sees the error with which `run` has ended, and `status`
- * cannot find it again: it lacks the service's environment, and must not take the lock or the ports from a node that starts.
+ * cannot always find it again: it lacks the service's environment, and must not take the lock or the ports from a node
+ * that starts. So `run` records its error, and `status` adds what the other checks of `doctor` find.
  */
 import { readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { DirectoryError } from '../../base/system/directory-error.js'
 import { replaceFile } from '../../base/util/durable-file.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { contractPaths } from '../../engine/config/index.js'
+import { START_ADVICE } from '../../operator/admin-api/client.js'
+import type { Condition } from '../../operator/admin-api/conditions.js'
 import { AdminError } from '../../operator/admin-api/index.js'
 import { formatTime, printable } from '../terminal/output.js'
 
 const LENGTH_MAX = 2000
+/** A disk that has hung the node hangs the checks too. */
+const CHECKS_MS = 5000
 
 const pathOf = (dir: string): string => join(contractPaths(dir).log, 'last-failure')
 
@@ -33,14 +39,22 @@ export async function readFailure(dir: string): Promise<string> {
   return printable(recorded.replace(/\s+/g, ' '))
 }
 
-/** Rethrows the error of an unreachable node, with the reason if one is known. */
+/** Returns the worst finding of `doctor`'s checks. Their own failure must not hide that the node is unreachable. */
+async function findCause(dir: string): Promise<Condition | undefined> {
+  const { examineWithoutLock } = await import('../../operator/diagnosis/stopped.js')
+  const { toConditions } = await import('../../operator/diagnosis/check.js')
+  const checks = await Promise.race([examineWithoutLock(dir).catch(() => []), delay(CHECKS_MS, [], { ref: false })])
+  return toConditions(checks).find(({ severity }) => severity !== 'note')
+}
+
+/** Rethrows the error of a node that does not run or answer, with the reason if one is known. */
 export async function explainAbsence(dir: string, error: unknown): Promise<never> {
-  if (!(error instanceof AdminError) || error.code !== 'not-reachable') throw error
+  if (!(error instanceof AdminError) || !['not-reachable', 'timeout'].includes(error.code)) throw error
   const recorded = await readFailure(dir)
-  // A full disk keeps no record.
-  const { examineSpace } = await import('../../operator/diagnosis/machine.js')
-  const full = examineSpace(contractPaths(dir).hist).find(({ state }) => state === 'problem')
+  const found = await findCause(dir)
+  if (found?.severity === 'problem') error.message = error.message.replace(START_ADVICE, '')
   if (recorded !== '') error.message += `. [cannot-start] Its last run failed ${recorded}`
-  else if (full !== undefined) error.message += `. [${full.code}] On its disk, ${full.found}: ${full.advice}`
+  if (found !== undefined && !recorded.includes(found.cause))
+    error.message += printable(`. [${found.code}] ${found.cause} -> ${found.remedy}`)
   throw error
 }

@@ -3,8 +3,8 @@
  * position, and a remedy. load.ts goes on from the result.
  */
 
-import { open, readlink, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { open, readdir, readlink, stat } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
 import { exists, statOrNull, withOpen } from '../../base/util/files.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
@@ -30,21 +30,35 @@ const MISSING: Partial<Record<ConfigKey, string>> = {
   unl: 'put in the public key of every validator, at least your own'
 }
 
+/** The remedy for a path without a node. A disk that is not mounted leaves an empty folder, or a link to nothing. */
+export async function adviseOnNoNode(dir: string): Promise<string> {
+  const create = '`hp-p2p new` creates one'
+  for (let path = resolve(dir); path !== dirname(path); path = dirname(path)) {
+    const names = await readdir(path).catch(errorCodeOf)
+    if (Array.isArray(names) && names.length === 0)
+      return `${path} is empty, so mount the node's disk if it belongs there; if there is no node yet, ${create}`
+    if (names !== 'ENOENT') break
+    const target = await readlink(path).catch(() => null)
+    if (target !== null) return describeDeadLink(path, target)
+  }
+  return create
+}
+
+const describeDeadLink = (path: string, target: string): string =>
+  `${path} is a link to ${target}, which cannot be reached: mount its disk, or correct the link`
+
 async function checkDirectory(dir: string): Promise<void> {
   const paths = contractPaths(dir)
   const found = await stat(paths.dir).catch((error: unknown) => errorCodeOf(error) ?? 'EIO')
   if (typeof found === 'string') {
-    const why = found === 'ENOENT' ? 'does not exist: `hp-p2p new` creates one' : `cannot be read (${found})`
+    const why = found === 'ENOENT' ? `does not exist: ${await adviseOnNoNode(dir)}` : `cannot be read (${found})`
     throw configError('dir-missing', null, `the node directory ${paths.dir} ${why}`)
   }
   if (!found.isDirectory()) throw configError('dir-broken', null, `${paths.dir} is a file, not a node directory`)
   for (const piece of [paths.cfg, paths.bin, paths.hist, paths.state, paths.log]) {
     const part = await statOrNull(piece)
     const target = part === null ? await readlink(piece).catch(() => null) : null
-    if (target !== null) {
-      const remedy = 'mount its disk, or correct the link'
-      throw configError('dir-broken', null, `${piece} is a link to ${target}, which cannot be reached: ${remedy}`)
-    }
+    if (target !== null) throw configError('dir-broken', null, describeDeadLink(piece, target))
     if (part !== null && !part.isDirectory()) {
       throw configError('dir-broken', null, `${piece} must be a directory: move that file away`)
     }
@@ -101,7 +115,7 @@ export async function readConfigText(dir: string): Promise<{ text: string; mode:
     if (code === 'ENOENT') {
       await refuseHalfMoved(dir)
       await refuseLostConfig(dir)
-      const why = `${contractPaths(dir).dir} is not a node directory (\`hp-p2p new\` creates one)`
+      const why = `${contractPaths(dir).dir} is not a node directory (${await adviseOnNoNode(dir)})`
       throw configError('file-missing', null, (await explainProject(dir)) ?? `${path} does not exist: ${why}`)
     }
     const why = code || messageOf(error)

@@ -143,6 +143,8 @@ async function explainSilence(dir: string, error: AdminError): Promise<AdminErro
   return error
 }
 
+export const START_ADVICE = ': start it with `hp-p2p run`'
+
 async function connectError(dir: string, error: unknown): Promise<AdminError> {
   if (error instanceof AdminError) return error.code === 'timeout' ? await explainSilence(dir, error) : error
   const code = errorCodeOf(error)
@@ -151,7 +153,7 @@ async function connectError(dir: string, error: unknown): Promise<AdminError> {
     const pid = await findHolder(dir)
     const words =
       pid === null
-        ? `no node runs on ${where}: start it with \`hp-p2p run\``
+        ? `no node runs on ${where}${START_ADVICE}`
         : `the node on ${where} (process ${pid}) does not answer: it is starting or stopping, try again soon`
     return new AdminError('not-reachable', words)
   }

@@ -1,5 +1,6 @@
 /** The checks on the program: whether it runs and serves reads, what it lacks, and whether joining nodes can get it. */
 
+import { existsSync } from 'node:fs'
 import { shellWord } from '../../base/util/shell-word.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { findWatchObstacle } from '../../contract/run/read-room.js'
@@ -34,11 +35,23 @@ async function examineInterpreter({ config, chain }: NodeView): Promise<DoctorCh
   return [check('interpreter', 'note', `the program runs on ${other}, and not on the node's Node.js`)]
 }
 
+/** A version manager deletes the old Node.js, whose path a running node still gives to its contracts and sandboxes. */
+export function adviseOnRemovedNodejs(): string | null {
+  if (existsSync(process.execPath)) return null
+  return `restart the node, because its Node.js (${process.execPath}) has been removed; for a service or another major version, follow docs/change-nodejs.md`
+}
+
 function examineReads(node: NodeView): DoctorCheck[] {
   const { config, reads, runner, gateway } = node
   const { failure } = reads
   if (failure?.isLasting)
-    return [raise('reads-fail', `reads keep failing: ${failure.reason}`, adviseOnSandbox(failure.reason))]
+    return [
+      raise(
+        'reads-fail',
+        `reads keep failing: ${failure.reason}`,
+        adviseOnRemovedNodejs() ?? adviseOnSandbox(failure.reason)
+      )
+    ]
   if (reads.isEnabled || gateway.server === null) return examineCalls(node, 'reads')
   if (config.reads?.mode === 'off') return [raise('reads-off', 'this node serves no reads, because `reads` is off')]
   if (runner.sandbox.active) return [raise('reads-unconfined', 'this node serves no reads', NETWORK_ENDS_READS)]
@@ -82,7 +95,9 @@ function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
   const missing = isSuspect ? findMissingExecutable(programs.installedOr(config.contract), config.dir) : null
   const breaks = listBrokenByFailures(node, status)
   if (missing !== null)
-    return raise('interpreter-missing', `the contract cannot start: ${missing}`, null, { breaks: [...breaks, 'reads'] })
+    return raise('interpreter-missing', `the contract cannot start: ${missing}`, adviseOnRemovedNodejs(), {
+      breaks: [...breaks, 'reads']
+    })
   const failures = executor.failures.streak
   const { note, usedSeq } = executor.partyLine
   const adviseOnSilence = (seq: number) =>
@@ -95,6 +110,7 @@ function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
       'contract-fails',
       found,
       describeUnmetNeeds(node) ??
+        adviseOnRemovedNodejs() ??
         adviseOnSilence(failures.lastSeq) ??
         'read `hp-p2p logs`; if the program is at fault, `hp-p2p doctor` says how to replace it',
       { breaks: node.reads.failure === null ? breaks : [...breaks, 'reads'] }

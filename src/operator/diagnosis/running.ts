@@ -22,7 +22,7 @@ import {
 import { examineLedgers } from './ledgers.js'
 import { examineDiskSpeed } from './machine.js'
 import { isClaimed } from './network.js'
-import { examineProgramFiles } from './program.js'
+import { adviseOnRemovedNodejs, examineProgramFiles } from './program.js'
 
 /** `quick` omits the checks that load the disk. */
 export async function examineNode(node: NodeView, status: NodeStatus, { quick = false } = {}): Promise<DoctorReport> {
@@ -32,7 +32,8 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
   const checks = runChecks(node, status).filter(({ code }) => code !== 'key-exposed')
   if (status.sync === 'forked') return { running: true, checks }
   const failing = checks.find(({ code }) => code === 'contract-fails')
-  if (failing !== undefined) failing.advice = describeUnmetNeeds(node) ?? (await adviseOnProgram(node))
+  if (failing !== undefined)
+    failing.advice = describeUnmetNeeds(node) ?? adviseOnRemovedNodejs() ?? (await adviseOnProgram(node))
   for (const each of checks.filter(({ advice }) => advice?.endsWith(ASK_DOCTOR)))
     each.advice = `${each.advice?.replace(ASK_DOCTOR, '')}. If the last deploy is at fault, ${await adviseOnProgram(node)}`
   const reach = node.network.reachability()

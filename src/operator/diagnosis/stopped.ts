@@ -10,7 +10,8 @@ import { pino } from 'pino'
 import { networkIdOf } from '../../base/codec/index.js'
 import type { ConsensusConfig, Hash } from '../../base/model/index.js'
 import { DirectoryError } from '../../base/system/directory-error.js'
-import { withCommandLock } from '../../base/system/directory-lock.js'
+import { refuseNewerFormat, withCommandLock } from '../../base/system/directory-lock.js'
+import { checkHistory } from '../../base/system/directory-owner.js'
 import { exists, isReachable, removeAll } from '../../base/util/files.js'
 import { isDiskFull, messageOf } from '../../base/util/thrown.js'
 import { readTlsFile } from '../../base/util/tls-files.js'
@@ -61,16 +62,44 @@ export async function examineDirectory(dir: string, lastFailure = ''): Promise<D
   const { running, program } = await examineLocked(dir, config, checks)
   if (!running && lastFailure !== '') checks.unshift(reportFailure(lastFailure))
   checks.push(...NOT_CHECKED, ...toFaultChecks(await examineBin(dir, program)))
-  checks.push(await examineSecret(dir), ...(await examineLinks(dir)), ...(await examineSetAside(dir)))
-  checks.push(...(await examineStateOwner(dir)))
+  checks.push(...(await tryFileSystem(await findDataDir(dir))), ...(await examineFilesAndMachine(dir)))
+  return { running, checks }
+}
+
+/**
+ * The part of `examineDirectory` that `status` runs. Scripts call that while a node starts, so it takes neither the lock
+ * nor the ports. A start that fails on those, or on the stores, records its own error.
+ */
+export async function examineWithoutLock(dir: string): Promise<DoctorCheck[]> {
+  const checks: DoctorCheck[] = []
+  try {
+    await checkHistory(dir)
+    await refuseNewerFormat(dir)
+  } catch (error) {
+    if (!(error instanceof DirectoryError)) throw error
+    // What another user cannot read or write says nothing about the node.
+    return error.code === 'not-reachable' ? [] : [raise('cannot-start', error.message)]
+  }
+  // The secret key may be in the node's environment alone.
+  await examineConfig(dir, checks, { needsKey: false })
+  return [...checks, ...(await examineFilesAndMachine(dir))]
+}
+
+async function findDataDir(dir: string): Promise<string> {
   const { hist } = contractPaths(dir)
-  const dataDir = (await isReachable(hist)) ? hist : dir
-  checks.push(
-    ...(await tryFileSystem(dataDir)),
+  return (await isReachable(hist)) ? hist : dir
+}
+
+async function examineFilesAndMachine(dir: string): Promise<DoctorCheck[]> {
+  const dataDir = await findDataDir(dir)
+  return [
+    await examineSecret(dir),
+    ...(await examineLinks(dir)),
+    ...(await examineSetAside(dir)),
+    ...(await examineStateOwner(dir)),
     ...examineMachine(dataDir, { isOwn: false }),
     await examineDiskSpeed(dataDir)
-  )
-  return { running, checks }
+  ]
 }
 
 /** Only a warning, because the cause may be gone by now, and scripts start a node once `doctor` passes. */
@@ -95,9 +124,13 @@ function toChecks(code: Code, error: unknown): DoctorCheck[] {
   return error.problems.map(({ message }) => raise(code, message.replace(/^hp\.cfg: /, '')))
 }
 
-async function examineConfig(dir: string, checks: DoctorCheck[]): Promise<NodeConfig | null> {
+async function examineConfig(
+  dir: string,
+  checks: DoctorCheck[],
+  options: { needsKey?: boolean } = {}
+): Promise<NodeConfig | null> {
   try {
-    const config = await loadConfig(dir)
+    const config = await loadConfig(dir, options)
     checks.push(check('hp.cfg', 'ok', 'it is valid'))
     checks.push(...examineWarnings(config))
     if (config.users.tls !== null) checks.push(...examineCertificate(await readTlsFile(config.users.tls.certPath)))

@@ -297,7 +297,9 @@ describe('a node that does not run', () => {
     await callCli(['new', dir])
     const { code, out, err } = await callCli([...command.split(' '), dir, '--json'])
     expect([code, out]).toEqual([3, ''])
-    expect(err).toMatch(/^hp-p2p: no node runs on .*: start it with `hp-p2p run`\n$/)
+    // This node has no program yet, which only `status` looks for.
+    if (command === 'status') expect(err).toMatch(/^hp-p2p: no node runs on .*bin\/contract does not exist.*\n$/)
+    else expect(err).toMatch(/^hp-p2p: no node runs on .*: start it with `hp-p2p run`\n$/)
   })
 
   it('has no ledgers before its first start', async () => {

@@ -3,9 +3,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { ADAPTER_FILE, toArguments } from '../../../src/adapters/options.js'
+import { createContractDir, loadConfig } from '../../../src/engine/config/index.js'
 import { findOtherNodejs } from '../../../src/governance/programs/other-nodejs.js'
 import { examineRuntime } from '../../../src/operator/diagnosis/machine.js'
+import { examineProgram } from '../../../src/operator/diagnosis/program.js'
+import { makeTempDir } from '../../helpers/cluster.js'
 import { writeTree } from '../../helpers/trees.js'
+import { STATUS } from './admin-api/fake-source.js'
 
 it.each([
   ['v20.18.3', 'problem'],
@@ -30,4 +34,29 @@ it("finds a program's Node.js that is not this one", async () => {
     expect(await found).toBe(other)
   for (const found of [find(join(dir, 'same/node')), find('/bin/sh'), find('missing'), adapt('node', 'bin/app.js')])
     expect(await found).toBeNull()
+})
+
+it("advises a restart if the node's own Node.js has been removed", async () => {
+  const dir = join(await makeTempDir(), 'node')
+  await createContractDir(dir)
+  const { execPath } = process
+  onTestFinished(() => void Object.assign(process, { execPath }))
+  const binary = '/nonexistent/bin/node'
+  const node = {
+    config: await loadConfig(dir, { checkFiles: false }),
+    gateway: { recentRequests: { failures: null } },
+    chain: { agreed: {} },
+    executor: { failures: {}, partyLine: { note: null } },
+    programs: {
+      problem: null,
+      installedOr: () => ({ binary, args: [] }),
+      settingsOr: () => [],
+      faults: { reports: [] }
+    },
+    reads: { failure: { isLasting: true, reason: 'it cannot start' } }
+  }
+  const advise = () => examineProgram(node as never, STATUS)[0]?.advice
+  expect(advise()).toMatch(/^install it/)
+  process.execPath = binary
+  expect(advise()).toMatch(/^restart the node/)
 })
