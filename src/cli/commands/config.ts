@@ -27,7 +27,7 @@ import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'
 import { readSetApproval } from '../operator/config-names.js'
 import { noteIfCutOff } from '../operator/data-age.js'
-import { loadNames } from '../operator/node-names.js'
+import { loadShownNames } from '../operator/node-names.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { printLine, printValue } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
@@ -150,7 +150,7 @@ async function runList(dir: string, options: JsonOption): Promise<void> {
       sources: Object.fromEntries(local.map(({ name, source }) => [name, source]))
     })
   }
-  printLine(formatConfig(config, local, await loadNames(dir)))
+  printLine(formatConfig(config, local, await loadShownNames(dir)))
 }
 
 async function runSet(words: string[], options: ApprovalOptions): Promise<void> {

@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { adminPost, adminRequest, type GuestRow, MAX_BAN_S, MAX_PINGS } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
-import { loadNames, resolveName, saveName, withName } from '../operator/node-names.js'
+import { loadNames, resolveClaim, resolveName, saveName, withName } from '../operator/node-names.js'
 import { explainMissing, formatPeers, formatWidePeers, shortKey } from '../operator/peer-table.js'
 import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
 import { formatJson, formatMs, formatTime, formatYesNo, printLine, printNote, printValue } from '../terminal/output.js'
@@ -137,7 +137,7 @@ async function runName(dir: string, peer: string, name: string | undefined): Pro
 async function runPing(dir: string, peer: string, options: JsonOption & { count: number }): Promise<void> {
   await requireContractDir(dir)
   const times: (number | null)[] = []
-  let key = await resolveName(dir, peer)
+  let key = await resolveClaim(dir, peer)
   let error: string | null = null
   for (let sent = 0; sent < options.count; sent++) {
     if (sent > 0) await delay(PING_INTERVAL_MS)

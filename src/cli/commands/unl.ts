@@ -7,14 +7,13 @@ import type { Command } from 'commander'
 import { formatCount } from '../../base/util/format.js'
 import { isContractDir } from '../../engine/config/index.js'
 import type { NodeNames } from '../../engine/config/names.js'
-import { listClaims } from '../../operator/admin-api/claimed-names.js'
 import { adminRequest, type UnlRow, type UnlView } from '../../operator/admin-api/index.js'
 import { usageError } from '../errors.js'
 import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'
 import { noteIfCutOff } from '../operator/data-age.js'
 import { isInvitation, parseInvitation } from '../operator/invitation-line.js'
 import { addInvited } from '../operator/invitations.js'
-import { loadNames, loadPeers, resolveName, withName } from '../operator/node-names.js'
+import { loadShownNames, resolveName, withName } from '../operator/node-names.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { formatYesNo, printLine, printValue } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
@@ -41,12 +40,11 @@ async function runList(dir: string, options: JsonOption): Promise<void> {
   const unl = await adminRequest(dir, '/v1/unl')
   await noteIfCutOff(dir)
   if (options.json) return printValue(unl)
-  const names = await loadNames(dir)
   // Operators copy the key of a future validator from here.
-  const claims = listClaims(await loadPeers(dir), names, (name) => `calls itself ${name}`)
+  const names = await loadShownNames(dir)
   const own = await adminRequest(dir, '/v1/status').catch(() => null)
-  if (own?.name) claims[own.publicKey] = own.name
-  printLine(formatUnl(unl, { ...claims, ...names }))
+  if (own?.name) names[own.publicKey] ??= own.name
+  printLine(formatUnl(unl, names))
 }
 
 type Change = 'add-validator' | 'remove-validator'

@@ -44,7 +44,7 @@ import {
 import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, describePending, nameProgram, submitApproval, waitMsOf } from '../operator/approvals.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'
-import { loadNames } from '../operator/node-names.js'
+import { loadShownNames } from '../operator/node-names.js'
 import { warnIfExposed } from '../operator/open-network.js'
 import { warnIfUnsignedRefused } from '../operator/signed-only.js'
 import type { JsonOption } from '../options.js'
@@ -131,7 +131,7 @@ export async function listDeployments(dir: string, options: JsonOption): Promise
     return deployment.trial === 'running' ? ' (on trial)' : ' (in force)'
   }
   printFields(deployments.map((each) => [`from ledger ${each.seq}`, nameProgram(each.hash) + mark(each)]))
-  const names = await loadNames(dir)
+  const names = await loadShownNames(dir)
   for (const change of pending) printLine(describePending(change, names))
 }
 

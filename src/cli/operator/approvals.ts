@@ -26,7 +26,7 @@ import { CliError, EXIT } from '../errors.js'
 import { requireContractDir, seconds } from '../options.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 import { LONG_TASK_TIMEOUT_MS } from './long-task.js'
-import { loadNames, withName } from './node-names.js'
+import { loadShownNames, withName } from './node-names.js'
 
 const POLL_MS = 200
 const DEFAULT_WAIT_S = 60
@@ -276,7 +276,7 @@ export async function submitApproval(
   check?: Check
 ): Promise<void> {
   for (const dir of dirs) await requireContractDir(dir)
-  const names = await loadNames(dirs[0] as string)
+  const names = await loadShownNames(dirs[0] as string)
   const warnings = approval.kind === 'remove-validator' ? await warnOfLosses(dirs, approval.key, options) : []
   const answers: NodeAnswer[] = []
   const endMs = Date.now() + waitMsOf(options)

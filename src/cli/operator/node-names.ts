@@ -1,6 +1,6 @@
 /**
  * The names of nodes. Those that an operator gives with `peers name` are stored in hp.cfg, and may stand for a key in a
- * command. The name that a peer announces is only a claim: it is shown beside its key, and never resolved.
+ * command. The name that a peer announces is only a claim: it is shown beside its key, and only `ping` resolves it.
  */
 
 import { InvalidArgumentError, Option } from 'commander'
@@ -33,6 +33,12 @@ export async function loadNames(dir: string): Promise<NodeNames> {
 
 /** A command's own answer matters more than the names in it. */
 export const loadPeers = (dir: string): Promise<PeerRow[]> => adminRequest(dir, '/v1/peers').catch(() => [])
+
+/** Names to print beside keys: the operator's, and otherwise the peers' claims, marked as such. */
+export async function loadShownNames(dir: string): Promise<NodeNames> {
+  const names = await loadNames(dir)
+  return { ...listClaims(await loadPeers(dir), names, (name) => `calls itself ${name}`), ...names }
+}
 
 /** Returns a function that shortens and names the peers' keys in a text. A command in backticks keeps its keys. */
 export function createLabeller(names: NodeNames, peers: PeerRow[]): (text: string) => string {
@@ -69,6 +75,15 @@ export function withName(key: PublicKey, names: NodeNames): string {
 /** Returns the key that has this name. Any other word stays as it is. */
 export async function resolveName(dir: string, peer: string): Promise<string> {
   return Object.entries(await loadNames(dir)).find(([, name]) => name === peer)?.[0] ?? peer
+}
+
+/** Also resolves a claimed name. Any peer can claim any name, so this is only for commands that change nothing. */
+export async function resolveClaim(dir: string, peer: string): Promise<string> {
+  const claims = listClaims(await loadPeers(dir), await loadNames(dir))
+  const keys = Object.keys(claims).filter((key) => claims[key] === peer)
+  if (keys.length > 1)
+    throw new CliError(`several peers call themselves ${peer}: give the key that \`hp-p2p peers\` shows`)
+  return keys[0] ?? (await resolveName(dir, peer))
 }
 
 /** @param name undefined removes the key's name */

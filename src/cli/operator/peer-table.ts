@@ -117,13 +117,44 @@ function explain(peer: PeerRow, names: NodeNames, width: number): string[] {
   ]
 }
 
+const longest = (lines: string[]): number => Math.max(...lines.map(({ length }) => length))
+
+/** In a table with two lines for each peer, these columns go below the others. */
+const STACKED: Record<string, string> = { node: 'address', role: 'link' }
+
+function formatStacked(peers: PeerRow[], columns: Column<PeerRow>[]): string {
+  const upper = columns.filter(({ title }) => !Object.values(STACKED).includes(title))
+  const lower = upper.map((above) => columns.find(({ title }) => title === STACKED[above.title]))
+  const rows = peers.flatMap((peer) => [
+    upper.map((column) => column.value(peer)),
+    lower.map((column) => `  ${column?.value(peer) ?? ''}`)
+  ])
+  const merged = upper.map(
+    ({ title, right = false }, at): Column<string[]> => ({
+      title: title in STACKED ? `${title}, ${STACKED[title]}` : title,
+      right,
+      value: (row) => row[at] ?? ''
+    })
+  )
+  return formatTable(rows, merged, null)
+}
+
+/** Gives up the borders, and then the single line for each peer, before it drops a column. */
+function fitTable(peers: PeerRow[], columns: Column<PeerRow>[], width: number): string {
+  const layouts = [
+    formatTable(peers, columns, Infinity),
+    formatTable(peers, columns, null),
+    formatStacked(peers, columns)
+  ]
+  return layouts.find((table) => longest(table.split('\n')) <= width) ?? formatTable(peers, columns, width)
+}
+
 /** What an operator looks at first, within 120 columns. Troubles are sentences, and follow below the table. */
 export function formatPeers(peers: PeerRow[], given: NodeNames, terminal = terminalWidth()): string {
   const names = withClaims(peers, given)
   const width = Math.min(terminal ?? WIDTH, WIDTH)
   const brief = (address: (peer: PeerRow) => string) =>
     columnsOf(names, address).filter(({ title }) => BRIEF.includes(title))
-  const longest = (lines: string[]) => Math.max(...lines.map(({ length }) => length))
   // A terminal's table wraps its cells. In a pipe each peer keeps one line, and a long address loses its end.
   const others =
     longest(
@@ -142,7 +173,7 @@ export function formatPeers(peers: PeerRow[], given: NodeNames, terminal = termi
           brief((peer) => cut(printable(ownAddress(peer)))),
           null
         )
-      : formatTable(peers, brief(ownAddress), width)
+      : fitTable(peers, brief(ownAddress), width)
   const troubles = peers.flatMap((peer) => explain(peer, names, width))
   return [table, ...(troubles.length === 0 ? [] : ['', ...troubles])].join('\n')
 }

@@ -55,7 +55,9 @@ export const nameKey: KeySpec<string> = {
 
 /** Names a new node after its host. Release 0.9 refuses `name` in hp.cfg, so a default there would prevent a rollback. */
 export async function saveDefaultName(dir: string, host = hostname()): Promise<void> {
-  const name = host.replace(/\..*/, '').slice(0, 16)
+  const whole = host.replace(/\..*/, '')
+  // The hosts of one fleet mostly differ at the end.
+  const name = whole.length > 16 ? `${whole.slice(0, 8)}..${whole.slice(-6)}` : whole
   // The node is complete by now, and works without a name.
   await replaceFile(contractPaths(dir).defaultName, name, { mode: 0o644 }).catch(() => {})
 }

@@ -1,7 +1,7 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, expect, it, onTestFinished } from 'vitest'
 import { formatPeers } from '../../../src/cli/operator/peer-table.js'
 import { createContractDir, loadConfig } from '../../../src/engine/config/index.js'
 import { saveDefaultName } from '../../../src/engine/config/names.js'
@@ -26,9 +26,21 @@ it.each([null, 120, 300, 80])('peers fits into 120 columns, and into a terminal 
   expect(shown).not.toContain('\x1b')
 })
 
+it.each([80, 100])('peers keeps the address and the latency in a terminal of %s', (terminal) => {
+  const peer: PeerRow = {
+    ...ABSENT_PEER,
+    ...{ publicKey: ONE, claimedName: LONGEST, connected: true, offersRelay: true, transport: 'ws' },
+    ...{ address: '/ip4/203.0.113.100/tcp/22860/ws', latencyMs: 123, seq: 1_234_567 }
+  }
+  const shown = formatPeers([peer], {}, terminal)
+  expect(shown.split('\n').filter(({ length }) => length > terminal)).toEqual([])
+  for (const part of ['203.0.113.100:22860', ' ms', 'direct, ws', ONE.slice(0, 16)]) expect(shown).toContain(part)
+})
+
 const base = await mkdtemp(join(quickDir(), 'hp-names-'))
 const dir = join(base, 'node')
 await createContractDir(dir)
+const claims: Record<string, string> = {}
 const banned: string[] = []
 const REMOVAL: PendingChangeView = {
   wish: { kind: 'remove-validator', key: ONE },
@@ -43,7 +55,14 @@ const server = await createAdminServer({
   log: pino({ level: 'silent' }),
   source: {
     ...createFakeSource(),
-    peers: () => [ONE, TWO].map((publicKey) => ({ ...ABSENT_PEER, publicKey, diagnosis, claimedName: 'oslo' })),
+    peers: () =>
+      [ONE, TWO].map((publicKey) => ({
+        ...ABSENT_PEER,
+        publicKey,
+        diagnosis,
+        claimedName: claims[publicKey] ?? 'oslo'
+      })),
+    ping: async (peer) => ({ publicKey: peer, roundTripsMs: [1], error: null }),
     status: () => ({
       ...STATUS,
       name: 'lima',
@@ -79,11 +98,20 @@ it("unl ls shows the node's own name", async () => {
   expect((await callCli(['unl', 'ls', dir])).stdout).toContain(`${STATUS.publicKey} (lima)`)
 })
 
-it('a claimed name is shown beside its key, and stands for it in no command', async () => {
+it('a claimed name is shown beside its key, and stands for it in no command that changes anything', async () => {
   expect((await callCli(['peers', dir])).stdout).toMatch(/^oslo \((1a){8}…\) +validator/m)
   expect((await callCli(['unl', 'ls', dir])).stdout).toContain(`${ONE} (calls itself oslo)`)
   for (const verb of ['add', 'remove']) expect(await callCli(['unl', verb, dir, 'oslo'])).toMatchObject({ code: 2 })
   expect(await callCli(['peers', 'name', dir, 'oslo', 'oslo'])).toMatchObject({ code: 1 })
+})
+
+it('ping takes a name that only one peer claims', async () => {
+  const ping = (name: string) => callCli(['ping', dir, name, '--count', '1', '--json'])
+  expect((await ping('oslo')).stderr).toContain('several peers call themselves oslo')
+  claims[TWO] = 'bern'
+  onTestFinished(() => void delete claims[TWO])
+  expect(JSON.parse((await ping('bern')).stdout).publicKey).toBe(TWO)
+  expect(await callCli(['unl', 'add', dir, 'bern'])).toMatchObject({ code: 2 })
 })
 
 it("peers shows when a node was last seen, but neither its relay's address nor its claim to another's name", () => {
@@ -103,7 +131,8 @@ it("peers shows when a node was last seen, but neither its relay's address nor i
 
 it.each([
   [undefined, 'paris.example.org', 'paris'],
-  [undefined, 'Adas-MacBook-Pro-2.local', 'Adas-MacBook-Pro'],
+  [undefined, 'Adas-MacBook-Pro-2.local', 'Adas-Mac..-Pro-2'],
+  [undefined, 'hp-validator-prod-1', 'hp-valid..prod-1'],
   [undefined, 'f3a9c1d2e4b5', undefined],
   ['', 'paris', undefined],
   ['rome', 'paris', 'rome']
@@ -134,7 +163,7 @@ it('a name is shown and accepted immediately, and can be removed', async () => {
 
 it('a name stands for its key in `unl`, and shows whose approval is missing', async () => {
   await callCli(['peers', 'name', dir, ONE, 'rome'])
-  const missing = `not yet from ${ONE} (rome), ${TWO}`
+  const missing = `not yet from ${ONE} (rome), ${TWO} (calls itself oslo)`
   const { stdout } = await callCli(['unl', 'remove', dir, 'rome'])
   expect(stdout).toBe(`remove validator ${ONE}: pending, 0 of 2 needed approvals; ${missing}\n`)
   expect((await callCli(['status', dir])).stdout).toMatch(/not yet from rome \((1a){8}…\), oslo \((2b){8}…\)/)
