@@ -19,6 +19,7 @@ import { asStart, failLedger } from '../program.js'
 import { removeSpentJournal } from '../rollback-journal.js'
 import { CANNOT_UNDO, retries } from '../undo-request.js'
 import { checkpoint, findDatabases } from '../wal.js'
+import { PROGRAM_VARIABLES } from '../wasi.js'
 import { world } from '../world.js'
 import { type CommandLine, parseCommandLine } from './command-line.js'
 import { CommandReader } from './reader.js'
@@ -89,7 +90,8 @@ export class StdioAdapter {
     const isExact = !readOnly && (this.#hasFailure || !retries.areOffered)
     const beganNs = isExact ? await nextFileTime() : fileClock()
     const time = String(ledger.time)
-    const env = { HP_USER: user, HP_TIME: time, SOURCE_DATE_EPOCH: time, HP_LEDGER: ledger.hash, HP_REQUEST: number }
+    const { SOURCE_DATE_EPOCH = time } = PROGRAM_VARIABLES
+    const env = { HP_USER: user, HP_TIME: time, SOURCE_DATE_EPOCH, HP_LEDGER: ledger.hash, HP_REQUEST: number }
     const run = await (readOnly ? this.#read(line, env, mirror) : this.#write(line, env))
     if (run.stderr.length > 0) console.error(run.stderr.toString().trimEnd())
     if (run.cut !== null || run.failure?.includes('not found')) console.error(`[adapter] ${run.failure}`)

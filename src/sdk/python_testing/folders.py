@@ -5,6 +5,7 @@ for each validator and execution, and reads it back.
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import stat
 import tempfile
@@ -48,6 +49,14 @@ def _write_entry(place: Path, entry: tuple) -> None:
         place.chmod(entry[2])
 
 
+def _read_variables(program: Path) -> dict[str, str]:
+    """Reads `env` of the project's contract.json. A contract may have no such file, and the commands report a broken one."""
+    try:
+        return {name: str(value) for name, value in json.loads((program.parent / "contract.json").read_bytes())["env"].items()}
+    except (OSError, ValueError, LookupError, TypeError, AttributeError):
+        return {}
+
+
 @contextlib.contextmanager
 def _in_folders(program: Path, state: dict[str, tuple], count: int) -> Iterator[list[Path]]:
     """Goes to the first of `count` folders that look like a node's. The state lies there only while the contract runs."""
@@ -59,8 +68,13 @@ def _in_folders(program: Path, state: dict[str, tuple], count: int) -> Iterator[
             (folder / "bin").symlink_to(program)
             for path, entry in state.items():
                 _write_entry(folder / "state" / path, entry)
+        # A test may set a variable itself, to try another value.
+        added = {name: value for name, value in _read_variables(program).items() if name not in os.environ}
         try:
+            os.environ.update(added)
             os.chdir(folders[0])
             yield folders
         finally:
+            for name in added:
+                os.environ.pop(name, None)
             os.chdir(before)

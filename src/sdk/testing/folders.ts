@@ -64,6 +64,16 @@ export interface Place {
   /** The contract's file. */
   path: string
   bin: string
+  env?: Record<string, string>
+}
+
+/** Reads `env` of the project's contract.json. A contract may have no such file, and the commands report a broken one. */
+export function readVariables(bin: string): Record<string, string> {
+  try {
+    return { ...JSON.parse(readFileSync(join(bin, '../contract.json'), 'utf8').trim()).env }
+  } catch {
+    return {}
+  }
 }
 
 let queue: Promise<unknown> = Promise.resolve()
@@ -77,7 +87,7 @@ export function inTurn<Value>(work: () => Promise<Value>): Promise<Value> {
 
 /** Runs `work` in the first of `count` folders that look like a node's. */
 export async function inFolders<Value>(
-  { path, bin }: Place,
+  { path, bin, env = {} }: Place,
   state: Files,
   count: number,
   work: (folders: string[]) => Promise<Value>
@@ -87,7 +97,10 @@ export async function inFolders<Value>(
   // With a very long TMPDIR, the mkdtemp of Node.js 24.16 would corrupt the heap.
   const root = join(tmpdir(), `hp-test-${randomUUID()}`)
   mkdirSync(root, 0o700)
+  // A test may set a variable itself, to try another value.
+  const added = Object.keys(env).filter((name) => process.env[name] === undefined)
   try {
+    for (const name of added) process.env[name] = env[name]
     const folders = Array.from({ length: count }, (_, index) => join(root, `${index}`))
     for (const folder of folders) {
       mkdirSync(join(folder, 'state'), { recursive: true })
@@ -99,6 +112,7 @@ export async function inFolders<Value>(
     process.argv = [process.execPath, path]
     return await work(folders)
   } finally {
+    for (const name of added) delete process.env[name]
     process.argv = argv
     process.chdir(cwd)
     rmSync(root, { recursive: true, force: true })

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Execute, HarnessGlobals, Parts } from '../node/harness-hook.js'
-import { type Files, inFolders, type Place } from './folders.js'
+import { type Files, inFolders, type Place, readVariables } from './folders.js'
 
 export interface Program extends Place {
   execute: Execute
@@ -24,7 +24,8 @@ export const pathOf = (named: string | URL): string =>
 export function placeOf(contract: string | URL): Place {
   const path = pathOf(contract)
   if (!existsSync(path)) throw new Error(`there is no contract at ${path}: correct the path, or build it first`)
-  return { path, bin: /^.*\/bin(?=\/)/.exec(path)?.[0] ?? dirname(path) }
+  const bin = /^.*\/bin(?=\/)/.exec(path)?.[0] ?? dirname(path)
+  return { path, bin, env: readVariables(bin) }
 }
 
 /** Imports the contract again, and captures what it gives to `serve`. */

@@ -6,6 +6,7 @@ import { nextFileTime } from '../../../src/adapters/changes.js'
 import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
 import { StdioAdapter } from '../../../src/adapters/stdio/adapter.js'
 import { retries } from '../../../src/adapters/undo-request.js'
+import { PROGRAM_VARIABLES } from '../../../src/adapters/wasi.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { writeTree } from '../../helpers/trees.js'
 
@@ -36,6 +37,14 @@ describe('the stdio adapter', () => {
     const script = 'cat a; echo " $HP_USER $HP_TIME $HP_LEDGER $HP_REQUEST $HP_READONLY"; echo private >&2'
     expect(await ask(script, 'bob', true)).toBe('first bob 1234 abcd 0 1')
     expect(await ask(script)).toBe('first ann 1234 abcd 1 ')
+  })
+
+  it("sets SOURCE_DATE_EPOCH to the ledger's time, unless the project sets it", async () => {
+    const { ask } = await open()
+    expect(await ask('echo $SOURCE_DATE_EPOCH')).toBe('1234')
+    PROGRAM_VARIABLES.SOURCE_DATE_EPOCH = '7'
+    onTestFinished(() => void delete PROGRAM_VARIABLES.SOURCE_DATE_EPOCH)
+    expect(await ask('echo $SOURCE_DATE_EPOCH $HP_TIME')).toBe('7 1234')
   })
 
   it('ends a text with a line end, and leaves other bytes alone', async () => {
