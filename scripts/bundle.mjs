@@ -136,6 +136,7 @@ const query = await bundleForNode({
   legalComments: 'none',
   metafile: true
 })
+cpSync('src/cli/start/check-platform.cjs', 'dist/cli/start/check-platform.cjs')
 cpSync(fileURLToPath(import.meta.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm')), `${OUT}/query/sqlite3.wasm`)
 
 stateVersions()

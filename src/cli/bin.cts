@@ -2,10 +2,14 @@
 /**
  * The `hp-p2p` executable. It does the few things that must happen before the program loads: it guards the signals,
  * sizes the thread pool, and then runs the bundle of main.ts from V8's code cache (start/compiled.cts).
+ *
+ * It avoids syntax that Node.js 12 cannot parse, so that an old Node.js is told which version is needed.
  */
+require('./start/check-platform.cjs')
+
 import guard = require('./start/guard-signals.cjs')
 
-const isNode = ['run', 'join'].includes(process.argv[2] ?? '')
+const isNode = ['run', 'join'].includes(process.argv[2] || '')
 guard.guardSignals(isNode)
 
 // These are loaded only now, so that the signals are guarded as early as possible.
@@ -14,7 +18,7 @@ import compiled = require('./start/compiled.cjs')
 
 // libuv reads the size of its thread pool when the first ES module loads, so only a CommonJS file can set it. With the
 // default of four threads, synced writes to disk would queue behind each other.
-process.env.UV_THREADPOOL_SIZE ??= '16'
+if (process.env.UV_THREADPOOL_SIZE === undefined) process.env.UV_THREADPOOL_SIZE = '16'
 
 /** A node saves the code cache after this long. By then it has compiled nearly all the code that it needs. */
 const KEEP_AFTER_MS = 10_000

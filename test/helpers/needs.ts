@@ -20,7 +20,9 @@ export function needs(what: string, isThere: boolean): Pick<TestOptions, 'skip' 
   return skipFor(isThere ? null : `needs ${what}`)
 }
 
-export const NEEDS_PYTHON = needs('python3', existsSync('/usr/bin/python3'))
+/** A Mac has a placeholder there, which exists and fails. */
+export const HAS_PYTHON = spawnSync('/usr/bin/python3', ['--version']).status === 0
+export const NEEDS_PYTHON = needs('python3', HAS_PYTHON)
 export const NEEDS_CC = needs('cc', spawnSync('cc', ['--version']).status === 0)
 /** For tests of what only Linux has, such as /proc, inotify, namespaces or a second loopback address. */
 export const NEEDS_LINUX = needs('Linux', usesLinux())

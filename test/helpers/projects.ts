@@ -2,15 +2,15 @@ import { spawnSync } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { TEMPLATES, type TemplateName } from '../../src/cli/project/templates.js'
+import { hasTool } from '../../src/cli/project/tools.js'
 import { encodeFdList, type FdPair } from '../../src/contract/fdlist/stdin.js'
-import { findInPath } from '../../src/engine/config/index.js'
 import { makeTempDir } from './cluster.js'
 import { needs } from './needs.js'
 
 /** The templates whose tools are not installed. */
 export const MISSING_LANGUAGES = new Set<TemplateName>()
 for (const [language, { tools }] of Object.entries(TEMPLATES)) {
-  if (!(await Promise.all(tools.map((tool) => findInPath(tool)))).includes(null)) continue
+  if (!(await Promise.all(tools.map(hasTool))).includes(false)) continue
   MISSING_LANGUAGES.add(language as TemplateName)
 }
 

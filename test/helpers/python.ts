@@ -3,6 +3,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { HAS_PYTHON } from './needs.js'
 import { MISSING_LANGUAGES } from './projects.js'
 
 let python: string | undefined
@@ -28,6 +29,6 @@ py_compile.compile(sys.argv[1], target, doraise=True, invalidation_mode=py_compi
 /** Puts the bytecode of the contract library at `path` into `dir`, for the Python of the PATH and that of the sandbox. */
 export async function compilePythonLibrary(path: string, dir: string): Promise<void> {
   if (MISSING_LANGUAGES.has('python')) return
-  for (const program of new Set([findPython(), '/usr/bin/python3'].filter(existsSync)))
+  for (const program of new Set([findPython(), ...(HAS_PYTHON ? ['/usr/bin/python3'] : [])]))
     await promisify(execFile)(program, ['-c', COMPILE, path, dir])
 }

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { expect } from 'vitest'
-import { findInPath } from '../../src/engine/config/index.js'
+import { hasTool } from '../../src/cli/project/tools.js'
 import { HAS_BROWSER } from './browser.js'
 import { makeTempDir, onCleanup } from './cluster.js'
 import { needs } from './needs.js'
@@ -19,7 +19,7 @@ export const PAGE = readFileSync(new URL('../../docs/web-application.md', import
 const STAYS = /^((HP_P2P_\S+ )?hp-p2p (dev|run|join)|npx vite|node services?|SECRET)\b/
 const TRUST_REGISTRY = 'NODE_EXTRA_CA_CERTS="$HP_REGISTRY_CA_CERTS"'
 export const NETWORK_ID = /\b(\w{64}-\d+-\d+-[\w-]+)/
-const HAS_SQLITE = !process.version.startsWith('v20') || (await findInPath('c++')) !== null
+const HAS_SQLITE = !process.version.startsWith('v20') || (await hasTool('c++'))
 
 export const OPTIONS = { timeout: 900_000, ...needs('Chromium and c++', HAS_BROWSER && HAS_SQLITE) }
 

@@ -17,6 +17,7 @@ import { EXAMPLES, GALLERY, listExamples } from '../project/build.js'
 import { updateLibraries } from '../project/libraries.js'
 import { listSome } from '../project/prepare.js'
 import { renderProject, TEMPLATES, type Template, type TemplateName } from '../project/templates.js'
+import { hasTool } from '../project/tools.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 
 interface InitOptions {
@@ -105,9 +106,17 @@ async function runInit(dir: string, options: InitOptions): Promise<void> {
     printLine(`  ${'hp-p2p dev'.padEnd(22)}# four nodes that follow your edits\n  ${test.padEnd(22)}# the test`)
   }
   for (const tool of tools) {
-    if ((await findInPath(tool)) === null) printNote(`${tool} is not installed: the project needs ${needs}`)
+    if (!(await hasTool(tool))) printNote(`${tool} is not installed: the project needs ${needs}`)
   }
-  if ((await findInPath('hp-p2p')) === null) printNote(`hp-p2p is not on the PATH: run \`npm link\` in ${PACKAGE_DIR}`)
+  if ((await findInPath('hp-p2p')) === null) printNote(`hp-p2p is not on the PATH: ${adviseOnPath(PACKAGE_DIR)}`)
+}
+
+/** An installed package has its command already, in a folder that the PATH lacks. Only a clone needs a link. */
+export function adviseOnPath(packageDir: string): string {
+  const [, prefix, lib] = /^(.*?)(\/lib)?\/node_modules\//.exec(packageDir) ?? []
+  if (prefix === undefined) return `run \`npm link\` in ${packageDir}, and put "$(npm prefix -g)/bin" on the PATH`
+  const bin = `${prefix}/${lib === undefined ? 'node_modules/.bin' : 'bin'}`
+  return `add \`export PATH=${shellWord(bin)}:"$PATH"\` to your shell's profile`
 }
 
 export function addInitCommand(program: Command): void {

@@ -8,7 +8,7 @@ import { shellWord } from '../../base/util/shell-word.js'
 import { CliError } from '../errors.js'
 import { onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { exitNow } from '../start/exit.js'
-import { printLine, printNote } from '../terminal/output.js'
+import { printable, printLine, printNote } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
 import { DifferenceReports } from './difference-reports.js'
 import { warnOfLimits } from './limit-warnings.js'
@@ -106,13 +106,18 @@ export async function runCluster(
   stdout.removeAllListeners('error').on('error', leave)
   try {
     const startMs = performance.now()
-    await Promise.all(cluster.nodes.map((node) => node.waitUntilReady(START_TIMEOUT_MS, cluster.signal)))
+    const [status] = await Promise.all(
+      cluster.nodes.map((node) => node.waitUntilReady(START_TIMEOUT_MS, cluster.signal))
+    )
     if (!options.json) {
       printLine(
         `${formatCount(cluster.nodes.length, 'node')} ready in ${((performance.now() - startMs) / 1000).toFixed(1)} s`
       )
       printLine(formatNetwork(cluster))
     }
+    const unconfined = status?.conditions?.find(({ code }) => code === 'no-sandbox')
+    if (unconfined !== undefined)
+      printNote(printable(`warning: [${unconfined.code}] ${unconfined.cause} -> ${unconfined.remedy}`))
     await serve()
     if (options.once && cluster.died !== null) throw new CliError(cluster.died)
   } catch (error) {

@@ -16,6 +16,7 @@ import { CliError } from '../errors.js'
 import { printableLines } from '../terminal/output.js'
 import { findForeignPackage } from './foreign-packages.js'
 import { updateLibraries } from './libraries.js'
+import { isPlaceholder } from './tools.js'
 
 export const EXAMPLES = join(PACKAGE_DIR, 'examples')
 export const GALLERY = 'gallery'
@@ -206,6 +207,10 @@ export async function buildProject(
   const user = wasRoot() ? `; the build ran as user ${process.getuid?.()}, and not as root` : ''
   if (failure === 'missing')
     throw new MissingToolError(`${tool} is not installed, and contract.json builds with it${user}`)
+  if (isPlaceholder(tool))
+    throw new MissingToolError(
+      `${tool} does not run, and contract.json builds with it: install it (on a Mac, with \`xcode-select --install\`)${user}`
+    )
   if (failure.printed !== '') show(printableLines(failure.printed))
   const place =
     whyCopied === null ? '' : `; the build ran in a copy, without the folders beside it, because ${whyCopied}`

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
@@ -7,12 +7,12 @@ import { listDescendants } from '../../../src/contract/process/process-tree.js'
 import { AheadPolicy } from '../../../src/contract/start/ahead-policy.js'
 import { findInterpreterStart } from '../../../src/contract/start/interpreter.js'
 import type { StartSpec } from '../../../src/contract/start/types.js'
-import { skipFor } from '../../helpers/needs.js'
+import { HAS_PYTHON, skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
 import { fixture, makeDir, makeExecution, makeRunner, textOf, until } from '../../unit/contract/helpers.js'
 import { makeNode } from '../../unit/contract/hotpocket-helpers.js'
 
-const lack = existsSync('/usr/bin/python3') ? findTracingLack() : 'needs python3'
+const lack = HAS_PYTHON ? findTracingLack() : 'needs python3'
 
 /** An expression for all that a Node.js contract can see of its start. */
 const NODE_VIEW = `((fs) => ({

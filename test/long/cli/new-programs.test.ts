@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createProgram } from '../../../src/cli/start/program.js'
 import { loadConfig } from '../../../src/engine/config/index.js'
-import { needs } from '../../helpers/needs.js'
+import { HAS_PYTHON, needs } from '../../helpers/needs.js'
 import { BIN, type CliResult, finishCli } from '../../unit/cli/run-cli.js'
 
 vi.setConfig({ testTimeout: 60_000 })
@@ -43,18 +43,14 @@ function readExamples(): string[][] {
 }
 
 describe('new', () => {
-  it(
-    'makes nodes whose contract starts by the examples of its help',
-    needs('python3', existsSync(PYTHON)),
-    async () => {
-      const examples = readExamples()
-      expect(examples.length).toBeGreaterThan(1)
-      for (const [dir = '', ...options] of examples) {
-        expect(await runNew(dir, ...options)).toMatchObject({ code: 0, err: '' })
-        expect(await startContract(join(base, dir))).toBe('works\n')
-      }
+  it('makes nodes whose contract starts by the examples of its help', needs('python3', HAS_PYTHON), async () => {
+    const examples = readExamples()
+    expect(examples.length).toBeGreaterThan(1)
+    for (const [dir = '', ...options] of examples) {
+      expect(await runNew(dir, ...options)).toMatchObject({ code: 0, err: '' })
+      expect(await startContract(join(base, dir))).toBe('works\n')
     }
-  )
+  })
 
   it('copies a program of the user, by whatever path it is named', async () => {
     for (const [index, path] of ['contract.sh', './contract.sh', join(base, 'contract.sh')].entries()) {
@@ -88,7 +84,7 @@ describe('new', () => {
     expect(existsSync(join(base, 'node'))).toBe(false)
   })
 
-  it('keeps the interpreter of a virtual environment where it is', needs('python3', existsSync(PYTHON)), async () => {
+  it('keeps the interpreter of a virtual environment where it is', needs('python3', HAS_PYTHON), async () => {
     execFileSync(PYTHON, ['-m', 'venv', '--without-pip', 'venv'], { cwd: base })
     await writeFile(join(base, 'prefix.py'), 'import sys\nprint(sys.prefix)\n')
     const command = ['--binary', 'venv/bin/python', '--binargs', '-u prefix.py']

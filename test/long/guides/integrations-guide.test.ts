@@ -1,15 +1,15 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { readNodePid } from '../../../src/base/system/directory-lock.js'
-import { findInPath } from '../../../src/engine/config/index.js'
+import { hasTool } from '../../../src/cli/project/tools.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { needs } from '../../helpers/needs.js'
 import { PATIENCE_MS, waitUntil } from '../../helpers/wait.js'
 import { startReader } from '../../helpers/web-guide.js'
 import { filesWith, find } from '../../helpers/web-page.js'
 
-const tools = await Promise.all(['curl', 'jq', 'python3', 'bwrap'].map((tool) => findInPath(tool)))
-const OPTIONS = { timeout: 900_000, ...needs('curl, jq, python3 and bubblewrap', !tools.includes(null)) }
+const tools = await Promise.all(['curl', 'jq', 'python3', 'bwrap'].map(hasTool))
+const OPTIONS = { timeout: 900_000, ...needs('curl, jq, python3 and bubblewrap', !tools.includes(false)) }
 const read = (page: string) => readFileSync(new URL(`../../../${page}`, import.meta.url), 'utf8')
 
 it('the page "Integrations" works as printed', OPTIONS, async () => {

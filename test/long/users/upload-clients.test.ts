@@ -6,15 +6,15 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { findInPath } from '../../../src/engine/config/index.js'
+import { hasTool } from '../../../src/cli/project/tools.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { Cluster, makeTempDir, onCleanup } from '../../helpers/cluster.js'
 import { needs } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 
-const tools = await Promise.all(['nginx', 'java', 'go', 'python3'].map((tool) => findInPath(tool)))
-const OPTIONS = { timeout: 1_200_000, ...needs('nginx, a JDK, Go and Python', !tools.includes(null)) }
+const tools = await Promise.all(['nginx', 'java', 'go', 'python3'].map(hasTool))
+const OPTIONS = { timeout: 1_200_000, ...needs('nginx, a JDK, Go and Python', !tools.includes(false)) }
 const [NAME, MESSAGE, SIZE] = ['Müller 請求書 №1 🧾.pdf', 'فاتورة + 100% & 四月', 7_000_000]
 const PACKAGES = 'requests python-dateutil openapi-generator-cli==7.14.0 openapi-python-client==0.29.1'
 const FILED = { name: NAME, text: MESSAGE, size: SIZE }

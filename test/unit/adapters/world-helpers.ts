@@ -6,11 +6,11 @@ import type { ConsensusConfig } from '../../../src/base/model/index.js'
 import { WIRE } from '../../../src/base/model/wire.js'
 import type { Execution } from '../../../src/contract/index.js'
 import { useBundledScript } from '../../helpers/bundled-script.js'
-import { skipFor } from '../../helpers/needs.js'
+import { HAS_PYTHON, skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
 import { keyOf, makeDir, makeExecution, makeRunner, type TestOptions } from '../contract/helpers.js'
 
-export const NEEDS_TRACER = skipFor(findTracingLack() ?? (existsSync('/usr/bin/python3') ? null : 'needs python3'))
+export const NEEDS_TRACER = skipFor(findTracingLack() ?? (HAS_PYTHON ? null : 'needs python3'))
 /** The ledgers of a test are a second apart from here, and no restart of all nodes lies between them. */
 export const START_MS = 1_600_000_200_123
 /** Lets a ledger run in the first revision of the agreed world, as release 0.4 runs it. */

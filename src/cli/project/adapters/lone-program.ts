@@ -47,6 +47,8 @@ async function findStart(named: string, take: (word: string) => string): Promise
   const path = resolve(named)
   if (!(await isFile(path))) {
     if (!named.includes('/') && (await findInPath(named)) !== null) return [named]
+    if (!/[\s/]/.test(named))
+      throw new CliError(`${named} is not installed, and is not a file here: install it, or give its path`)
     throw new CliError(
       `${named} is neither a file nor an installed program: name the program alone, and the rest with --binargs`
     )
