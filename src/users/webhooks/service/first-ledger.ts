@@ -64,6 +64,16 @@ export async function findFirstLedger(
   return { cursor: String(first - 1), sinceMs: undefined }
 }
 
+/**
+ * True for a node that follows its network through other nodes, none of which is beyond `seq`. It fetches every
+ * ledger and cannot compare its clock with the validators', so it counts the next ledger as seen.
+ */
+export function followsIndirectly({ clock, network, isCurrent }: FirstLedgerOptions, seq: number): boolean {
+  if (clock?.offsetMs !== null || !isCurrent()) return false
+  const seqs = network.peers().flatMap((peer) => peer.seq ?? [])
+  return seqs.length > 0 && Math.max(...seqs) <= seq
+}
+
 /** For a node that is not connected to a quorum. Its peers may be anybody, so they cannot make it skip events. */
 function guessOffset(network: FirstLedgerOptions['network']): number {
   const offsets = network.peers().flatMap(({ clockOffsetMs }) => clockOffsetMs ?? [])

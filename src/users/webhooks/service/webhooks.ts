@@ -32,7 +32,13 @@ import { SKIPPED } from '../delivery.js'
 import { Sender, type SenderOptions, type WebhookIntegration } from '../sender.js'
 import type { Progress } from '../types.js'
 import { countDropped } from '../waiting.js'
-import { type FirstLedgerOptions, findFirstLedger, firstProgress, isLeftOver } from './first-ledger.js'
+import {
+  type FirstLedgerOptions,
+  findFirstLedger,
+  firstProgress,
+  followsIndirectly,
+  isLeftOver
+} from './first-ledger.js'
 import { Replies, type RepliesOptions } from './replies.js'
 import { Sharing, type SharingOptions } from './sharing.js'
 import { readProgress } from './stored-progress.js'
@@ -118,6 +124,7 @@ export class Webhooks {
       // A ledger that is fetched comes without its proposals.
       const isSeen = header.proposals.length > 0 && header.proposals.every((hash) => this.options.pool.whole(hash))
       if (isSeen && !this.#firstSeen.has(sender)) this.#firstSeen.set(sender, header.seq)
+      this.#noteCaughtUp(sender, header.seq)
       if (!this.#isPlacingDue) this.#later(() => this.#placeNew())
       this.#isPlacingDue = true
     }
@@ -302,12 +309,17 @@ export class Webhooks {
     return sender
   }
 
+  #noteCaughtUp(sender: Sender, seq = this.options.ledgers.tip().seq): void {
+    if (!this.#firstSeen.has(sender) && followsIndirectly(this.options, seq)) this.#firstSeen.set(sender, seq + 1)
+  }
+
   /** Starts the new webhooks whose first ledger can be found by now. A standby learns it from its partner. */
   async #placeNew(): Promise<void> {
     this.#isPlacingDue = false
     for (const sender of this.#senders.values()) {
       const { progress, integration } = sender
       if (progress.sinceMs === undefined || progress.stop || !this.#sharing.isActive(sender)) continue
+      this.#noteCaughtUp(sender)
       // The clock may have been set back since the `add`.
       progress.sinceMs = Math.min(progress.sinceMs, Date.now())
       const found = await findFirstLedger(this.options, sender, this.#firstSeen.get(sender))
@@ -327,7 +339,7 @@ export class Webhooks {
       if (sender !== undefined) sender.integration = after
       // The new settings may name another receiver.
       if (sender?.progress.stop === 'gone') sender.progress.stop = undefined
-      if (sender === undefined) this.#add(after, this.#sharing.progressAtPartner(after))
+      if (sender === undefined) this.#noteCaughtUp(this.#add(after, this.#sharing.progressAtPartner(after)))
     } else if (before === undefined || !this.#senders.delete(before.publicKey)) return
     await this.#save(true)
   }

@@ -113,6 +113,22 @@ it('delivers a ledger that it sees being decided, whatever its time, and older o
   await until(() => expect(receiver.values()).toEqual([3, 2, 3]))
 })
 
+it('loses no event to a fast clock at an observer that only fetches its ledgers', async () => {
+  const { receiver, integrations, start } = await prepare()
+  const peer = { seq: 2, clockOffsetMs: 0 }
+  const network = { handle: () => {}, peers: () => [peer] } as unknown as WebhooksOptions['network']
+  const { fetch, reaches, webhooks } = await start({ network, clock: { now: Date.now, offsetMs: null } })
+  fetch(1, 2, 3)
+  await reaches({ seq: 3 })
+  await integrations.edit('erp', { webhook: null }, 3)
+  await until(() => expect(webhooks.status()).toEqual([]))
+  await integrations.edit('erp', { webhook: { url: receiver.url, topics: ['a/*'] } }, 3)
+  await reaches({ seq: 3 })
+  fetch(4)
+  await reaches({ seq: 4 })
+  expect(receiver.values()).toEqual([3, 4])
+})
+
 it('waits for the backfill only as far as its add, and stops if that is pruned', async () => {
   const { archive, receiver, disk, start } = await prepare(undefined, 2500)
   archive.ledgers.push('a/x 1\n', 'a/x 2\n', 'a/x 3\n', 'a/x 4\n')
