@@ -131,8 +131,9 @@ export class OlderLedgers {
     const { history } = this.#stored
     const [base, tip] = [await orNull(store.header(first - 1)), store.tipLink().header]
     if (base !== null && !covers(history, tip, base)) return first
-    // Only the missing ledgers could say where a time begins. A restored backup has begun no later.
-    const start = typeof history === 'number' ? tip.seq - history + 1 : history === 'full' ? 1 : (this.backupFrom ?? 1)
+    // Only the missing ledgers could say where a time begins. A complete backup has begun no later.
+    const timeStart = this.#stored.restoredFrom === undefined ? (this.backupFrom ?? 1) : 1
+    const start = typeof history === 'number' ? tip.seq - history + 1 : history === 'full' ? 1 : timeStart
     return Math.min(first, Math.max(start, this.#prunedEarlier ?? 1))
   }
 

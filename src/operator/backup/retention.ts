@@ -24,6 +24,8 @@ export interface Place {
   holdsKey(name: string): boolean | Promise<boolean>
   /** True if the backup reads back whole. */
   isGood(name: string): Promise<boolean>
+  /** The ledger of the backup's state, or 0 if that cannot be read. */
+  readSeq?(name: string): Promise<number>
 }
 
 /** Reading a backup takes long, and the rule may ask about one several times. */
@@ -72,12 +74,28 @@ export async function findSpared(
   }
 
   // The names of release 0.10 have only the mark, so its backups cannot compete by their ledgers.
-  const fuller = all.filter((name) => readMark(name) < readMark(made.name)).sort(byMark)
+  const mark = readMark(made.name)
+  // A backup of a node that was far behind has no mark either, and yet is no substitute.
+  const fuller = all
+    .filter((name) => readMark(name) < mark && (lastOf(name) ?? mark) >= Math.max(1, mark - 1))
+    .sort(byMark)
   if (fuller.some((name) => readRanges(name) === null)) {
     const fullest = (await pick(fuller)) as string
     if (readRanges(fullest) === null) spare(fullest, 'it may have old ledgers, which the newer backups lack')
   }
+  spare(await pick(await findAhead(made, all, place)), 'it has later ledgers than the new backup')
   return spared
+}
+
+const lastOf = (name: string): number | undefined => readRanges(name)?.at(-1)?.last
+
+/** Returns the backups of release 0.10 that end after all those whose names have ledgers, the furthest first. */
+async function findAhead(made: Successor, names: string[], place: Place): Promise<string[]> {
+  if (made.ledgers === undefined) return []
+  const last = Math.max(...[made.name, ...names].map((name) => lastOf(name) ?? 0))
+  const found: { name: string; seq: number }[] = []
+  for (const name of names) if (readRanges(name) === null) found.push({ name, seq: (await place.readSeq?.(name)) ?? 0 })
+  return found.sort((a, b) => b.seq - a.seq).flatMap(({ name, seq }) => (seq > last ? name : []))
 }
 
 export const describeSpared = (spared: Map<string, string>, show: (name: string) => string): string[] =>

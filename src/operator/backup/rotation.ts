@@ -206,7 +206,12 @@ const sizeOf = (copies: Copy[]): number => copies.reduce((sum, { bytes }) => sum
 
 const placeOf = ({ folder, signal }: Rotation): Place => ({
   holdsKey: askOnce((name) => holdsKey(join(folder, name))),
-  isGood: askOnce((name) => isWhole(join(folder, name), signal))
+  isGood: askOnce((name) => isWhole(join(folder, name), signal)),
+  readSeq: askOnce(async (name) => {
+    // A backup that root has left here may be unreadable, and must not end the nightly ones.
+    const head = await readHead(join(folder, name), HEAD_BYTES).catch(() => '')
+    return Number(/"seq":(\d+)/.exec(head)?.[1] ?? 0)
+  })
 })
 
 /** Keeps the last `most` of the copies, or as few as `least` if it takes that to free `bytes`. */

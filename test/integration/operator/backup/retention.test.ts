@@ -300,14 +300,53 @@ it.for(KINDS)('does not rely on a damaged backup for the lacking ledgers: %s', a
 it('spares one backup with a name of release 0.10, and only while old ledgers are lacking', async () => {
   const site = await new Site('folder').create()
   await site.grow(270)
-  const old = [await site.night(2), await site.night(2)].map((name) => {
-    const oldName = name.replace('-1to270', '')
-    fs.renameSync(join(site.folder, name), join(site.folder, oldName))
-    return oldName
-  })
+  const old = [await site.night(2), await site.night(2)].map((name) => nameAs0_10(site, name))
   await site.restore(old[1] as string, true)
   await site.night(1)
   expect([old[1], await site.night(1)]).toEqual(site.list())
   await site.restore(old[1] as string)
   expect([await site.night(1)]).toEqual(site.list())
+})
+
+function nameAs0_10({ folder }: Site, name: string): string {
+  const oldName = name.replace(/-\d+to\d+/, '')
+  fs.renameSync(join(folder, name), join(folder, oldName))
+  return oldName
+}
+
+it('does not take the unmarked backup of a new directory for a substitute of one of release 0.10', async () => {
+  const site = await new Site('folder').create()
+  await site.grow(20)
+  const old = nameAs0_10(site, await site.night(2))
+  await site.beginAnew()
+  expect(await site.night(2)).not.toContain('-from-')
+  await site.skip(30)
+  await site.ledgers.older.expect('full')
+  await site.grow(5)
+  for (let count = 0; count < 3; count++) await site.night(2)
+  expect(site.list()).toEqual([old, expect.any(String), expect.any(String)])
+})
+
+it('spares the backup of release 0.10 with the latest ledgers, until a restored node has them again', async () => {
+  const site = await new Site('folder').create()
+  const old: string[] = []
+  while (old.length < 3) old.push(nameAs0_10(site, await site.grow(10).then(() => site.night(3))))
+  await site.restore(old[0] as string)
+  for (let count = 0; count < 2; count++) expect([old[2], await site.night(1)]).toEqual(site.list())
+  await site.grow(20)
+  expect([await site.night(1)]).toEqual(site.list())
+})
+
+it('does not take ledgers for pruned because a quickly restored backup lacked them too', async () => {
+  const site = await new Site('folder').create()
+  await site.setHistory('30d' as 'full')
+  await site.grow(100)
+  const full = await site.night(1)
+  await site.beginAnew()
+  await site.skip(100)
+  await site.ledgers.older.expect(site.history)
+  await site.grow(270)
+  await site.restore(await site.night(1), true)
+  await site.night(1)
+  expect(site.list()).toContain(full)
 })
