@@ -44,7 +44,7 @@ export const PYTHON_CONTRACT: Outline = {
       'Calls block, and `timeout` is in seconds.',
       "`receive` returns a validator's key and its value.",
       '`median` returns a whole number as an int.',
-      '`collect` takes `accept` and `timeout` as keyword arguments.'
+      '`collect` takes `accept` and `timeout` as keyword arguments. `accept` must take both the value and the key of its validator.'
     ]
   },
   'Stay within limits': { names: ['Limits'] }

@@ -226,6 +226,20 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
     expect(await network.inspect(look)).toEqual(['nowhere', 0o100])
   })
 
+  it('keeps the signing key of each of several validators, also while it is down', async () => {
+    const multisig = write('bin/multisig.mjs', await readSample('docs/contracts.md', 'A multisig'))
+    const network = await startNetwork(multisig, { validators: 4 })
+    const sign = () => network.user('alice').request<{ signatures: Record<string, { key: string }> }>('pay')
+    const first = await sign()
+    expect(new Set(Object.values(first.signatures).map(({ key }) => key)).size).toBe(4)
+    Object.assign(network.validators[0] as object, { isDown: true })
+    expect(Object.values((await sign()).signatures)).toEqual(Object.values(first.signatures).slice(1))
+    Object.assign(network.validators[0] as object, { isDown: false })
+    expect(await sign()).toEqual(first)
+    const alone = (await startNetwork(multisig)).user('alice')
+    expect(await alone.request('pay')).not.toEqual(await alone.request('pay'))
+  })
+
   it('has dead and lying validators on the party line', async () => {
     const network = await startNetwork(CONTRACT, { validators: 4 })
     const alice = network.user('alice')
@@ -248,7 +262,7 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 14 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 15 tests.*OK/s)
   expect(status).toBe(0)
 })
 

@@ -57,6 +57,34 @@ def _read_variables(program: Path) -> dict[str, str]:
         return {}
 
 
+def _read_private_files(folder: Path) -> dict[str, tuple]:
+    """The files and folders that a contract has put beside `state/`, such as its node's signing key."""
+    files: dict[str, tuple] = {}
+    places = [place for place in folder.iterdir() if place.name != "state"]
+    while places:
+        place = places.pop()
+        path, mode = str(place.relative_to(folder)), place.lstat().st_mode
+        if stat.S_ISREG(mode):
+            files[path] = ("file", place.read_bytes(), mode & 0o777)
+        elif stat.S_ISDIR(mode):
+            files[path] = ("folder",)
+            places.extend(place.iterdir())
+    return files
+
+
+@contextlib.contextmanager
+def _with_private_files(folders: list[Path], kept: list[dict[str, tuple]]) -> Iterator[None]:
+    """Puts each validator's private files into its folder, and updates `kept` afterwards. A single validator keeps none,
+    so that a contract's first test notices data that it stores outside the state by mistake.
+    """
+    for index, files in enumerate(kept):
+        for path, entry in files.items():
+            _write_entry(folders[index] / path, entry)
+    yield
+    if len(folders) > 1:
+        kept[:] = map(_read_private_files, folders)
+
+
 @contextlib.contextmanager
 def _in_folders(program: Path, state: dict[str, tuple], count: int) -> Iterator[list[Path]]:
     """Goes to the first of `count` folders that look like a node's. The state lies there only while the contract runs."""

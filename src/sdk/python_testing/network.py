@@ -17,7 +17,7 @@ from pathlib import Path
 from python_client.ed25519 import _make_signer
 
 from .download import File, _download
-from .folders import _in_folders, _read_files
+from .folders import _in_folders, _read_files, _with_private_files
 from .messages import LedgerFailed, Refused, _bytes_of, _parse_answers, _value_or_refusal
 from .program import _Program
 from .validators import Validator, _Seat, _Stage, _hash_of
@@ -109,6 +109,7 @@ class Network:
         self.time: int = time  # The time of the next ledger. It moves only when the test moves it.
         self.events: list[tuple] = []  # The topic and value of each event so far, and for `emit_to` its users' sorted keys.
         self.validators: list[Validator] = [Validator(key) for key in keys]  # Sorted by key, as in `ledger.unl`.
+        self._private_files: list[dict[str, tuple]] = []
         self.running: int = 0  # The index of the running validator, so that a mock can answer each one differently.
         self._users: dict[str, User] = {}
         self._seq, self._last_time, self._program = 0, 0, _Program(contract)
@@ -301,7 +302,8 @@ class Network:
                 outputs = self._program.execute(facts, users, inputs, seat, instead)
                 return outputs, _read_files(folders[seat.index] / "state")
 
-            stage.perform(enter, run)
+            with _with_private_files(folders, self._private_files):
+                stage.perform(enter, run)
         results = [seat.result for seat in stage.seats if seat.validator.lie is None]
         if not results:
             raise LedgerFailed("no honest validator is up")

@@ -60,6 +60,38 @@ function writeEntry(place: string, entry: Entry): void {
   else writeFileSync(place, entry.content, { mode: entry.mode })
 }
 
+/** The files and folders that a contract has put beside `state/`, such as its node's signing key. */
+function readPrivateFiles(folder: string): Files {
+  const files: Files = new Map()
+  const paths = readdirSync(folder).filter((name) => name !== 'state')
+  for (const path of paths) {
+    const place = join(folder, path)
+    const stat = lstatSync(place)
+    if (stat.isFile()) files.set(path, { kind: 'file', content: readFileSync(place), mode: stat.mode & 0o777 })
+    if (!stat.isDirectory()) continue
+    files.set(path, { kind: 'folder' })
+    for (const name of readdirSync(place)) paths.push(join(path, name))
+  }
+  return files
+}
+
+/**
+ * Puts each validator's private files into its folder, and updates `kept` after `work`. A single validator keeps none,
+ * so that a contract's first test notices data that it stores outside the state by mistake.
+ */
+export async function withPrivateFiles<Value>(
+  folders: string[],
+  kept: Files[],
+  work: () => Promise<Value>
+): Promise<Value> {
+  if (folders.length === 1) return work()
+  for (const [index, folder] of folders.entries())
+    for (const [path, entry] of kept[index] ?? []) writeEntry(join(folder, path), entry)
+  const result = await work()
+  for (const [index, folder] of folders.entries()) kept[index] = readPrivateFiles(folder)
+  return result
+}
+
 export interface Place {
   /** The contract's file. */
   path: string

@@ -16,7 +16,7 @@ import type { Line } from '../node/party.js'
 import { UPLOAD_MARK } from '../node/uploads.js'
 import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.js'
 import { downloadFile } from './download.js'
-import { type Files, inFolders, inTurn, readFiles } from './folders.js'
+import { type Files, inFolders, inTurn, readFiles, withPrivateFiles } from './folders.js'
 import { formerKeyOf, keyPairOf } from './keys.js'
 import { type Answer, bytesOfMessage, frameRequest, parseAnswers, parseEvents, valueOrRefusal } from './messages.js'
 import { withOtherClock } from './other-clock.js'
@@ -92,6 +92,7 @@ export class SimulatedNetwork implements TestNetwork {
   readonly #repeatsReads: boolean
   #program: Program
   #state: Files
+  readonly #privateFiles: Files[] = []
   #seq = 0
   #lastTime = 0
   #requests = 0
@@ -365,7 +366,7 @@ export class SimulatedNetwork implements TestNetwork {
         }
       }))
       const parts = all.filter(({ index }) => !this.validators[index]?.isDown)
-      const ends = await perform(this.validators, parts)
+      const ends = await withPrivateFiles(folders, this.#privateFiles, () => perform(this.validators, parts))
       return parts.flatMap(({ index }, place) => {
         const end = ends[place] as PromiseSettledResult<Outcome>
         if (this.validators[index]?.lie !== undefined) return []
