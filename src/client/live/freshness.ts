@@ -6,6 +6,7 @@
  * If the missed events call for a read, the doubt lasts until its answer is shown.
  *
  * Ages are polled, and not left to one long timer, which would stand still while the device sleeps.
+ * Age alone gives only a notice. An error needs a feed that has failed for `PATIENCE_MS` while the device was awake.
  */
 import { type Age, startAge } from '../age.js'
 import { HotPocketClientError } from '../errors.js'
@@ -21,13 +22,16 @@ const CHECK_MS = 1000
 const SILENT = 'the node is silent'
 
 type Timer = ReturnType<typeof setTimeout>
+type Doubt = { reason: string; isReported: boolean; notice: Timer; failure?: Timer }
 
 export class Freshness {
-  /** Set once a doubt has lasted for `PATIENCE_MS`. */
+  /** Set once a doubt about the feed has lasted for `PATIENCE_MS`. */
   error: Error | undefined
-  #doubt: { reason: string; isReported: boolean; timers: Timer[] } | null = null
+  #doubt: Doubt | null = null
   #nextCheck: Timer | undefined
   #silence = startAge()
+  /** The time since the last message, counted in checks, because some systems' monotonic clocks include a sleep. */
+  #awakeMs = 0
   /** True while the feed is live again, and only a read is missing. */
   #isRecovering = false
   #isStopped = false
@@ -45,6 +49,7 @@ export class Freshness {
   take(messages: readonly StreamMessage[], age: Age = startAge()): void {
     if (this.#isStopped) return
     this.#silence = age
+    this.#awakeMs = 0
     for (const message of messages) {
       if (message.type === 'behind') this.doubt(message.reason)
       else if (message.type === 'progress' && message.isLive) this.#confirm()
@@ -55,10 +60,12 @@ export class Freshness {
 
   #check(): void {
     this.#nextCheck = setTimeout(() => this.#check(), CHECK_MS)
+    this.#awakeMs += CHECK_MS
     const [silentMs, unreadMs] = [this.#silence(), this.refresher.unserved?.() ?? 0]
     if (silentMs >= SILENCE_MS) this.doubt(this.#cause ?? SILENT, silentMs)
     else if (unreadMs >= SILENCE_MS && this.#doubt === null) {
-      this.doubt('the node does not answer a read', unreadMs)
+      // A slow read may yet succeed, and the refresher reports one that fails.
+      this.#beginDoubt('the node does not answer a read', unreadMs)
       this.#confirm()
     }
   }
@@ -66,29 +73,29 @@ export class Freshness {
   /** @param agoMs for how long the cause has lasted already */
   doubt(reason: string, agoMs = 0): void {
     if (this.#isStopped) return
+    const doubt = this.#beginDoubt(reason, agoMs)
+    const fail = (): void => {
+      this.error = new HotPocketClientError('timeout', `the data may be out of date: ${doubt.reason}`)
+      this.onError()
+    }
+    doubt.failure ??= setTimeout(fail, PATIENCE_MS - Math.min(agoMs, this.#awakeMs))
+  }
+
+  #beginDoubt(reason: string, agoMs: number): Doubt {
     this.#isRecovering = false
     const report = (): void => {
       doubt.isReported = true
       notify(this.onStale, doubt.reason)
     }
-    const fail = (): void => {
-      this.error = new HotPocketClientError('timeout', `the data may be out of date: ${doubt.reason}`)
-      this.onError()
-    }
-    // After a sleep the notice is overdue, but the error leaves time to reconnect.
-    const countedMs = Math.min(agoMs, SILENCE_MS + GRACE_MS)
-    const graceMs = Math.min(GRACE_MS, SILENCE_MS + GRACE_MS - countedMs)
-    const doubt = this.#doubt ?? {
-      reason,
-      isReported: false,
-      timers: [setTimeout(report, graceMs), setTimeout(fail, PATIENCE_MS - countedMs)]
-    }
+    const graceMs = Math.min(GRACE_MS, Math.max(0, SILENCE_MS + GRACE_MS - agoMs))
+    const doubt = this.#doubt ?? { reason, isReported: false, notice: setTimeout(report, graceMs) }
     this.#doubt = Object.assign(doubt, { reason })
+    return doubt
   }
 
   stop(): void {
     this.#isStopped = true
-    for (const timer of [this.#nextCheck, ...(this.#doubt?.timers ?? [])]) clearTimeout(timer)
+    for (const timer of [this.#nextCheck, this.#doubt?.notice, this.#doubt?.failure]) clearTimeout(timer)
     this.#doubt = null
   }
 
@@ -106,7 +113,7 @@ export class Freshness {
   #endDoubt(): void {
     const [doubt, error] = [this.#doubt, this.error]
     if (doubt === null) return
-    for (const timer of doubt.timers) clearTimeout(timer)
+    for (const timer of [doubt.notice, doubt.failure]) clearTimeout(timer)
     this.#doubt = null
     this.error = undefined
     if (error !== undefined) this.onError()

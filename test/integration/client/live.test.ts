@@ -323,6 +323,8 @@ describe.for(['list', 'value'])('a live %s that may be out of date', (kind) => {
     vi.setSystemTime(Date.now() + 3_600_000)
     await office.commit(1100)
     expect([reasons, shown]).toEqual([['the node is silent'], ['1']])
+    // The device takes a while to find its network again, which is not an error.
+    await office.commit(12_000)
     thaw()
     office.reconnect()
     await office.commit()
@@ -339,7 +341,23 @@ describe.for(['list', 'value'])('a live %s that may be out of date', (kind) => {
     await office.commit(23_000)
     expect(reasons).toHaveLength(1)
     await office.commit(2000)
-    expect([reasons.at(-1), shown.at(-1)]).toEqual([null, '0'])
+    expect([reasons.at(-1), ...shown]).toEqual([null, '1', '0'])
+  })
+
+  it('shows no error while slow reads succeed, but still does for a connection that is lost meanwhile', async () => {
+    const { office, shown } = await start()
+    office.readMs = 14_000
+    for (let count = 0; count < 40; count++) {
+      office.ledger.emit('tasks:reread')
+      await office.commit(3000)
+    }
+    expect(shown).not.toContain('1, error')
+    office.readMs = 200_000
+    office.ledger.emit('tasks:reread')
+    await office.commit(60_000)
+    office.disconnect()
+    await office.commit(31_000)
+    expect(shown.at(-1)).toBe('1, error')
   })
 
   it('says so while the node is behind, whatever else it sends', async () => {
