@@ -6,6 +6,8 @@
  * - File names need not change with a deploy, so versions must not mix. Each version has its own worker and cache, and
  *   replaces the one before only once it has all its files. HTML of another version gets no kept file.
  * - A browser holds on to a worker whose script is gone, so the worker removes itself.
+ * - A version is installed only once: Chromium even revives a removed worker without an installation. So each visit
+ *   fetches the files that the cache lacks.
  */
 
 /** One version of a page. */
@@ -25,6 +27,7 @@ interface WorkerScope {
 }
 
 interface WorkerEvent {
+  data: unknown
   request: Request
   clientId: string
   resultingClientId: string
@@ -33,6 +36,8 @@ interface WorkerEvent {
 }
 
 const CACHE_PREFIX = 'hp-p2p/page/'
+/** The page tells its worker how the check for a new version has ended. */
+const UPDATE = { unchanged: 'hp-p2p/unchanged', failed: 'hp-p2p/failed' }
 /** A slow node loses nothing by this, because the next version is installed without a time limit. */
 const SILENCE_MS = 4000
 
@@ -41,9 +46,14 @@ const SILENCE_MS = 4000
  * It never rejects: without the node, or in a browser without service workers, things stay as they are.
  */
 export async function keepPage(workerUrl: string): Promise<void> {
+  let workers: ServiceWorkerContainer | undefined
   try {
-    await (await navigator.serviceWorker.register(workerUrl)).update()
+    workers = navigator.serviceWorker
+    const registration = await workers.register(workerUrl)
+    await registration.update()
+    if (!registration.installing && !registration.waiting) registration.active?.postMessage(UPDATE.unchanged)
   } catch (error) {
+    workers?.controller?.postMessage(UPDATE.failed)
     console.warn(`The copy of this page for outages was not updated: ${error}`)
   }
 }
@@ -59,9 +69,10 @@ export function runPageWorker({ version, files }: KeptPage): void {
   const findKept = (url: string) => caches.match(url, { cacheName, ignoreVary: true }).catch(() => undefined)
   const hasVersion = async (html: Response) => html.ok && (await html.clone().text()).includes(version)
 
-  async function install(): Promise<void> {
+  async function fillCache(): Promise<void> {
     const cache = await caches.open(cacheName)
     for (const [url, hash] of [...hashes, [home, null] as const]) {
+      if (await findKept(url)) continue
       const response = await fetch(url, { cache: 'no-cache', redirect: 'error' })
       // A deploy leaves some files out, such as hidden ones. If a later deploy is the cause, the HTML shows that.
       if (hash !== null && response.status === 404) continue
@@ -69,11 +80,13 @@ export function runPageWorker({ version, files }: KeptPage): void {
       if (!isRight) throw new Error(`${url} is not from version ${version}, so the page is not kept`)
       await cache.put(url, response)
     }
-    await scope.skipWaiting()
   }
 
   async function removeIfGone(): Promise<void> {
-    if ((await fetch(location.href, { cache: 'no-store' })).status !== 404) return
+    const { ok, status, headers } = await fetch(location.href, { cache: 'no-store', redirect: 'error' })
+    // The server of a single-page application answers unknown paths with its HTML.
+    const isGone = status === 404 || (ok && headers.get('content-type')?.startsWith('text/html'))
+    if (!isGone) return
     await scope.registration.unregister()
     await deleteCaches((names) => names)
   }
@@ -92,7 +105,11 @@ export function runPageWorker({ version, files }: KeptPage): void {
     return kept && tabs.get(clientId) === 'kept' ? kept : await askNode(request, kept)
   }
 
-  scope.addEventListener('install', (event) => event.waitUntil(install()))
+  scope.addEventListener('install', (event) => event.waitUntil(fillCache().then(() => scope.skipWaiting())))
+  scope.addEventListener('message', (event) => {
+    if (event.data === UPDATE.unchanged) event.waitUntil(fillCache().catch(() => {}))
+    if (event.data === UPDATE.failed) event.waitUntil(removeIfGone().catch(() => {}))
+  })
   scope.addEventListener('activate', (event) => {
     // The next version may be filling its cache already.
     const older = (names: string[]) => (scope.registration.installing ? [] : names.filter((name) => name !== cacheName))

@@ -57,6 +57,13 @@ it('a kept page is whole, and gives way to its node', {
     await page.evaluate(`${LIBRARY}; hp.keepPage('/worker.js')`)
     await expect.poll(() => page.evaluate(IS_SETTLED), WAIT).toBe(true)
   }
+  async function visitUntilWhole(): Promise<void> {
+    await open(serve)
+    await keep()
+    for (const path of [encodeURI(SCRIPT), '/'])
+      await expect.poll(() => page.evaluate(`caches.match('${path}').then(Boolean)`), WAIT).toBe(true)
+  }
+  const waitUntilRemoved = () => expect.poll(() => page.evaluate('caches.keys()'), WAIT).toEqual([])
 
   await open(serve)
   await keep()
@@ -84,11 +91,41 @@ it('a kept page is whole, and gives way to its node', {
   expect(await open(failing(502))).toBe('v3 v3')
   expect(await page.evaluate('caches.keys()')).toEqual(['hp-p2p/page/v3'])
 
+  // Some proxies give 404 for everything while the node is down. The same version then returns.
+  const other = await page.context().newPage()
+  await other.goto(page.url())
+  expect(await open(failing(404))).toBe('404')
+  await waitUntilRemoved()
+  await visitUntilWhole()
+  expect(await open(failing(502))).toBe('v3 v3')
+  await other.close()
+
+  // The node is gone for a moment in the middle of an installation.
+  site = siteOf('v4')
+  await open((request, response) => (request.url === encodeURI(SCRIPT) ? failing(404) : serve)(request, response))
+  await keep()
+  await visitUntilWhole()
+  expect(await open(failing(502))).toBe('v4 v4')
+
+  // The next application at this address answers every path with its HTML, as Vite's server does.
+  await open((_, response) => response.setHeader('Content-Type', 'text/html').end('<title>next</title>'))
+  await waitUntilRemoved()
+  await visitUntilWhole()
+
+  // A node that is always too slow rolls back to a page without a worker.
+  site = { '/': '<title>older</title>' }
+  expect(await open(slow)).toBe('v4 v4')
+  await page.evaluate(`${LIBRARY}; hp.keepPage('/worker.js')`)
+  await waitUntilRemoved()
+  expect(await open(slow)).toBe('older')
+  site = siteOf('v4')
+  await visitUntilWhole()
+
   // The user takes a while to type a proxy's password. The page behind it has no worker any more.
   site = { '/': '<title>plain</title>' }
   expect(await open((request, response) => (request.method === 'HEAD' ? failing(401) : slow)(request, response))).toBe(
     'plain'
   )
-  await expect.poll(() => page.evaluate('caches.keys()'), WAIT).toEqual([])
+  await waitUntilRemoved()
   expect(await open(failing(502))).toBe('502')
 })
