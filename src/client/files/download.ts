@@ -82,7 +82,12 @@ async function readPart(read: Read, line: Uint8Array, start: number, length: num
   const { name, type, size }: Record<string, unknown> = Object(tryParseJson(head))
   if (typeof name !== 'string' || typeof type !== 'string' || typeof size !== 'number') throw badAnswer(NOT_A_FILE)
   if (size < 0 || bytes.length !== Math.max(0, Math.min(length, size - start))) throw badAnswer(NOT_A_FILE)
-  const facts = { name, size, type: INERT_TYPE.exec(type.toLowerCase())?.[0] ?? 'application/octet-stream' }
+  // Another user has chosen the name, and the caller may well save the file under it.
+  const facts = {
+    name: name.replace(/[/\\]/g, '_'),
+    size,
+    type: INERT_TYPE.exec(type.toLowerCase())?.[0] ?? 'application/octet-stream'
+  }
   return { head, facts, bytes }
 }
 

@@ -36,6 +36,10 @@ it.for(['text/html', 'image/svg+xml', '', 'image/png,text/html'])('does not pass
   expect((await fetchFrom(() => new FileAnswer('<script>', { type }))).type).toBe('application/octet-stream')
 })
 
+it('gives a name that stays in its folder, as a link does', async () => {
+  expect((await fetchFrom(() => new FileAnswer('x', { name: '../..\\a.txt' }))).name).toBe('.._.._a.txt')
+})
+
 it('waits for its stream, and asks for less on a slow link', async () => {
   vi.useFakeTimers({ toFake: ['performance'] })
   onTestFinished(() => void vi.useRealTimers())
