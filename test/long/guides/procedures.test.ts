@@ -100,8 +100,9 @@ describe("the manual's procedures under load, with four validators", { timeout: 
       await rename(`${program}.new`, program)
     }
     const get = async (path: string) => (await fetch(`http://${HOST}:${adminport}${path}`)).text()
+    // The warning comes only after 15 s and a further 64 ledgers.
     const shows = (what: string, show: () => Promise<string>, words: string) =>
-      cluster.waitUntil(what, async () => new RegExp(words).test(await show()))
+      cluster.waitUntil(what, async () => new RegExp(words).test(await show()), 180_000)
     const key = d.publicKey
     await net.underLoad(async () => {
       await install(original.replace('input=\n', 'input=; sleep 1\n'))
