@@ -86,6 +86,12 @@ export class FileWatch {
     })
   }
 
+  #noteLostTables(tables: string[]): void {
+    if (tables.length > 0 && this.lostTables.length === 0)
+      this.#parts.log.error(`${tables[0]} was deleted and held ledgers: run \`hp-p2p status\` before you stop the node`)
+    this.lostTables = tables
+  }
+
   async #poll(isLastChance: boolean): Promise<void> {
     const { disk, lifecycle, log } = this.#parts
     for (const [path, owner] of this.#owners) {
@@ -98,7 +104,7 @@ export class FileWatch {
           log.warn(`${loss.path} was ${loss.kind} while the node ran, and the node has saved its data`)
           this.rescued = [...this.rescued, { ...loss, atMs: Date.now() }].slice(-LOSSES_KEPT)
         }
-        if (owner === disk.ledgers.files) this.lostTables = await disk.ledgers.files.findLostTables()
+        if (owner === disk.ledgers.files) this.#noteLostTables(await disk.ledgers.files.findLostTables())
         this.failures.delete(path)
       } catch (error) {
         if (!this.failures.has(path)) log.error(`${path} cannot be checked or written again: ${messageOf(error)}`)

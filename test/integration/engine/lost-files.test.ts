@@ -238,13 +238,17 @@ describe('the ledger store', () => {
 
 describe('what an operator does on purpose', () => {
   /** Returns the node's directory after a stop. */
-  async function runNode(config: string, meanwhile: (at: (name: string) => string) => void): Promise<string> {
+  async function runNode(
+    config: string,
+    meanwhile: (at: (name: string) => string) => void,
+    lostTables: string[] = []
+  ): Promise<string> {
     const dir = join(makeBox().dir, 'node')
     const at = (name: string) => join(dir, name)
     for (const name of ['cfg', 'hist']) fs.mkdirSync(at(name), { recursive: true })
     for (const name of ['cfg/hp.cfg', 'hist/ledgers.genesis', '../key']) fs.writeFileSync(at(name), config)
     fs.symlinkSync(at('../key'), at('cfg/key'))
-    const files = { rescue: () => [], findLostTables: () => [], emptyLog() {} }
+    const files = { rescue: () => [], findLostTables: () => lostTables, emptyLog() {} }
     const stores = {
       disk: { ledgers: { files }, state: files, journalFile: files },
       delivered: files,
@@ -270,6 +274,13 @@ describe('what an operator does on purpose', () => {
   ])('hp.cfg that is shortened from %j to %j ends as %j', async (before, saved, after) => {
     const dir = await runNode(before, (at) => fs.writeFileSync(at('cfg/hp.cfg'), saved))
     expect(fs.readFileSync(join(dir, 'cfg/hp.cfg'), 'utf8')).toBe(after)
+  })
+
+  it('a deleted table is logged, because `status` ends with the node', async () => {
+    const error = vi.spyOn(log, 'error')
+    onTestFinished(() => error.mockRestore())
+    await runNode('{}', () => {}, ['000005.ldb'])
+    expect(error.mock.calls).toEqual([[expect.stringContaining('000005.ldb was deleted')]])
   })
 
   it('a wiped directory stays empty', async () => {
