@@ -21,10 +21,10 @@ const LOST_VOTES: readonly NonVotingReason[] = ['journal-lost', 'ledgers-lost', 
 /** The causes of a validator that runs, and lacks only a connection. */
 const APART: readonly Obstacle['cause'][] = ['unreachable', 'cut-off', 'banned', 'shut-out']
 
-/** No distance explains such a round trip. If every peer has it, this node's own link is the likely cause. */
-const CONGESTED_MS = 1000
-const CHECK_OWN_LINK =
-  "every connected peer answers slowly, so check this machine's own link and load first; if other nodes miss that validator too, start it with `hp-p2p run`"
+/** A saturated link drops healthy peers. Latencies do not show it, since pings fail too, but the node falls behind. */
+const BEHIND_LEDGERS = 10
+const OF_SLOW_LINK: readonly Obstacle['cause'][] = ['down', 'unreachable', 'frozen']
+const CHECK_OWN_LINK = "this node is itself behind, so first check this machine's link and load; if they are fine: "
 
 const ASK_IT = '`hp-p2p doctor` on that node'
 
@@ -65,19 +65,19 @@ export function findAbsentees(
     isStuck && hasWitness && node.driver.isValidator && absent.filter((each) => !mayRun(each)).length > spare
   // A lone validator has no other to wait for, so a standstill would prove nothing more.
   const isAlone = size.validators === 1 && node.driver.isValidator && !mayLackLedgers
-  const latencies = node.network.peers().flatMap(({ connected, latencyMs }) => (connected ? (latencyMs ?? []) : []))
-  const isCongested = latencies.length > 0 && latencies.every((ms) => ms > CONGESTED_MS)
-  const advise = (publicKey: string, obstacle: Obstacle): string => {
+  const isBehind = node.network
+    .peers()
+    .some(({ inUnl, connected, seq }) => inUnl && connected && (seq ?? 0) > node.driver.tip.seq + BEHIND_LEDGERS)
+  const advise = (obstacle: Obstacle): string => {
     if (isAlone && hasLostVotes(obstacle)) return adviseAlone(node.config.dir)
-    const isPortClosed = () => voters.peer(publicKey).failedDials?.some(({ outcome }) => outcome === 'port-closed')
-    if (isCongested && obstacle.cause === 'down' && !isPortClosed()) return CHECK_OWN_LINK
-    return adviseOn(obstacle, outlook, isHaltSure)
+    const first = isBehind && OF_SLOW_LINK.includes(obstacle.cause) ? CHECK_OWN_LINK : ''
+    return first + adviseOn(obstacle, outlook, isHaltSure)
   }
   return absent.map(({ publicKey, obstacle }) => ({
     publicKey,
     cause: nameCause(obstacle),
     found: describeObstacle(obstacle),
-    remedy: advise(publicKey, obstacle)
+    remedy: advise(obstacle)
   }))
 }
 

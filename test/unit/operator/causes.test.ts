@@ -114,13 +114,11 @@ it('an observer ends the isolation only if it reaches a validator', async () => 
   expect(explain()).toBeNull()
 })
 
-it.each<[number[], DialOutcome, RegExp]>([
-  [[4000, 3000], 'no-answer', /^every connected peer answers slowly/],
-  [[4000, 30], 'no-answer', /^start it/],
-  [[4000, 3000], 'port-closed', /^start it/]
-])('with latencies of %j ms, a missing validator (%s) gets the advice %s', async (latencies, outcome, remedy) => {
+it.each([
+  [17, /^this node is itself behind/],
+  [1, /^start it/]
+])('a node that is %i ledgers behind and misses a validator advises %s', async (behind, remedy) => {
   const { node, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2) })
-  for (const [at, latencyMs] of latencies.entries()) facts[key(at + 1)] = { latencyMs, unreached: [key(3)] }
-  facts[key(3)] = { failedDials: [{ address: ADDRESS, outcome, atMs: 1 }] }
+  for (const peer of [1, 2]) facts[key(peer)] = { seq: node.driver.tip.seq + behind, unreached: [key(3)] }
   expect(findAbsentees(node, false).find(({ publicKey }) => publicKey === key(3))?.remedy).toMatch(remedy)
 })
