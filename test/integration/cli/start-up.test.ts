@@ -12,6 +12,8 @@ const at = (...names: string[]) => join(dir, ...names)
 beforeAll(() => {
   dir = mkdtempSync(join(tmpdir(), 'hp-start-up-'))
   mkdirSync(at('cli', 'start'), { recursive: true })
+  const check = 'cli/start/check-platform.cjs'
+  writeFileSync(at(check), readFileSync(new URL(`../../../src/${check}`, import.meta.url)))
   for (const name of ['bin', 'start/compiled', 'start/guard-signals']) {
     const source = readFileSync(new URL(`../../../src/cli/${name}.cts`, import.meta.url), 'utf8')
     writeFileSync(at('cli', `${name}.cjs`), transformSync(source, { loader: 'ts' }).code)
