@@ -108,11 +108,8 @@ export function startProgram(
   // pip installs a project's packages into bin/.
   const paths = { PYTHONPATH: [env.PYTHONPATH ?? [], mirror ?? resolve('bin')].flat().join(':'), HP_BIN: bin }
   const agreed = world.beginStart(cpuSeconds !== undefined)
-  const { LD_PRELOAD, ...withoutPreload } = agreed.env
-  // Each library takes time to load under the tracer, and the shell itself needs none.
-  const libraries = preload && LD_PRELOAD && `${LD_PRELOAD}:${preload()}`
-  const script = [...limits, libraries && 'export LD_PRELOAD="$1"; shift', 'unset PWD OLDPWD', 'exec "$@"']
-  const shell = ['/bin/sh', '-c', script.filter(Boolean).join('; '), 'sh', ...(libraries ? [libraries] : [])]
+  if (preload && agreed.env.LD_PRELOAD) agreed.env.LD_PRELOAD += `:${preload()}`
+  const shell = ['/bin/sh', '-c', [...limits.filter(Boolean), 'unset PWD OLDPWD', 'exec "$@"'].join('; '), 'sh']
   const starter = guard ? [...guard, String(memoryKib ?? 0), String(Math.ceil(cpuSeconds ?? 0))] : shell
   const [file = '', ...rest] = [...agreed.prefix, ...starter, ...findCommand(words, bin), ...args]
   const ofModule = words[0]?.endsWith('.wasm') && wasiVariables()
@@ -129,7 +126,7 @@ export function startProgram(
       ...base,
       ...(guard && { PWD: undefined }),
       ...homeVariables({ stateDir, home, scratch, runFolder }),
-      ...(libraries ? withoutPreload : agreed.env),
+      ...agreed.env,
       ...env,
       ...paths,
       ...ofModule

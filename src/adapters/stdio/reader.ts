@@ -32,13 +32,13 @@ import { type AdapterOptions, disposableOf } from '../options.js'
 import { asStart } from '../program.js'
 import type { CommandLine } from './command-line.js'
 import type { Place, Run } from './run.js'
-import type { RunFolders } from './run-folders.js'
+import { HAS_HELPERS, type RunFolders } from './run-folders.js'
 
 /** The node kills a slow read, so a large state is copied over several. */
 const COPY_WAIT_MS = 2500
 /** Only a file up to this size is searched for the copy's path. */
 const SEARCHED_BYTES_MAX = 2 ** 20
-const HAS_GUARD = IS_SANDBOXED && ['x64', 'arm64'].includes(process.arch) && !/^([0-4]\.|5\.[0-8]\.)/.test(release())
+const HAS_GUARD = HAS_HELPERS && !/^([0-4]\.|5\.[0-8]\.)/.test(release())
 const NEEDS_LEDGER = 'this command changes the state, which a read cannot, so nothing was saved: send a request'
 const STILL_COPYING =
   'this read needs a copy of the state, which is not ready: ask again, or send a request if it changes data'

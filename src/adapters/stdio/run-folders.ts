@@ -10,6 +10,7 @@ import { FIXED_FOLDER, IS_SANDBOXED, makePrivateFolder } from '../machine.js'
 import { TMP_PLACE } from '../mirror-code.js'
 import { PREBUILT } from './prebuilt.js'
 
+export const HAS_HELPERS = IS_SANDBOXED && `write-guard-${process.arch}` in PREBUILT
 const FOLDERS = ['cache', 'tmp', 'runtime']
 
 /** Names are in Latin-1, which keeps those that are not UTF-8. */

@@ -7,7 +7,7 @@ import type { AdapterOptions } from '../options.js'
 import { failLedger, NOT_FOUND, type Start, signalQuietly, startProgram, warnOperator } from '../program.js'
 import { awaitEnd, endProcesses, Quiet } from '../quiet.js'
 import type { CommandLine } from './command-line.js'
-import type { RunFolders } from './run-folders.js'
+import { HAS_HELPERS, type RunFolders } from './run-folders.js'
 import { openStreams } from './streams.js'
 
 const ERROR_BYTES_MAX = 4096
@@ -66,6 +66,7 @@ export function runCommand({ words, input, folders, ...start }: Command, options
   const streams = needsStreams && folders ? openStreams(folders.root, input) : null
   const child = startProgram(words, {
     ...start,
+    ...(folders && HAS_HELPERS && !start.guard && { guard: [folders.provide('write-guard'), 'off', '', ''] }),
     home,
     runFolder: folders?.root,
     preload: folders && (() => folders.provide('entropy')),

@@ -101,10 +101,13 @@ describe('a command', skipFor(findTracingLack()), () => {
     for (const change of ['echo > trip.log', 'rm *.log', mapped]) expect(await read(change), change).toContain(REFUSED)
   })
 
-  it('starts in a read as in a ledger, with the same limits', async () => {
+  it('is started as a shell would start it, with the same limits', async () => {
     const { send, read } = await open()
     const script = 'echo $0; ulimit -d; ls /proc/self/fd'
-    expect(await read(script)).toBe((await send([script])).answers[0])
+    const byShell = await (await open({ scratch: false })).read(script)
+    expect([await read(script), ...(await send([script])).answers]).toEqual([byShell, byShell])
+    const missing = await open({}, { binary: '/usr/bin/no-such-program' })
+    expect((await missing.send([''])).answers[0]).toContain('was not found')
   })
 
   it('may print and store its working directory again in a read', async () => {

@@ -2,11 +2,12 @@
  * Runs a command, and reports whether it tries to write to a read-only folder. The exit code does not tell that, because a
  * program may ignore the error. The stdio adapter uses this for reads (src/adapters/stdio/reader.ts). Needs Linux 5.9.
  *
- *   write-guard stop|note FOLDER REPORT MEMORY_KIB CPU_SECONDS PROGRAM [ARGUMENT...]
+ *   write-guard stop|note|off FOLDER REPORT MEMORY_KIB CPU_SECONDS PROGRAM [ARGUMENT...]
  *
  * Each attempt appends a byte to the file REPORT. With `stop`, the first one kills the process group, and whatever cannot be
  * judged counts as an attempt too. With `note`, the command runs on.
  * It also sets the limits that are not 0, and searches PATH. That saves the shell, whose start costs as much as the guard.
+ * With `off`, it does nothing else, and works on any Linux.
  *
  * A seccomp filter passes the calls that may write to this process (seccomp_unotify(2)), and all others run at full speed.
  * This is no security boundary: the read-only mount is.
@@ -213,7 +214,7 @@ static void set_limit(int resource, const char *digits, long unit) {
 }
 
 /* It overwrites the four words before `command`. */
-static void execute(char **command, char **environment) {
+_Noreturn static void execute(char **command, char **environment) {
   static char path[2 * PATH_BYTES + 2];
   const char *folders = "", *at = *command;
   for (char **variable = environment; *variable; variable++)
@@ -226,14 +227,18 @@ static void execute(char **command, char **environment) {
     put_text(put_text(to, "/"), *command);
     error = SYS(execve, path, command, environment);
   }
-  /* A shell runs a script that has no #! line, and words every failure as it does in a ledger. */
+  /* A shell runs a script that has no #! line, and explains every failure. */
   static char *const SHELL[] = {"/bin/sh", "-c", "exec \"$@\"", "sh"};
   SYS(execve, *SHELL, __builtin_memcpy(command - 4, SHELL, sizeof SHELL), environment);
+  end(CANNOT_EXECUTE);
 }
 
 _Noreturn void run(long *stack) {
   char **words = (char **)(stack + 2), **environment = (char **)(stack + stack[0] + 2);
   if (stack[0] < 7) end(CANNOT_EXECUTE);
+  set_limit(RLIMIT_DATA, words[3], 1024);
+  set_limit(RLIMIT_CPU, words[4], 1);
+  if (*words[0] == 'o') execute(words + 5, environment);
   stops = *words[0] == 's';
   guarded = words[1];
   /* The listener gets the lowest free descriptor, so the report and the pidfd must find that one taken. */
@@ -245,11 +250,9 @@ _Noreturn void run(long *stack) {
   if (child == 0) {
     SYS(close, LISTENER);
     if (install_filter() != LISTENER) act_on(UNKNOWN);
-    set_limit(RLIMIT_DATA, words[3], 1024);
-    set_limit(RLIMIT_CPU, words[4], 1);
     execute(words + 5, environment);
   }
-  if (child <= 0) end(CANNOT_EXECUTE);
+  if (child < 0) end(CANNOT_EXECUTE);
   /* A signal to the program's group is not meant for the guard. */
   SYS(rt_sigprocmask, SIG_SETMASK, &(long){~0L}, 0, sizeof(long));
   /* Since Linux 6.6, the guard can run on the processor of the caller, which waits for it anyway. */
