@@ -88,6 +88,12 @@ export class PartyLine implements MessageEvents {
     return this.#receivedBytes > 0
   }
 
+  /** True once data has come from more validators than can be Byzantine. */
+  get hasHeardHonest(): boolean {
+    const heard = [...this.#senders.values()].filter(({ bytes }) => bytes > 0).length
+    return heard > 0 && 3 * heard >= this.#options.members.length
+  }
+
   /** True if other validators are connected, have all ended, and none of their messages was lost. */
   get hasHeardAll(): boolean {
     const { connected, self } = this.#options

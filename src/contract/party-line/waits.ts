@@ -61,9 +61,10 @@ export class PartyLineWaits {
     const beganLate = tipSeq() > seq
     let agreedAtMs = Number.POSITIVE_INFINITY
     let hasMarkedWait = false
+    let hasWaited = false
     let longest: PartyLineWait | undefined
     let last: PartyLineWait | undefined
-    const isUsed = () => line.sentMessages > 0 || line.hasHeard || hasMarkedWait
+    const isUsed = () => line.sentMessages > 0 || line.hasHeardHonest || hasMarkedWait
     const hasStalled = () => stalledSoFarMs() - this.#stalledMs >= STALL_MS
     const mayFinish = () => !clock?.isWaiting && (continues || !this.#wasLate) && !hasStalled() && line.hasHeardAll
     return {
@@ -72,7 +73,8 @@ export class PartyLineWaits {
         if (tipSeq() > seq) agreedAtMs = Math.min(agreedAtMs, nowMs)
         hasMarkedWait ||= clock?.isWaiting === true
         // A contract that only listens, and whose messages were lost, leaves no trace on its own line.
-        const isWaiting = clock?.isWaiting ?? (line.isOpen && (isUsed() || hasTraffic()))
+        const isWaiting = clock?.isWaiting ?? (line.isOpen && (isUsed() || line.hasHeard || hasTraffic()))
+        hasWaited ||= isWaiting && idleMs >= PATIENCE_MS
         last = isWaiting && idleMs >= REPORTED_WAIT_MS ? { ms: idleMs, ...line.findSilent() } : undefined
         if (last !== undefined && last.ms > (longest?.ms ?? 0)) longest = last
         const isOverdue = Math.min(idleMs, nowMs - agreedAtMs) >= this.#patienceMs
@@ -87,7 +89,9 @@ export class PartyLineWaits {
           this.#wasLate = true
           return { isLate: true, isAbandoned: true }
         }
-        if (!isUsed()) return undefined
+        // A Byzantine validator can send data to any contract. That alone must not excuse a differing result.
+        const mayHaveListened = line.hasHeard && (hasWaited || wasStalled)
+        if (!isUsed() && !mayHaveListened) return undefined
         const isBehind = beganLate || activeNow() - agreedAtMs >= PATIENCE_MS
         if (!isBehind) this.#patienceMs = PATIENCE_MS
         this.#wasLate = line.hasOthers && (isBehind || wasStalled)

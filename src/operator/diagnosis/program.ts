@@ -18,9 +18,6 @@ import { CATALOGUE } from './catalogue.js'
 import { check, raise } from './check.js'
 import { adviseOnSandbox, examineCalls } from './failing-calls.js'
 
-/** Timing explains a single difference on the party line, but hardly this many in a row. */
-const PARTY_LINE_DIFFERENCES = 3
-
 export const toFaultChecks = (reports: FaultReport[]): DoctorCheck[] =>
   reports.map(({ found, remedy, isDestructive }) =>
     raise('library-bug', found, remedy, { state: isDestructive ? 'problem' : 'warning' })
@@ -61,18 +58,11 @@ function examineReads(node: NodeView): DoctorCheck[] {
 /** The last execution does not show a difference for long: the node copies the agreed state, and an idle ledger agrees. */
 function examineResults({ lastDifference }: NodeStatus, dir: string): DoctorCheck[] {
   if (!lastDifference) return []
-  const { seq, isVoid, partyLineStreak } = lastDifference
+  const { seq, isVoid, usedPartyLine } = lastDifference
   const found = `${isVoid ? "the validators' results" : "this node's result"} last differed in ledger ${seq}`
-  if (partyLineStreak !== undefined)
-    return [
-      raise(
-        'results-differ',
-        `${found}, which used the party line (${partyLineStreak} in a row)`,
-        "a late node or message may explain this; if it recurs, compare the nodes' software, and run `hp-p2p check` on the project",
-        { state: partyLineStreak < PARTY_LINE_DIFFERENCES ? 'note' : 'warning' }
-      )
-    ]
-  const advice = `change no other validator's software until \`hp-p2p replay ${shellWord(dir)} --seq ${seq}\` has explained it`
+  const advice = usedPartyLine
+    ? "compare the nodes' software, and run `hp-p2p check` on the project, whose result may depend on the timing of party line messages"
+    : `change no other validator's software until \`hp-p2p replay ${shellWord(dir)} --seq ${seq}\` has explained it`
   return [raise('results-differ', found, advice)]
 }
 

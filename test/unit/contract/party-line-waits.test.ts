@@ -99,3 +99,12 @@ it('a wait names the silent validators, also if a library only listens, and a bu
   expect(run({ ...ON_TIME, sends: false, hears: false, isWaiting: true })?.wait?.silent).toEqual([HEARD, SILENT])
   expect(run({ ...ON_TIME, cpuShare: 1, runMs: 40_000 })).toEqual({ isLate: false, isAbandoned: false })
 })
+
+it('data that may all come from Byzantine validators does not excuse a contract that ignores the line', () => {
+  const listens = { sends: false, members: [SELF, HEARD, SILENT, keyOf(4)] }
+  for (const ignores of [{ runMs: 100 }, { cpuShare: 1 }, { isWaiting: false }])
+    expect(openNode()({ ...listens, ...ignores })).toBeUndefined()
+  expect(openNode()({ ...listens, ...HEARD_ALL })).toMatchObject({ isLate: true, isAbandoned: false })
+  // Three validators tolerate no Byzantine one.
+  expect(openNode()({ sends: false, runMs: 100 })?.isLate).toBe(true)
+})

@@ -3,8 +3,8 @@
  * validators for their results, compares them with its own, and logs which file or output differs. It also keeps its
  * own recent results, so that peers can make the same comparison.
  *
- * Timing alone can change a result that depends on the party line. Such a report lasts only until the next of these
- * results is agreed, and a node that knows that it was late makes none.
+ * A node that was late for the party line is expected to be outvoted, and does not report that. Every other report
+ * lasts, because later results that agree do not disprove an intermittent bug.
  *
  * The comparison only feeds the log and the status report, and never affects consensus or the state. See "Comparing
  * results" in protocols/sync.md.
@@ -48,7 +48,7 @@ const SETTLE_WAIT_MS = 2000
 const SETTLE_POLL_MS = 50
 const OWN_SIDE = 'this node'
 const PARTY_LINE_HINT =
-  'the execution used the party line, so a late node or message may explain this; if it recurs, run `hp-p2p check` on the project'
+  'the execution used the party line, so it may depend on the timing of messages; run `hp-p2p check` on the project'
 
 export interface DifferencesOptions {
   config: NodeConfig
@@ -59,11 +59,6 @@ export interface DifferencesOptions {
   peers: PeerChoice
   log: Logger
   signal: AbortSignal
-}
-
-interface Streak {
-  count: number
-  last: DifferenceStatus | null
 }
 
 /** Both sides of the comparison: `settling` records and reports this node's results, and `serve` answers peers. */
@@ -78,8 +73,6 @@ export class Differences {
   #judged: { seq: number; agreement: Agreement } | null = null
   #isReporting = false
   #last: DifferenceStatus | null = null
-  /** The executions with the party line that have differed since one was agreed, and the last report on them. */
-  #onPartyLine: Streak = { count: 0, last: null }
   #excusedSeq: number | null = null
 
   constructor(options: DifferencesOptions) {
@@ -87,9 +80,7 @@ export class Differences {
   }
 
   get last(): DifferenceStatus | null {
-    if (this.#last !== null) return this.#last
-    const { last, count } = this.#onPartyLine
-    return last && { ...last, partyLineStreak: count }
+    return this.#last
   }
 
   /** Withdraws the report on a ledger for whose party line this node has turned out to be late. */
@@ -139,13 +130,10 @@ export class Differences {
       log.debug({ err: error }, `the result of ledger ${seq} could not be compared`)
     if (!isAgreed) await result.save(state.stateDir).catch(logFailure)
     this.#keep(seq, result, !isAgreed)
-    if (isAgreed && run.party !== undefined) this.#onPartyLine = { count: 0, last: null }
-    if (isAgreed || run.party?.isLate) return
-    const streak = run.party === undefined ? null : this.#onPartyLine
-    if (streak !== null) streak.count++
+    if (isAgreed || (run.party?.isLate && agreementOf(run, agreed) === 'outvoted')) return
     if (this.#isReporting || !this.#reports.take()) return
     this.#isReporting = true
-    void this.#report(seq, result, agreed, isConfirmed(run.result, agreed), streak)
+    void this.#report(seq, result, agreed, isConfirmed(run.result, agreed), run.party !== undefined)
       .catch(logFailure)
       .finally(() => {
         this.#isReporting = false
@@ -183,16 +171,13 @@ export class Differences {
     return result
   }
 
-  /**
-   * @param isDropped the validators agreed on the state of `own`, but on no outputs
-   * @param streak gets the report if the execution used the party line
-   */
+  /** @param isDropped the validators agreed on the state of `own`, but on no outputs */
   async #report(
     seq: number,
     own: LocalResult,
     agreed: AgreedResult,
     isDropped: boolean,
-    streak: Streak | null
+    usedPartyLine: boolean
   ): Promise<void> {
     const { config, log, signal } = this.#options
     const isVoid = agreed.status === 'void'
@@ -204,9 +189,9 @@ export class Differences {
     if (isVoid) headline = `the results of ledger ${seq} differ, so it is void: its changes and outputs are discarded`
     if (isDropped) headline = `the outputs of ledger ${seq} differ, so they are dropped; its state is kept`
     const lines = [headline, ...found, `usual causes: ${USUAL_CAUSES}, another program`]
-    if (streak !== null) {
-      streak.last = { seq, isVoid, lines: [...lines, PARTY_LINE_HINT] }
-      for (const line of streak.last.lines) log.warn({ seq }, line)
+    if (usedPartyLine) {
+      this.#last = { seq, isVoid, usedPartyLine, lines: [...lines, PARTY_LINE_HINT] }
+      for (const line of this.#last.lines) log.warn({ seq }, line)
       return
     }
     const hint = `to find the cause: hp-p2p replay ${shellWord(config.dir)} --seq ${seq}`

@@ -8,8 +8,8 @@ export interface DifferenceStatus {
   seq: number
   /** False if the network agreed on another result. */
   isVoid: boolean
-  /** Present if the execution used the party line: how many such executions in a row have differed. */
-  partyLineStreak?: number
+  /** Present if the execution used the party line, whose messages a replay lacks. */
+  usedPartyLine?: true
   /** What differs, in words. */
   lines: string[]
 }

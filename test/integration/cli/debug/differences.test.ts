@@ -64,27 +64,25 @@ async function compare(own: Files, other: Files, before: Files = {}): Promise<st
 describe('a result that depends on the party line', () => {
   const ON_TIME = { isLate: false, isAbandoned: false }
 
-  it('is reported unless the node was late, without a replay, and only until another is agreed', async () => {
-    const { run, report, agreedOn, differences, network } = await openNode()
+  it('is not reported if the node was late and outvoted', async () => {
+    const { run, agreedOn, differences, network } = await openNode()
     await run('mine', {}, agreedOn('agreed'), null, { ...ON_TIME, isLate: true })
     expect(network.request).not.toHaveBeenCalled()
-    for (const partyLineStreak of [1, 2, 3]) {
-      await run('mine', {}, agreedOn('agreed'), null, ON_TIME)
-      await run('idle', {}, agreedOn('idle'))
-      await report()
-      expect(differences.last).toMatchObject({ partyLineStreak })
-    }
-    expect(differences.last?.lines.join()).not.toContain('replay')
-    await run('agreed', {}, agreedOn('agreed'), null, ON_TIME)
     expect(differences.last).toBeNull()
   })
 
-  it('neither hides nor ends the report on another result', async () => {
+  it.each([
+    { isVoid: false, isLate: false },
+    { isVoid: true, isLate: false },
+    { isVoid: true, isLate: true }
+  ])('stays reported after an agreed one, without a replay: %o', async ({ isVoid, isLate }) => {
     const { run, report, agreedOn, differences } = await openNode()
-    await run('mine')
+    await run('mine', {}, isVoid ? VOID : agreedOn('agreed'), null, { ...ON_TIME, isLate })
     await report()
-    for (const output of ['mine', 'agreed']) await run(output, {}, agreedOn('agreed'), null, ON_TIME)
-    expect(differences.last?.lines.at(-1)).toContain('replay')
+    await run('agreed', {}, agreedOn('agreed'), null, ON_TIME)
+    await run('mine', {}, agreedOn('agreed'), null, { ...ON_TIME, isLate: true })
+    expect(differences.last).toMatchObject({ isVoid, usedPartyLine: true })
+    expect(differences.last?.lines.join()).not.toContain('replay')
   })
 })
 
