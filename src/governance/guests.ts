@@ -12,7 +12,6 @@ import type { Logger } from 'pino'
 import { checkInteger, decodeCanonical, hashOf, hashToBytes } from '../base/codec/index.js'
 import * as pb from '../base/codec/pb/join.js'
 import type { Ledger, PublicKey } from '../base/model/index.js'
-import { WIRE } from '../base/model/wire.js'
 import { pause } from '../base/util/pause.js'
 import type { Chain, LedgerListener } from '../engine/replication/driver/chain.js'
 import { JOIN_SERVICES } from '../engine/replication/fetch/services.js'
@@ -71,7 +70,7 @@ export interface GuestsOptions {
   log: Logger
 }
 
-type GuestNetwork = Pick<Network, 'handle' | 'request' | 'on' | 'connected' | 'peer' | 'reviewGuests'>
+type GuestNetwork = Pick<Network, 'handle' | 'request' | 'on' | 'connected' | 'reviewGuests'>
 
 export class Guests implements LedgerListener {
   readonly lists: GuestLists
@@ -210,7 +209,7 @@ export class Guests implements LedgerListener {
   #askDue(network: GuestNetwork): void {
     for (const peer of network.connected()) {
       if (this.#asking.has(peer) || performance.now() < (this.#dueMs.get(peer) ?? 0)) continue
-      if ((network.peer(peer).wireVersion ?? 0) >= WIRE.guests) void this.#ask(network, peer)
+      void this.#ask(network, peer)
     }
   }
 

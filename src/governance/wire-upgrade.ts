@@ -95,19 +95,7 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
       const version = this.#versionOf(key)
       return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
     })
-    // The voting rules that keep ledgers closing need no new version, but every validator must follow them.
-    const hasOldRules = lagging.some((key) => this.#versionOf(key) > 0 && this.#versionOf(key) < WIRE.retries)
-    const risk = hasOldRules ? '; one Byzantine validator can halt a network in which older releases vote' : ''
-    return `the network stays at wire version ${this.#version}, ${this.#describeLoss()}, until all validators speak ${next}: upgrade, start or remove ${names.join(', ')}${risk}`
-  }
-
-  /** Says what the network lacks until its next version. */
-  #describeLoss(): string {
-    if (this.#version >= WIRE.steadyClocks) return 'with the rules of release 0.8'
-    if (this.#version >= WIRE.noDefaultBudget) return 'with the rules of release 0.5'
-    if (this.#version >= WIRE.retries) return 'with the rules of release 0.4'
-    if (this.#version >= WIRE.requestBatches) return 'with the rules of release 0.3'
-    return this.#version < WIRE.programs ? 'without signed inputs and deploy' : 'without signed requests and events'
+    return `the network stays at wire version ${this.#version}, with the rules of an older release, until all validators speak ${next}: upgrade, start or remove ${names.join(', ')}`
   }
 
   /**

@@ -34,7 +34,7 @@ export async function serveOperator(node: NodeView, lock: NodeLock, lifecycle: L
     lifecycle.directory.stop()
   })
   const source = createAdminSource(node)
-  node.gateway.conditions.find = cacheForUsers(node, () => source.status().conditions ?? [])
+  node.gateway.conditions.find = cacheForUsers(node, () => source.status().conditions)
   source.endKeepAlive = () => node.gateway.server?.endKeepAlive()
   await offerMonitoring(node, source, lifecycle)
   const server = await createAdminServer({ dir: config.dir, source, log: log.child({ part: 'admin' }), lock })

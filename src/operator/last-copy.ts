@@ -11,13 +11,7 @@ import type { PublicKey } from '../base/model/index.js'
 import { abbreviate } from '../base/util/format.js'
 import { KEPT_MIN } from '../engine/ledger/index.js'
 import { type KeptRange, subtractRanges } from '../engine/ledger/ranges.js'
-import {
-  fetchHoldings,
-  type Holdings,
-  holdingsOf,
-  holds,
-  isBeforeBackfill
-} from '../engine/replication/history/holdings.js'
+import { fetchHoldings, type Holdings, holdingsOf, holds } from '../engine/replication/history/holdings.js'
 import { LAST_COPY, STILL_FETCHING } from './admin-api/history-words.js'
 import type { NodeView } from './node-view.js'
 
@@ -74,9 +68,8 @@ export async function judgeLastCopies(
   const lasting = remaining.filter(({ isPruning }) => !keepsAll || !isPruning)
   const found = findLastCopies(held, lasting, await findSettled(node))
   const parts = [...describe('ledgers', found.ledgers), ...describe('answers and events of ledgers', found.outputs)]
-  const needsLeaving = (peer: PublicKey, index: number): boolean => {
-    const answer = answers[index] ?? null
-    if (answer === null) return leaving !== null && found.ledgers.length > 0 && !isBeforeBackfill(network, peer, answer)
+  const needsLeaving = (answer: Holdings | null): boolean => {
+    if (answer === null) return leaving !== null && found.ledgers.length > 0
     const { awaitedFrom = 0 } = answer
     if (awaitedFrom === 0) return false
     const next = (answer.ledgers.at(-1)?.first ?? tip) - 1
@@ -84,7 +77,7 @@ export async function judgeLastCopies(
     if (isStranded && leaving === null) return true
     return [...found.ledgers, ...found.outputs].some(({ last }) => last >= awaitedFrom)
   }
-  const fetcher = staying.find(needsLeaving)
+  const fetcher = staying[answers.findIndex(needsLeaving)]
   const fetches =
     fetcher && answers[staying.indexOf(fetcher)] ? 'is still fetching' : 'does not answer, and may still be fetching'
   const holding =

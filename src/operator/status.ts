@@ -136,6 +136,7 @@ function statusOf(node: NodeView): NodeStatus {
       relayed: reach.relays.flatMap(({ addresses }) => addresses),
       confirmed: reach.confirmed ?? []
     },
+    conditions: [],
     warnings: []
   }
   const conditions = toConditions(runChecks(node, facts, standstill))

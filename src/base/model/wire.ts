@@ -78,29 +78,26 @@ const RULES_OF_HISTORY = {
 const RULES_OF_SERVICE = {
   /** Validators announce their results without waiting for the next ledger. */
   attestations: 3,
-  /** A peer tells its list of guests. */
-  guests: 7,
   /** An invitation names the validators. */
   fullInvitations: 7,
   /** A validator passes an adapted server a stand-in for the user's address. */
   standIns: 8,
   /** An adapted server's large response is fetched in parts. */
-  responseParts: 8,
-  /** A joining node may ask for the ledgers from a time on. */
-  startByTime: 8,
-  /** A peer tells which ledgers and outputs it has. */
-  holdings: 10
+  responseParts: 8
 } as const
 
 /** The range of wire versions whose rules this release follows, and the version that brought each feature. */
 export const WIRE = {
   oldest: 2,
   newest: 10,
-  /** A peer must support this version, that of release 0.3, even while an older one is in force. */
-  oldestPeer: 6,
+  /** A peer must support this version, that of release 0.9, even while an older one is in force. */
+  oldestPeer: 10,
   ...RULES_OF_HISTORY,
   ...RULES_OF_SERVICE
 } as const
+
+/** What to do about a peer below `WIRE.oldestPeer`. Release 0.10 runs beside every release from 0.3 on. */
+export const OUTDATED_REMEDY = 'upgrade all nodes to hp-p2p 0.10 first, or stop them all and upgrade them together'
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */
 export const YOUNG_LEDGERS = 16

@@ -10,7 +10,7 @@ import { hasLeftRoot } from '../../base/system/credentials.js'
 import { withCommandLock } from '../../base/system/directory-lock.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { listPorts, loadConfig, readSetting } from '../../engine/config/index.js'
-import { AdminError, type BackupResult } from '../../operator/admin-api/index.js'
+import type { BackupResult } from '../../operator/admin-api/index.js'
 import type { ArchiveSource, ArchiveTarget } from '../../operator/backup/archive.js'
 import type { RestoreReport } from '../../operator/backup/index.js'
 import { CliError, usageError } from '../errors.js'
@@ -71,11 +71,7 @@ function writeTo(dir: string, target: ArchiveTarget, options: BackupOptions, sig
     const { isProgramWhole } = await loadPrograms()
     return await backupDirectory(dir, to, { ...body, isProgramWhole, ...task })
   })
-  return write(target, signal).catch((error: unknown) => {
-    if (error instanceof AdminError && error.code === 'bad-request' && error.message.includes('recipients'))
-      throw new CliError('the node runs an older release, which cannot encrypt: restart it with this one')
-    throw error
-  })
+  return write(target, signal)
 }
 
 async function writeAndCopy(dir: string, folder: string, options: BackupOptions): Promise<Backup> {

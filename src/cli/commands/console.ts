@@ -9,8 +9,7 @@ import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
 import { hasLeftRoot } from '../../base/system/credentials.js'
 import { contractPaths } from '../../engine/config/index.js'
-import { AdminError, adminPost } from '../../operator/admin-api/index.js'
-import { CliError } from '../errors.js'
+import { adminPost } from '../../operator/admin-api/index.js'
 import { portNumber, requireContractDir } from '../options.js'
 import { printLine, printNote, printValue } from '../terminal/output.js'
 
@@ -53,10 +52,7 @@ export function adviseOnTunnel(url: URL, host: string | null, isLoopback = true)
 
 async function runConsole(dir: string, options: { port?: number; open: boolean; json?: boolean }): Promise<void> {
   await requireContractDir(dir)
-  const link = await adminPost(dir, '/v1/console', { port: options.port }).catch((error: unknown) => {
-    const isOld = error instanceof AdminError && error.code === 'not-found'
-    throw isOld ? new CliError('the node runs an older version, which has no console: restart it') : error
-  })
+  const link = await adminPost(dir, '/v1/console', { port: options.port })
   if (options.json) return printValue(link)
   const url = new URL(link.url)
   printLine(link.url)

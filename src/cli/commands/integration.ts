@@ -6,7 +6,7 @@ import { DAY_MS, durationMs } from '../../base/util/duration.js'
 import { formatCount } from '../../base/util/format.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { loadConfig } from '../../engine/config/index.js'
-import { AdminError, adminPost, adminRequest } from '../../operator/admin-api/index.js'
+import { adminPost, adminRequest } from '../../operator/admin-api/index.js'
 import type {
   EditedIntegration,
   IntegrationOperations,
@@ -22,7 +22,7 @@ import {
 import { operateIntegrations } from '../../operator/integrations.js'
 import { IntegrationStore } from '../../users/integrations/store.js'
 import { ATTEMPTS_MAX } from '../../users/integrations/types.js'
-import { CliError, usageError } from '../errors.js'
+import { usageError } from '../errors.js'
 import { describeFile, readNamedText } from '../named-file.js'
 import { type OfflineLedgers, orOffline, withLedgersIfAny } from '../operator/node-api.js'
 import { collect, type JsonOption, onlyOnce, requireContractDir, wholeNumber } from '../options.js'
@@ -109,18 +109,13 @@ async function operate<T>(
   offline: (operations: IntegrationOperations) => Promise<T> | T
 ): Promise<T> {
   await requireContractDir(dir)
-  const ask = () =>
-    online().catch((error: unknown) => {
-      if (!(error instanceof AdminError) || error.code !== 'not-found') throw error
-      throw new CliError('the node runs an older release, which lacks this command: restart it with this one')
-    })
   const nodeKey = async () => (await loadConfig(dir, { checkFiles: false })).keys.publicKey
   const use = async (ledgers?: OfflineLedgers) => {
     const seq = (await ledgers?.ledger('latest'))?.seq ?? 0
     const host = { lastSeq: () => seq, nodeKey, storedSeq: ledgers?.deliveredSeq }
     return { result: await offline(operateIntegrations(await IntegrationStore.open(dir), host)) }
   }
-  return await orOffline(ask, async () => {
+  return await orOffline(online, async () => {
     const done = await withLedgersIfAny(dir, use)
     if (done !== null) return done.result
     const lock = await acquireNodeLock(dir, 'command')

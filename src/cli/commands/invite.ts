@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { parseNetworkId } from '../../base/model/network-id.js'
 import { WIRE, wireOf } from '../../base/model/wire.js'
-import { DAY_MS, durationMs, toDuration } from '../../base/util/duration.js'
+import { DAY_MS, durationMs } from '../../base/util/duration.js'
 import { formatCount } from '../../base/util/format.js'
 import { loadConfig, readRecoveries } from '../../engine/config/index.js'
 import { needsRelay, parseAddress } from '../../network/addresses/addresses.js'
@@ -76,8 +76,6 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   if (networkId === null) throw new CliError('the node is still starting: try again')
   const addresses = chooseAddresses(status, options.address)
   const expiresMs = Date.now() + options.expires
-  if (isForObserver && status.isClosed === undefined)
-    throw new CliError('the node runs an older release, which cannot invite observers: restart it with this one')
   // Operators of an older release must be able to read the line, as long as they can be in the network.
   const { agreed } = await adminRequest(dirs[0] as string, '/v1/config')
   const validators = (wireOf(agreed) >= WIRE.fullInvitations && parseNetworkId(fullNetworkId)?.named) || undefined
@@ -112,7 +110,7 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
     printNote(
       'From elsewhere, that works only over IPv6. For a node without it, invite again with --address <public host>:<port>.'
     )
-  if (validators === undefined) printNote(`The network's id is ${fullNetworkId ?? networkId}`)
+  if (validators === undefined) printNote(`The network's id is ${fullNetworkId}`)
   if (!isForObserver)
     printNote(
       "The network's id changes when the new validator is admitted: then give your users the one that `hp-p2p status` shows."
@@ -120,13 +118,7 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   // The invitation names no recovery, because the new operator must accept each one knowingly.
   const flags = (await readRecoveries(dirs[0] as string)).map((hash) => ` --recovery ${hash}`).join('')
   printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}`)
-  const limitMs = durationMs(history)
-  // Older releases know no longer unit than days, and write minutes as m.
-  const limit = limitMs === null ? null : toDuration(limitMs)?.replace('min', 'm')
-  if (limit)
-    printNote(
-      `The new node inherits your history of ${history}. If either node runs release 0.5 or older, add: --history ${limit}`
-    )
+  if (durationMs(history) !== null) printNote(`The new node inherits your history of ${history}.`)
   if (approvalsMissing > 0)
     printNote(
       `On ${formatCount(approvalsMissing, 'more validator')}, before or after the join: hp-p2p unl add <dir> <line> --wait`

@@ -15,7 +15,6 @@ import {
   MISSING_OUTPUTS_ADVICE
 } from '../../operator/admin-api/history-words.js'
 import {
-  AdminError,
   adminPost,
   adminRequest,
   type ContentView,
@@ -149,9 +148,7 @@ function formatIso(time: string): string {
 }
 
 function formatContent(content: ContentView): string {
-  // A node of release 0.4 does not say whether it has cut the content.
-  const isShorter = content.bytes > Buffer.byteLength(content.preview) / (content.encoding === 'hex' ? 2 : 1) + 2
-  const cut = content.isCut || isShorter ? '…' : ''
+  const cut = content.isCut ? '…' : ''
   const shown = content.encoding === 'hex' ? `0x${content.preview}` : JSON.stringify(content.preview)
   return `${content.bytes} bytes  ${shown}${cut}`
 }
@@ -247,7 +244,7 @@ async function runShow(first: string, second: string, options: JsonOption): Prom
   printLine(formatLedger({ ...ledger, ...ledger.readable }, await readFullNetworkId(dir, ledger.networkId)))
 }
 
-/** A node that cannot tell its progress, such as one of release 0.8, verifies all the same. */
+/** A node that cannot tell its progress verifies all the same. */
 async function followVerify(dir: string, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
   for (await pause(PROGRESS_POLL_MS, signal); !signal.aborted; await pause(PROGRESS_POLL_MS, signal)) {
     const progress = await adminRequest(dir, '/v1/verify/progress').catch(() => null)
@@ -260,9 +257,6 @@ async function verifyOnline(dir: string, onProgress: OnProgress): Promise<Verify
   void followVerify(dir, onProgress, ended.signal)
   try {
     return await adminRequest(dir, '/v1/verify', { timeoutMs: VERIFY_TIMEOUT_MS })
-  } catch (error) {
-    if (!(error instanceof AdminError) || error.code !== 'not-found') throw error
-    throw new CliError('the running node cannot verify its ledgers: stop it and try again')
   } finally {
     ended.abort()
   }

@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { statOrNull } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
-import { AdminError, adminQuery } from '../../operator/admin-api/index.js'
+import { adminQuery } from '../../operator/admin-api/index.js'
 import {
   type Cell,
   QUERY_SECONDS,
@@ -139,8 +139,6 @@ async function runQuery(source: string, given: string | undefined, options: Quer
   const format = FORMATS.find((name) => options[name])
   const printing = format === undefined ? printTable(ask, request) : exportRows(ask, request, format, source)
   await printing.catch((error: unknown) => {
-    if (error instanceof AdminError && error.code === 'not-found')
-      throw new CliError('the node runs an older release, which does not support queries: restart it with this one')
     throw error instanceof QueryError ? new CliError(printable(error.message)) : error
   })
 }

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { statOrNull } from '../../base/util/files.js'
 import { formatBytes, formatCount } from '../../base/util/format.js'
 import { describeAwaited } from '../../operator/admin-api/history-words.js'
-import { AdminError, adminPost, MAX_SEQ } from '../../operator/admin-api/index.js'
+import { adminPost, MAX_SEQ } from '../../operator/admin-api/index.js'
 import {
   OUTCOME_WORDS,
   REQUESTS_LISTED,
@@ -12,7 +12,6 @@ import {
   type RequestsFound,
   type RequestText
 } from '../../operator/admin-api/request-list.js'
-import { CliError } from '../errors.js'
 import { STDIO, withInputFile } from '../named-file.js'
 import { noteIfCutOff } from '../operator/data-age.js'
 import { runLongTask } from '../operator/long-task.js'
@@ -60,10 +59,7 @@ async function listOfNode(dir: string, options: RequestsOptions): Promise<Listed
     return { requests, hasMore: from !== null }
   }
   const ask = (search: RequestSearch) =>
-    adminPost(dir, '/v1/ledgers/requests', search, { timeoutMs: SEARCH_TIMEOUT_MS }).catch((error: unknown) => {
-      if (!(error instanceof AdminError) || error.code !== 'not-found') throw error
-      throw new CliError('the node runs an older release: restart it, or name a file from `ledger export`')
-    })
+    adminPost(dir, '/v1/ledgers/requests', search, { timeoutMs: SEARCH_TIMEOUT_MS })
   return await readLedgers(
     dir,
     () => collect(ask),

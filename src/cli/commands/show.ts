@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import { bareIdOf } from '../../base/model/network-id.js'
 import { loadConfig } from '../../engine/config/index.js'
-import { AdminError, adminRequest, answerProbe } from '../../operator/admin-api/index.js'
+import { adminRequest } from '../../operator/admin-api/index.js'
 import { identify } from '../operator/identity.js'
 import { chooseAddressToShare } from '../operator/invitation-addresses.js'
 import { explainAbsence } from '../operator/last-failure.js'
@@ -31,7 +31,7 @@ async function runId(dir: string, options: JsonOption): Promise<void> {
     ['peer id', id.peerId],
     ['share', share ?? '-'],
     ['multiaddrs', multiaddrs],
-    ['network id', id.fullNetworkId ?? id.networkId ?? '-'],
+    ['network id', id.fullNetworkId],
     ['contract id', id.contractId]
   ])
   if (note !== undefined) printNote(note)
@@ -47,12 +47,7 @@ async function runStatus(dir: string, options: JsonOption): Promise<void> {
 async function runHealth(dir: string, { ready }: { ready?: boolean }): Promise<void> {
   await requireContractDir(dir)
   const path = ready ? '/readyz' : '/healthz'
-  const health = await adminRequest(dir, path).catch(async (error: unknown) => {
-    // During an update, this command may meet a node of release 0.2, which has no probes.
-    if (!(error instanceof AdminError) || error.code !== 'not-found') throw error
-    const status = await adminRequest(dir, '/v1/status')
-    return answerProbe({ status: () => status }, path)
-  })
+  const health = await adminRequest(dir, path)
   printLine(health.status)
 }
 

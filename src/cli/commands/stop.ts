@@ -48,16 +48,10 @@ export async function warnOfStandstill(dir: string, timeoutS = STATUS_WAIT_S): P
   if (role === 'unknown') printNote('note: it is not known whether ledgers close without this node')
 }
 
-function findNeededRole(status: NodeStatus): 'voter' | 'relay' | 'unknown' | null {
-  const { resilience, notVoting, publicKey, quorum, role } = status
-  if (quorum.validators === 1) return null
-  if (resilience !== undefined) {
-    const need = resilience.needs.find((each) => each.publicKey === publicKey)
-    return need?.as ?? (resilience.mayNeed.includes(publicKey) ? 'unknown' : null)
-  }
-  // A node that has not been restarted since an update can only count.
-  const isVoting = role === 'validator' && notVoting?.every((absentee) => absentee.publicKey !== publicKey)
-  return isVoting && quorum.validators - (notVoting?.length ?? 0) === quorum.needed ? 'voter' : null
+function findNeededRole({ resilience, publicKey, quorum }: NodeStatus): 'voter' | 'relay' | 'unknown' | null {
+  if (quorum.validators === 1 || resilience === undefined) return null
+  const need = resilience.needs.find((each) => each.publicKey === publicKey)
+  return need?.as ?? (resilience.mayNeed.includes(publicKey) ? 'unknown' : null)
 }
 
 async function runStop(dir: string, { timeout, force }: { timeout: number; force?: boolean }): Promise<void> {

@@ -4,7 +4,6 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ConsensusConfig, Hash } from '../../base/model/index.js'
@@ -14,10 +13,8 @@ import { whileSpare } from '../../base/system/disk-reserve.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { ContractError } from '../../contract/index.js'
 import { compareResults, describeComparison } from '../../engine/compare/compare.js'
-import { contractPaths, type NodeConfig, newScratchPath } from '../../engine/config/index.js'
+import type { NodeConfig } from '../../engine/config/index.js'
 import type { FoundProgram } from '../../governance/deploy/store.js'
-import { AdminError } from '../../operator/admin-api/index.js'
-import { restoreBackup } from '../../operator/backup/index.js'
 import { countChanges, type DataChange } from './count-changes.js'
 import { AuditError } from './errors.js'
 import { copyUse, DirectoryCopy } from './replay/copy.js'
@@ -31,12 +28,7 @@ export interface TriedNode {
   contractId: string
   agreed: ConsensusConfig
   tip: { seq: number; hash: Hash }
-  /** Throws AdminError 'not-found' if the node runs release 0.8 or earlier. Only then are the two calls below used. */
   exportState(signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>
-  /** The root of the state that is committed at this moment. */
-  committedRoot(): Promise<Hash>
-  /** Writes a backup without keys. */
-  backUp(path: string): Promise<unknown>
 }
 
 export interface TrialReport {
@@ -77,7 +69,7 @@ async function runTwice(
   const copy = new DirectoryCopy(config, join(workDir, 'node'), signal)
   try {
     await copy.copyPrivateFiles()
-    const stateRoot = await copyState(copy, node, workDir)
+    const stateRoot = await copyState(copy, node)
     const scratch = await copy.nodeWith(program, node.contractId)
     if (scratch.state.committedRoot !== stateRoot) throw new AuditError(NOT_WHOLE)
     // The sandbox of this command counts, and it can be missing although the node has one.
@@ -134,26 +126,11 @@ function requireConfined(unconfined: string | null, { contract }: NodeConfig): v
   )
 }
 
-async function copyState(copy: DirectoryCopy, node: TriedNode, workDir: string): Promise<Hash> {
+async function copyState(copy: DirectoryCopy, node: TriedNode): Promise<Hash> {
   try {
     return await copy.receive(() => node.exportState(copy.signal))
   } catch (error) {
     copy.signal.throwIfAborted()
-    if (error instanceof AdminError && error.code === 'not-found') return await copyFromOldNode(copy, node, workDir)
     throw error
   }
-}
-
-/** A busy node changes its snapshot faster than it can be copied. A backup is slower, but holds one state. */
-async function copyFromOldNode(copy: DirectoryCopy, node: TriedNode, workDir: string): Promise<Hash> {
-  const { snapshot } = contractPaths(node.config.dir)
-  const root = await node.committedRoot()
-  if (await copy.restore(join(snapshot, 'snapshot'), root)) return root
-  const path = newScratchPath(node.config.dir, 'dry-run')
-  const { dir, stateRoot } = await node
-    .backUp(path)
-    .then(() => restoreBackup(path, join(workDir, 'restored'), { signal: copy.signal }))
-    .finally(() => rm(path, { force: true }))
-  if (await copy.restore(contractPaths(dir).state, stateRoot)) return stateRoot
-  throw new AuditError(NOT_WHOLE)
 }

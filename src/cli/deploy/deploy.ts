@@ -111,11 +111,7 @@ function describeProgram(dir: string, hash: Hash, signal?: AbortSignal): Promise
 /** Makes the node fetch a program's files from its peers, without approving it. */
 async function fetchProgram(dir: string, hash: Hash, signal: AbortSignal): Promise<ProgramView> {
   const options = { timeoutMs: LONG_TASK_TIMEOUT_MS, signal }
-  return await adminPost(dir, '/v1/programs/describe', { hash, fetch: true }, options).catch((error: unknown) => {
-    // A node of release 0.4 does not know the field. It may have the files all the same.
-    if (error instanceof AdminError && error.code === 'bad-request') return describeProgram(dir, hash, signal)
-    throw error
-  })
+  return await adminPost(dir, '/v1/programs/describe', { hash, fetch: true }, options)
 }
 
 export async function listDeployments(dir: string, options: JsonOption): Promise<void> {
@@ -138,12 +134,7 @@ export async function listDeployments(dir: string, options: JsonOption): Promise
 /** Approves a program on the nodes in `dirs`. `named` is a path, a hash, `previous` or `original`. */
 export async function deploy(dirs: string[], named: string, options: DeployOptions): Promise<void> {
   const dir = dirs[0] as string
-  const {
-    deployments,
-    refusal,
-    wireVersion = WIRE.programs,
-    lacksWorld = false
-  } = await adminRequest(dir, '/v1/programs')
+  const { deployments, refusal, wireVersion, lacksWorld } = await adminRequest(dir, '/v1/programs')
   if (refusal !== null) throw new CliError(refusal)
   const inForce = (deployments.at(-1) as Deployment).hash
   const current = await describeProgram(dir, inForce).catch((error: unknown) => {
@@ -179,7 +170,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       const signedOnly = (await adminRequest(dir, '/v1/config')).agreed.signedOnly === true
       if (target.wantsSignedOnly && !signedOnly) printNote(TAKES_UNSIGNED)
       warnIfUnsignedRefused(signedOnly, target.program.settings, current.settings)
-      warnIfExposed(target.program.settings, (await adminRequest(dir, '/v1/status')).isClosed !== false, CLOSING_ADVICE)
+      warnIfExposed(target.program.settings, (await adminRequest(dir, '/v1/status')).isClosed, CLOSING_ADVICE)
       await warnOfLongBudget(dir, target.program)
       // Deploying the program in force withdraws an approval, which no check may prevent.
       for (const each of target.hash === inForce ? [] : dirs) {
@@ -232,7 +223,7 @@ async function show({ hash, program }: Target, inForce: Hash, current: ProgramVi
  * from hp.cfg only at startup. A dry run only prints a note.
  */
 async function requireDecision(dir: string, { settings }: ProgramView, options: DeployOptions): Promise<void> {
-  const { grants = {} } = await adminRequest(dir, '/v1/programs')
+  const { grants } = await adminRequest(dir, '/v1/programs')
   const open = findUndecided(settings, grants, options)
   if (open.length === 0) return
   const words = `the program asks for ${open.join(', ')}, which ${dir} does not grant: set ${formatNeeds(open, grants)} in its cfg/hp.cfg and restart the node, or approve the program without that by \`${formatDenial(open)}\`${describeGrantCost(open)}`
@@ -314,8 +305,7 @@ async function prepare(
   options: PrepareOptions & { replaces: ProgramView },
   to: Destination
 ): Promise<Target> {
-  const { networkId, fullNetworkId = networkId } = await adminRequest(to.dir, '/v1/id')
-  if (fullNetworkId === null) throw new CliError('the node is still starting: try again')
+  const { fullNetworkId } = await adminRequest(to.dir, '/v1/id')
   const target = { network: fullNetworkId, recoveries: await readRecoveries(to.dir) }
   const built = await buildAsOwner(path, options.workDir, (workDir) => build(path, { ...options, target, workDir }))
   const homeless = await withHomeRule(built.manifest, options.replaces, to.dir)

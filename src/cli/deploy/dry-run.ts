@@ -9,10 +9,9 @@ import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { selectLastWords } from '../../contract/run/hints.js'
 import { loadConfig, type NodeConfig } from '../../engine/config/index.js'
 import { findProgram } from '../../governance/deploy/store.js'
-import { adminExportState, adminPost, adminRequest, type ProgramView } from '../../operator/admin-api/index.js'
+import { adminExportState, adminRequest, type ProgramView } from '../../operator/admin-api/index.js'
 import type { TrialReport } from '../debug/try-program.js'
 import { CliError } from '../errors.js'
-import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { printDataChanges, warnOfRepeats } from './data-changes.js'
 import { warnOfProgramFaults } from './faults.js'
@@ -67,10 +66,7 @@ export async function tryOnCopy(
     contractId,
     agreed: (await adminRequest(dir, '/v1/config')).agreed,
     tip: { seq, hash: lcl },
-    exportState: (aborted: AbortSignal) => adminExportState(dir, aborted),
-    committedRoot: async () => (await adminRequest(dir, '/v1/state')).root,
-    backUp: (path: string) =>
-      adminPost(dir, '/v1/backup', { path, keys: false }, { timeoutMs: LONG_TASK_TIMEOUT_MS, signal })
+    exportState: (aborted: AbortSignal) => adminExportState(dir, aborted)
   }
   const { tryProgram } = await import('../debug/try-program.js')
   return await tryProgram(program, node, { workDir: join(workDir, 'trial'), isTrusted }, signal)

@@ -115,7 +115,7 @@ export async function runCluster(
       )
       printLine(formatNetwork(cluster))
     }
-    const unconfined = status?.conditions?.find(({ code }) => code === 'no-sandbox')
+    const unconfined = status?.conditions.find(({ code }) => code === 'no-sandbox')
     if (unconfined !== undefined)
       printNote(printable(`warning: [${unconfined.code}] ${unconfined.cause} -> ${unconfined.remedy}`))
     await serve()

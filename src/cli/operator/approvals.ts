@@ -149,12 +149,7 @@ async function adviseOnRefusal(dir: string, approval: ConfigApproval): Promise<s
 /** A validator that was added a moment ago may not count as present yet, so a change that is in force lacks nothing. */
 async function lacksQuorum(dir: string, approval: ConfigApproval): Promise<boolean> {
   const view = await adminRequest(dir, '/v1/config').catch(() => null)
-  return view !== null && !isFulfilled(approval, view.agreed) && !reachesQuorum(view)
-}
-
-/** A node that has not been restarted since an update can only count its connections. */
-function reachesQuorum({ quorum, reachesQuorum }: ConfigView): boolean {
-  return reachesQuorum ?? quorum.present >= quorum.needed
+  return view !== null && !isFulfilled(approval, view.agreed) && !view.reachesQuorum
 }
 
 /** Repeats the request until `endMs` while the node refuses it because the new validator is not ready yet. */
@@ -245,7 +240,7 @@ function describeLate(approval: ConfigApproval, view: ConfigView, timeoutMs: num
   const change = view.pending.find((pending) => JSON.stringify(pending.wish) === JSON.stringify(approval))
   const who = change === undefined ? 'no validator approves it' : describeSupport(change, names)
   const { needed, present } = view.quorum
-  const stuck = reachesQuorum(view) ? '' : `; no ledger closes: ${present} of ${needed} needed validators are in touch`
+  const stuck = view.reachesQuorum ? '' : `; no ledger closes: ${present} of ${needed} needed validators are in touch`
   return `${describeApproval(approval)}: not in force after ${timeoutMs / 1000} s, ${who}${stuck}`
 }
 

@@ -27,7 +27,7 @@ export function peerIdOf(publicKey: PublicKey): string {
 }
 
 /** Derives a node's identity without asking the node. */
-export function identify(config: NodeConfig): Omit<NodeId, 'networkId'> {
+export function identify(config: NodeConfig): Omit<NodeId, 'networkId' | 'fullNetworkId'> {
   const publicKey = config.keys.publicKey
   const peerId = peerIdOf(publicKey)
   const multiaddrs = addressesOf(config).map((address) =>

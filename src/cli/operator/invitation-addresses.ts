@@ -5,10 +5,13 @@ import { isPublicRealm, onePerRealm, realmOf } from '../../network/addresses/rea
 import type { NodeStatus } from '../../operator/admin-api/index.js'
 import { ADDRESSES_MAX } from './invitation-line.js'
 
+/** A stopped node has no `reach`. */
+type Listening = { addresses: string[]; reach?: NodeStatus['reach'] }
+
 const isPublic = (address: string): boolean => isPublicRealm(realmOf(address))
 
 /** Returns them in the order in which `join` should try them. The loopback is named only if there is nothing else. */
-export function chooseOwnAddresses({ addresses, reach }: Pick<NodeStatus, 'addresses' | 'reach'>): string[] {
+export function chooseOwnAddresses({ addresses, reach }: Listening): string[] {
   // WebRTC is left out, because the new node has not installed it.
   const all = [...(reach?.confirmed ?? []), ...addresses, ...(reach?.relayed ?? [])].filter(
     (each) => isRelayed(each) || !needsRelay(each)
@@ -33,7 +36,7 @@ export function chooseOwnAddresses({ addresses, reach }: Pick<NodeStatus, 'addre
 }
 
 /** Returns the address to give to other operators, and what they need to know if it is not public. */
-export function chooseAddressToShare(status: Pick<NodeStatus, 'addresses' | 'reach'>): {
+export function chooseAddressToShare(status: Listening): {
   address?: string
   note?: string
 } {

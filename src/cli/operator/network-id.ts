@@ -7,9 +7,9 @@ import { createGenesis } from '../../engine/replication/genesis.js'
 import { adminRequest } from '../../operator/admin-api/index.js'
 import { orOffline, withLedgers, withLedgersIfAny } from './node-api.js'
 
-/** Returns the full network id of a running or stopped node that has ledgers. A running node of 0.3 knows only `bare`. */
+/** Returns the full network id of a running or stopped node that has ledgers. It is `bare` if they do not tell. */
 export async function readFullNetworkId(dir: string, bare: Hash): Promise<string> {
-  const running = () => adminRequest(dir, '/v1/id').then(({ fullNetworkId }) => fullNetworkId ?? null)
+  const running = () => adminRequest(dir, '/v1/id').then(({ fullNetworkId }) => fullNetworkId)
   return (await orOffline(running, () => withLedgers(dir, (ledgers) => ledgers.fullNetworkId()))) ?? bare
 }
 

@@ -5,7 +5,7 @@ import { formatCount } from '../../base/util/format.js'
 import type { NodeNames } from '../../engine/config/names.js'
 import { type Condition, DUTIES, SEVERITIES, summarize } from '../../operator/admin-api/conditions.js'
 import { describeExecution } from '../../operator/admin-api/execution-words.js'
-import type { Finding, NodeStatus, PeerRow } from '../../operator/admin-api/index.js'
+import type { NodeStatus, PeerRow } from '../../operator/admin-api/index.js'
 import { describeResilience } from '../../operator/admin-api/resilience-words.js'
 import { adviseOnWebhook, describeWebhook } from '../../operator/admin-api/webhook-words.js'
 import { describeUndone } from '../deploy/undone.js'
@@ -25,7 +25,7 @@ function formatUsers({ users, pendingInputs, http }: NodeStatus): string {
 
 /** `hp-p2p id` has all addresses in full. */
 function formatLinks({ peers, addresses, reach }: NodeStatus): string {
-  if (reach?.state === 'private' && reach.relayed.length > 0) return `${peers} connected; reached through relays`
+  if (reach.state === 'private' && reach.relayed.length > 0) return `${peers} connected; reached through relays`
   const own = addresses.filter((each) => !LOOPBACK.test(each) && !each.includes('/p2p-circuit'))
   const shown = own.slice(0, ADDRESSES_MAX).map((address) => shortAddress({ address }))
   return `${peers} connected${shown.length === 0 ? '' : `; listens at ${shown.join(', ')}`}`
@@ -51,7 +51,6 @@ function formatNextJob({ lastExecution }: NodeStatus): string[] {
 }
 
 function formatBackup({ backup }: NodeStatus): string[] {
-  if (backup === undefined) return []
   const { last, failure } = backup
   const place = last?.path === '-' ? 'the standard output' : last?.path
   return [
@@ -61,7 +60,7 @@ function formatBackup({ backup }: NodeStatus): string[] {
 }
 
 function formatCopy({ backup }: NodeStatus): string[] {
-  if (backup?.copy === undefined) return []
+  if (backup.copy === undefined) return []
   const { destination, last, failure } = backup.copy
   return [
     last === null ? 'none has arrived' : `${formatTime(last.atMs)}, ledger ${last.seq}, read back from ${last.path}`,
@@ -74,15 +73,11 @@ function formatWebhook(webhook: WebhookStatus, dir: string): string[] {
   return [`${webhook.name} (${webhook.origin}) ${describeWebhook(webhook)}`, ...(advice ? [`-> ${advice}`] : [])]
 }
 
-function formatReason(reason: string | undefined): string {
-  return reason === undefined ? '' : ` (${reason})`
-}
-
 function formatResilience({ resilience, quorum, conditions }: NodeStatus, label: (key: string) => string): string[] {
   if (resilience === undefined || resilience.closes === false) return []
   const { found, remedy } = describeResilience(resilience, quorum, label)
   // An alarm has the remedy that matters now.
-  const hasAlarm = conditions?.some(({ severity }) => severity !== 'note')
+  const hasAlarm = conditions.some(({ severity }) => severity !== 'note')
   return [remedy === null || hasAlarm ? found : `${found} -> ${remedy}`]
 }
 
@@ -127,7 +122,6 @@ export function formatStatus(status: NodeStatus, names: NodeNames, dir: string, 
   const { conditions } = status
   const label = createLabeller(names, peers)
   const facts = formatFacts(status, label, dir)
-  if (conditions === undefined) return facts
   const list = conditions.length === 0 ? [] : [formatFields(formatCauses(conditions, label))]
   return [summarize(conditions), ...list, facts].join('\n\n')
 }
@@ -136,29 +130,21 @@ function formatFacts(status: NodeStatus, labelPeers: (text: string) => string, d
   const { quorum, userUrls } = status
   const label = (key: string) => (key === status.publicKey ? 'this node' : labelPeers(key))
   const outerUrls = userUrls.filter((url) => !LOOPBACK.test(url))
-  const formatFinding = ({ publicKey, found, remedy }: Finding) => [`${label(publicKey)} ${found}`, `-> ${remedy}`]
-  // A node up to release 0.8 sends no conditions, which say these things.
-  const ifOld = <T>(list: T[] = []): T[] => (status.conditions === undefined ? list : [])
   const fields: Field[] = [
     ['state', `${status.sync}, ${status.role}`],
     ['ledger', `${status.seq}, closed ${formatTime(status.lclTimeMs)}; ${formatPace(status)}`],
     [
       'quorum',
-      [
-        `${quorum.present} of ${quorum.validators} validators in touch, ${quorum.needed} needed to close a ledger`,
-        ...ifOld(quorum.missing).map((key) => `missing: ${label(key)}${formatReason(status.whyMissing?.[key])}`)
-      ]
+      `${quorum.present} of ${quorum.validators} validators in touch, ${quorum.needed} needed to close a ledger`
     ],
     ['survives', formatResilience(status, label)],
-    ['not voting', ifOld(status.notVoting).flatMap(formatFinding)],
-    ['slow', ifOld(status.slow).flatMap(formatFinding)],
     ['peers', formatLinks(status)],
     ['users', formatUsers(status)],
     [
       'webhooks',
       (status.webhooks ?? [])
         .filter(
-          ({ name }) => !status.conditions?.some(({ code, subject }) => subject === name && code.startsWith('webhook-'))
+          ({ name }) => !status.conditions.some(({ code, subject }) => subject === name && code.startsWith('webhook-'))
         )
         .flatMap((each) => formatWebhook(each, dir))
     ],
@@ -175,10 +161,9 @@ function formatFacts(status: NodeStatus, labelPeers: (text: string) => string, d
     ['for users', (outerUrls.length > 0 ? outerUrls : userUrls).join(', ')],
     ['name', status.name ?? []],
     ['public key', status.publicKey],
-    ['network id', status.fullNetworkId ?? status.networkId ?? '-'],
+    ['network id', status.fullNetworkId],
     ['contract id', status.contractId],
-    ['version', `${status.version}, up ${formatSeconds(status.uptimeS)}`],
-    ['warnings', ifOld(status.warnings)]
+    ['version', `${status.version}, up ${formatSeconds(status.uptimeS)}`]
   ]
   return formatFields(fields.filter(([, value]) => value.length > 0))
 }

@@ -6,7 +6,6 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { PublicKey } from '../../base/model/index.js'
-import { WIRE } from '../../base/model/wire.js'
 import { needsRelay, withoutCircuit } from '../../network/addresses/addresses.js'
 import { askForInvitation, type Network, NetworkError, parseAddress, toPublicKey } from '../../network/index.js'
 import type { AskOptions } from '../../network/protocols/invitation.js'
@@ -57,14 +56,13 @@ export type Access = 'open' | 'closed' | 'unknown'
  * @param isKeyNew the key was made for this attempt
  */
 export async function findAccess(
-  network: Pick<Network, 'peer' | 'request'>,
+  network: Pick<Network, 'request'>,
   { peer, neededClaim }: Pick<FirstHop, 'peer' | 'neededClaim'>,
   { isKeyNew, signal }: { isKeyNew: boolean; signal: AbortSignal }
 ): Promise<Access> {
   if (neededClaim) return 'closed'
-  const hasGuests = (network.peer(peer).wireVersion ?? WIRE.guests) >= WIRE.guests
   // Behind a relay, the introduction may have made even a new key a guest.
-  if (isKeyNew && (neededClaim === false || !hasGuests)) return 'open'
+  if (isKeyNew && neededClaim === false) return 'open'
   try {
     return (await askForGuests(network, peer, signal)).isClosed ? 'closed' : 'open'
   } catch {

@@ -27,7 +27,7 @@ export async function allowQuickStart(network: Network, ledgers: LedgerStore, wa
   if (config === null || isShort) throw new RequestError('refused', 'the history is short')
   const others = config.unl.filter((key) => key !== network.publicKey)
   const answers = await Promise.all(others.map((peer) => fetchHoldings(network, peer)))
-  const isOld = others.some((peer, at) => isBeforeBackfill(network, peer, answers[at] ?? null))
+  const isOld = answers.some(isBeforeBackfill)
   const unknown = answers.filter((holdings) => holdings === null).length
   if (isOld || unknown >= quorumOf(config.unl.length, config.threshold))
     throw new RequestError('refused', 'a validator may run a release before 0.10')

@@ -1,7 +1,7 @@
 /** Negotiates the wire version in the hello handshake. Each side offers a range of versions, and they must overlap. */
 
 import type { PublicKey } from '../../base/model/index.js'
-import { WIRE } from '../../base/model/wire.js'
+import { OUTDATED_REMEDY, WIRE } from '../../base/model/wire.js'
 import type { HelloInfo, LocalNode } from '../types.js'
 
 type Versions = Pick<HelloInfo, 'protocolVersion' | 'newestVersion'>
@@ -12,8 +12,8 @@ export function newestOf({ protocolVersion, newestVersion = 0 }: Versions): numb
 
 /** Tells a peer why its release is no longer accepted. */
 export function describeOutdated(version: number, needed: number): string {
-  const way = version < WIRE.oldestPeer ? '. A running network of 0.1 or 0.2 must go through release 0.3' : ''
-  return `your protocol version ${version} is too old for this network, which needs ${needed}: update hp-p2p${way}`
+  const remedy = version < WIRE.oldestPeer ? OUTDATED_REMEDY : 'update hp-p2p'
+  return `your protocol version ${version} is too old for this network, which needs ${needed}: ${remedy}`
 }
 
 /** Returns the reason for the peer if the two ranges have no version in common, and otherwise null. */

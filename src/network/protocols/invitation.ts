@@ -47,7 +47,7 @@ const RESTRICTED_REMEDY =
   'is in a closed network ("restrict"): join with a line that a validator has made by `hp-p2p invite`, or by `hp-p2p invite --observer`'
 
 const NOT_INTRODUCED =
-  'is the relay of a closed network, and does not accept the invitation. Either that is used or revoked, or the inviting node is not connected there, or one of the two runs release 0.6 or older: `hp-p2p invite` on any validator makes a new one'
+  'is the relay of a closed network, and does not accept the invitation. Either that is used or revoked, or the inviting node is not connected there: `hp-p2p invite` on any validator makes a new one'
 
 /** Returns the answer, or the reason for a refusal. */
 type Responder = (deadline: Deadline) => Promise<Uint8Array | string>

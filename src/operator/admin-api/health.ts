@@ -17,7 +17,7 @@ export const PATIENCE_S = 120
 type Status = Pick<NodeStatus, 'sync' | 'publicKey' | 'notVoting' | 'quorum' | 'uptimeS' | 'role' | 'conditions'>
 
 /** Says why the node cannot answer its users' inputs, or returns null. Scripts know the sync states. */
-const findUnreadiness = ({ sync, conditions = [] }: Status): string | null =>
+const findUnreadiness = ({ sync, conditions }: Status): string | null =>
   sync === 'synced' ? (conditions.find(({ unready }) => unready)?.code ?? null) : sync
 
 /** An orchestrator also takes a node's readiness as permission to stop the next one. Says why it must wait, or returns null. */
@@ -29,7 +29,7 @@ export function findRolloutBlocker(status: Status): string | null {
   const hasCompany = quorum.present > (role === 'validator' ? 1 : 0)
   if (isHalted && hasCompany && uptimeS >= PATIENCE_S) return null
   // With the next validator stopped, the network would miss two votes.
-  return findUnreadiness(status) ?? (notVoting?.some((each) => each.publicKey === publicKey) ? 'not-voting' : null)
+  return findUnreadiness(status) ?? (notVoting.some((each) => each.publicKey === publicKey) ? 'not-voting' : null)
 }
 
 /**

@@ -58,7 +58,7 @@ export interface ConfigView {
   /** The hash of the config in force, as ledgers carry it. */
   hash: Hash
   quorum: { needed: number; present: number; validators: number }
-  /** Whether a quorum is in touch, if only through other validators. Nodes up to release 0.7 omit it. */
-  reachesQuorum?: boolean
+  /** Whether a quorum is in touch, if only through other validators. */
+  reachesQuorum: boolean
   pending: PendingChangeView[]
 }

@@ -23,12 +23,12 @@ export interface DeploymentsView {
   deployments: Deployment[]
   /** Why this network takes no deploy now, or null. */
   refusal: string | null
-  /** The wire version in force. Older nodes do not send this field. */
-  wireVersion?: number
-  /** What the running node gives its contract, by the keys of hp.cfg. Older nodes do not send this field. */
-  grants?: Record<string, string | number | string[]>
-  /** True if a validator lacks the agreed world, or is not connected to tell. Older nodes do not send this field. */
-  lacksWorld?: boolean
+  /** The wire version in force. */
+  wireVersion: number
+  /** What the running node gives its contract, by the keys of hp.cfg. */
+  grants: Record<string, string | number | string[]>
+  /** True if a validator lacks the agreed world, or is not connected to tell. */
+  lacksWorld: boolean
 }
 
 /** A node that may enter a closed network because a validator vouches for it. */

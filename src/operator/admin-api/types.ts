@@ -1,7 +1,6 @@
 /**
  * The JSON that the admin API returns about a node, and the interface through which its server queries the node. Times
- * are ms since the epoch, and sizes are bytes. "Older nodes" matter because a newer command may talk to a node that has
- * not been restarted since an update.
+ * are ms since the epoch, and sizes are bytes.
  */
 
 import type { Hash, PublicKey } from '../../base/model/index.js'
@@ -24,8 +23,8 @@ export interface NodeId {
   peerId: string
   /** Null before the first ledger is known. */
   networkId: Hash | null
-  /** The id to publish, which names the present validators too. Nodes of release 0.3 do not send it. */
-  fullNetworkId?: string
+  /** The id to publish, which names the present validators too. */
+  fullNetworkId: string
   contractId: string
   /** Multiaddrs with the peer id, to hand to others. */
   multiaddrs: string[]
@@ -101,7 +100,7 @@ export interface ExecutionStatus {
   /** Why it failed, in words. */
   reason: string | null
   durationMs: number
-  /** What the next ledger has said about this result. It is absent until that ledger has closed, and on older nodes. */
+  /** What the next ledger has said about this result. It is absent until that ledger has closed. */
   agreement?: Agreement
   /** Present if it succeeded although a job or `onLedger` failed, or the migrations do not fit the state. */
   faults?: ProgramFault[]
@@ -116,11 +115,11 @@ export interface NodeStatus {
   publicKey: PublicKey
   peerId: string
   networkId: Hash | null
-  /** The id to publish, which names the present validators too. Nodes of release 0.3 do not send it. */
-  fullNetworkId?: string
+  /** The id to publish, which names the present validators too. */
+  fullNetworkId: string
   contractId: string
-  /** The node admits only validators and their guests. Nodes of release 0.3 do not send this field. */
-  isClosed?: boolean
+  /** The node admits only validators and their guests. */
+  isClosed: boolean
   role: NodeRole
   /** Hash of the last closed ledger. */
   lcl: Hash
@@ -133,14 +132,14 @@ export interface NodeStatus {
   /** Set while the network may have ledgers of which this node knows nothing. `ageMs` is the age of ledger `seq`. */
   cutOff?: { seq: number; ageMs: number; reason: string }
   quorum: QuorumStatus
-  /** Nodes up to release 0.7 do not send this field. */
+  /** Absent on a chain that the validators have abandoned. */
   resilience?: Resilience
-  /** The last connection error of each missing validator, by key. Older nodes do not send this field. */
-  whyMissing?: Record<PublicKey, string>
-  /** The validators that do not vote, which may include this node. Older nodes do not send this field. */
-  notVoting?: Absentee[]
-  /** The validators that ledgers do not wait for, which may include this node. Older nodes do not send this field. */
-  slow?: SlowValidator[]
+  /** The last connection error of each missing validator, by key. */
+  whyMissing: Record<PublicKey, string>
+  /** The validators that do not vote, which may include this node. */
+  notVoting: Absentee[]
+  /** The validators that ledgers do not wait for, which may include this node. */
+  slow: SlowValidator[]
   peers: number
   /** Connections of users to this node. */
   users: number
@@ -149,16 +148,14 @@ export interface NodeStatus {
   pendingInputs: number
   pace: PaceStatus
   lastExecution: ExecutionStatus | null
-  /** Older nodes do not send this field. */
-  lastDifference?: DifferenceStatus | null
-  /** The last deploy, if the network has undone it. Older nodes do not send this field. */
-  undoneDeploy?: UndoneDeploy | null
+  lastDifference: DifferenceStatus | null
+  /** The last deploy, if the network has undone it. */
+  undoneDeploy: UndoneDeploy | null
   /** The number of ledgers whose outputs must still be fetched from peers, or are not yet known to be here. */
   outputsAwaited: number
   /** Changes of the config that are approved and not in force. */
   pendingChanges: PendingChangeView[]
-  /** Older nodes do not send this field. */
-  backup?: BackupStatus
+  backup: BackupStatus
   uptimeS: number
   /** Absent if the node has none. */
   webhooks?: WebhookStatus[]
@@ -166,10 +163,10 @@ export interface NodeStatus {
   userUrls: string[]
   /** Multiaddrs for peers. */
   addresses: string[]
-  /** Whether peers can dial this node, its addresses at relays, and the public ones that peers have confirmed. Nodes before release 0.7 omit it. */
-  reach?: { state: 'public' | 'private' | 'unknown'; relayed: string[]; confirmed?: string[] }
-  /** The worst comes first. Nodes up to release 0.8 do not send this field. */
-  conditions?: Condition[]
+  /** Whether peers can dial this node, its addresses at relays, and the public ones that peers have confirmed. */
+  reach: { state: 'public' | 'private' | 'unknown'; relayed: string[]; confirmed?: string[] }
+  /** The worst comes first. */
+  conditions: Condition[]
   /** Some of the conditions as sentences, for scripts that predate `conditions`. */
   warnings: string[]
 }
@@ -217,7 +214,7 @@ export interface PeerRow {
   /** The reason why the peer is not connected. */
   lastError: string | null
   lastErrorAtMs: number | null
-  /** Set while the peer is not connected. Nodes before release 0.7 omit it. */
+  /** Set while the peer is not connected. */
   diagnosis?: PeerDiagnosis
   /** Null when it is not banned. */
   bannedUntilMs: number | null

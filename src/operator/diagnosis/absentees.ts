@@ -4,6 +4,7 @@
  * comes from a peer, so a hostile peer cannot give the operator instructions.
  */
 
+import { OUTDATED_REMEDY } from '../../base/model/wire.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { explainAbstention, isAbstentionCause } from '../../consensus/abstention.js'
 import type { NonVotingReason } from '../../network/index.js'
@@ -164,7 +165,7 @@ function adviseOn(obstacle: Obstacle, outlook: Outlook, isHaltSure: boolean): st
     case 'frozen':
       return 'check its machine and its link, and restart it if it hangs'
     case 'too-old':
-      return 'install the current release of hp-p2p on it, and start it again'
+      return `install the current release of hp-p2p on it. If a quorum is that old, ${OUTDATED_REMEDY}`
     case 'lagging':
       return `wait while it catches up; if it does not, run ${ASK_IT}`
     case 'unheard':

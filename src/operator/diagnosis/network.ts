@@ -16,7 +16,7 @@ import { diagnose, explainMissing } from './missing-peers.js'
 
 const NAMED_MAX = 5
 
-export function examineNetwork(node: NodeView, { notVoting = [] }: Pick<NodeStatus, 'notVoting'>): DoctorCheck[] {
+export function examineNetwork(node: NodeView, { notVoting }: Pick<NodeStatus, 'notVoting'>): DoctorCheck[] {
   const reach = node.network.reachability()
   const peers = node.network.peers()
   return [

@@ -9,7 +9,7 @@ import { check, raise } from './check.js'
 import { describeStandstill, type Standstill } from './standstill.js'
 
 export function examineSync(
-  { sync, role, seq, version, quorum, notVoting = [] }: NodeStatus,
+  { sync, role, seq, version, quorum, notVoting }: NodeStatus,
   standstill: Standstill | null,
   isolation: { found: string; remedy: string } | null = null
 ): DoctorCheck[] {

@@ -6,7 +6,7 @@ import { check, raise } from './check.js'
 
 /** Checks whether ledgers can close and what that survives, and names each validator that does not vote, or is slow. */
 export function examineQuorum(status: NodeStatus, ownAbstention?: string): DoctorCheck[] {
-  const { resilience, notVoting = [], slow = [], whyMissing = {} } = status
+  const { resilience, notVoting, slow, whyMissing } = status
   const nameOf = (key: string): string => `${key}${key === status.publicKey ? ' (this node)' : ''}`
   const absent = ({ publicKey: subject, found, remedy }: Finding): DoctorCheck => {
     const isOwn = subject === status.publicKey
@@ -23,7 +23,7 @@ export function examineQuorum(status: NodeStatus, ownAbstention?: string): Docto
   ]
 }
 
-function examineVotes({ quorum, sync, notVoting = [] }: NodeStatus, { closes, needs }: Resilience): DoctorCheck {
+function examineVotes({ quorum, sync, notVoting }: NodeStatus, { closes, needs }: Resilience): DoctorCheck {
   const { needed, present, validators } = quorum
   const voting = validators - notVoting.length
   const only = voting < present ? `, but only ${voting} voting` : ''

@@ -168,7 +168,7 @@ export class Reviews implements DeployReviews {
   /** Granting and denying are decisions about this machine, which the console cannot make. */
   async #checkNeeds(hash: Hash): Promise<string | null> {
     const { settings } = await this.#admin.describeProgram(hash, this.#signal)
-    const { grants = {} } = await this.#admin.deployments()
+    const { grants } = await this.#admin.deployments()
     const unmet = findUnmetNeeds(settings, grants)
     if (unmet.length === 0) return null
     return `the program asks for more than this node grants: set ${formatNeeds(unmet, grants)} in hp.cfg and restart the node, or use \`hp-p2p deploy --deny\`${describeGrantCost(unmet)}`

@@ -72,7 +72,7 @@ function viewOverview(node: NodeView, admin: AdminSource, activity: Activity, ch
     ledgers: activity.ledgers,
     eventful: activity.eventful,
     checks: checks.map(({ name, state, isDetail }) => ({ name, state, ...(isDetail && { isDetail }) })),
-    conditions: (status.conditions ?? []).map(({ code, severity, breaks, unready, causedBy }) => ({
+    conditions: status.conditions.map(({ code, severity, breaks, unready, causedBy }) => ({
       ...(causedBy && { causedBy }),
       code,
       severity,
@@ -90,7 +90,7 @@ function viewOverview(node: NodeView, admin: AdminSource, activity: Activity, ch
 }
 
 function listMembers(node: NodeView, admin: AdminSource, activity: Activity, status: NodeStatus): Member[] {
-  const { slow = [], notVoting = [] } = status
+  const { slow, notVoting } = status
   const { validators, observers } = admin.unl()
   return [...validators, ...observers].map(({ publicKey, role, self, connected, synced, seq }) => {
     const { relayed, relay, transport, latencyMs, unreached } = node.network.peer(publicKey)

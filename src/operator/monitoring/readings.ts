@@ -59,15 +59,15 @@ export function createSampler(node: NodeView, admin: AdminSource): () => Promise
       [
         'backup_timestamp_seconds',
         'When the last backup succeeded; 0 if none is recorded.',
-        toSeconds(status.backup?.last?.atMs ?? 0)
+        toSeconds(status.backup.last?.atMs ?? 0)
       ],
-      ['backup_failed', '1 if the last attempt at a backup failed.', Boolean(status.backup?.failure)],
+      ['backup_failed', '1 if the last attempt at a backup failed.', Boolean(status.backup.failure)],
       [
         'backup_copy_timestamp_seconds',
         'When the last backup arrived at the destination of `--copy-to`, and was read back; 0 if none has.',
-        toSeconds(status.backup?.copy?.last?.atMs ?? 0)
+        toSeconds(status.backup.copy?.last?.atMs ?? 0)
       ],
-      ['backup_copy_failed', '1 if the last attempt to copy a backup failed.', Boolean(status.backup?.copy?.failure)],
+      ['backup_copy_failed', '1 if the last attempt to copy a backup failed.', Boolean(status.backup.copy?.failure)],
       [
         'limit_used_ratio',
         'How much of each growth limit is used; 1 is all of it.',
@@ -134,7 +134,7 @@ function readProgress(node: NodeView, status: NodeStatus): Reading[] {
   ]
 }
 
-function readConditions({ conditions = [] }: NodeStatus): Reading[] {
+function readConditions({ conditions }: NodeStatus): Reading[] {
   const alarms = conditions.filter(({ severity }) => severity !== 'note')
   return [
     [
@@ -151,7 +151,7 @@ function readConditions({ conditions = [] }: NodeStatus): Reading[] {
 }
 
 /** Only validators get series of their own, because anybody can connect as an observer with ever new keys. */
-function readValidators(node: NodeView, { quorum, notVoting = [], slow = [] }: NodeStatus): Reading[] {
+function readValidators(node: NodeView, { quorum, notVoting, slow }: NodeStatus): Reading[] {
   const named = (findings: Finding[]): Series[] =>
     node.chain.agreed.unl.map((validator) => [{ validator }, findings.some(({ publicKey }) => publicKey === validator)])
   const others = node.chain.agreed.unl.filter((key) => key !== node.publicKey).map((key) => node.network.peer(key))

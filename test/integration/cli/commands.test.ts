@@ -329,11 +329,9 @@ describe('a running node is shown', () => {
     expect([json.code, json.err]).toEqual([0, ''])
     expect(JSON.parse(json.out)).toEqual(STATUS)
     const { out } = await runCli(['status', dir])
-    expect(out).toMatch(/^ +missing: (ab){32} \(connect ECONNREFUSED 127\.0\.0\.1:1\)$/m)
-    expect(out).toMatch(/^state +synced, validator\n/)
+    expect(out).toMatch(/^state +synced, validator$/m)
     expect(out).toContain('failed (exit code 1), ledger 30')
     expect(out).toContain('1 h 1 min')
-    expect(out).toContain('a warning')
   })
 
   it('peers, with nothing of theirs that could steer the terminal', async () => {

@@ -347,7 +347,10 @@ describe('doctor', () => {
 it('speaks of a missing quorum only while the change still waits, and advises no recovery', async () => {
   const agreed = { ...CONFIG.agreed }
   const quorum = { needed: 2, present: 1, validators: 2, missing: [OTHER] }
-  const dir = await startNode('a', { wish: answering({}).wish, config: () => ({ ...CONFIG, agreed, quorum }) })
+  const dir = await startNode('a', {
+    wish: answering({}).wish,
+    config: () => ({ ...CONFIG, agreed, quorum, reachesQuorum: false })
+  })
   const { err } = await callCli([...SET, dir, 'roundtime', '500'])
   expect(err).toContain('no quorum')
   expect(err).not.toContain('recover')

@@ -336,9 +336,7 @@ describe('two nodes', () => {
 
   it('tell each other in words that fit a refusal at hello', () => {
     for (const isAbandoned of [false, true]) {
-      expect(describeGap({ hash: ONE, seq: Number.MAX_SAFE_INTEGER, isAbandoned }, true).length).toBeLessThanOrEqual(
-        256
-      )
+      expect(describeGap({ hash: ONE, seq: Number.MAX_SAFE_INTEGER, isAbandoned }).length).toBeLessThanOrEqual(256)
     }
   })
 

@@ -1,13 +1,14 @@
 import { WIRE } from '../../../src/base/model/wire.js'
 import { QUIET, type WholeMutant } from './mutant-profiles.js'
 import type { WholeProfile } from './profile.js'
+import { OLDER_WIRE } from './rollout-profile.js'
 
 type Override = Partial<WholeProfile>
 
 const SHORT: Override = { ...QUIET, isHotPocket: false, inputEveryMs: 100, faultMs: 3000 }
 const DEPLOYING: Override = { ...SHORT, deployEveryMs: 300, requestLossRate: 0 }
 const CRASHING: Override = { ...DEPLOYING, crashEveryMs: 300, crashOnIoRate: 0.01, downMs: 10, powerShare: 1 }
-const FROM_LAST: Override = { ...SHORT, firstWire: WIRE.oldestPeer, updateEveryMs: 300 }
+const FROM_LAST: Override = { ...SHORT, firstWire: OLDER_WIRE, updateEveryMs: 300 }
 const FROM_OLDEST: Override = { ...FROM_LAST, firstWire: WIRE.oldest }
 
 const STORE = 'governance/deploy/store.ts'

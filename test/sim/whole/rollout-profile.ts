@@ -11,6 +11,9 @@ export interface RolloutProfile {
   deployEveryMs: number
 }
 
+/** The wire version of the simulated older release. Rolling upgrades stay tested even while all real peers speak the newest. */
+export const OLDER_WIRE = Math.min(WIRE.oldestPeer, WIRE.newest - 1)
+
 export const NO_ROLLOUT: RolloutProfile = { firstWire: WIRE.newest, updateEveryMs: 1000, deployEveryMs: 0 }
 
 const STREAMS = [

@@ -1,5 +1,6 @@
 import { WIRE, wireOf } from '../../../src/base/model/wire.js'
 import type { Random } from '../random.js'
+import { OLDER_WIRE } from './rollout-profile.js'
 import type { SimNetwork } from './sim-network.js'
 import type { Stage } from './stage.js'
 import type { WholeNode } from './whole-node.js'
@@ -21,7 +22,7 @@ export class Updates {
     this.#random = random
     if (!this.isMixed) return
     // The version in force may be older than any release that takes part.
-    const first = Math.max(WIRE.oldestPeer, stage.profile.firstWire, wireOf(stage.checks.config))
+    const first = Math.max(OLDER_WIRE, stage.profile.firstWire, wireOf(stage.checks.config))
     for (const node of stage.nodes) node.wire = random.chance(0.8) ? first : random.between(first, WIRE.newest)
   }
 

@@ -92,7 +92,8 @@ describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
   const config = () => ({
     ...CONFIG,
     agreed: { ...CONFIG.agreed, unl: [KEY, HASH] },
-    quorum: { ...CONFIG.quorum, present: 1, needed: 2 }
+    quorum: { ...CONFIG.quorum, present: 1, needed: 2 },
+    reachesQuorum: false
   })
 
   it('points to `status`, and not to --force', async () => {

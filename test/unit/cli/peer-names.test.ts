@@ -153,7 +153,7 @@ it('a name is shown and accepted immediately, and can be removed', async () => {
     publicKey: ONE,
     name: 'paris'
   })
-  expect((await callCli(['status', dir])).stdout).toContain(`missing: paris (${ONE.slice(0, 16)}…)`)
+  expect((await callCli(['status', dir])).stdout).toContain(`not yet from paris (${ONE.slice(0, 16)}…)`)
   await callCli(['peers', 'ban', dir, 'paris'])
   expect(banned).toEqual([ONE])
   expect((await callCli(['peers', 'name', dir, TWO, 'paris'])).stderr).toContain('two keys are named "paris"')

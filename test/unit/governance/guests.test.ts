@@ -1,7 +1,6 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
 import { ConfigDates } from '../../../src/engine/ledger/config-dates.js'
 import { Guests } from '../../../src/governance/guests.js'
 import { Invitations } from '../../../src/governance/invitations.js'
@@ -57,7 +56,6 @@ class Node {
       request: async (peer: string, name: string, body: Uint8Array) =>
         await ([...up].find((node) => node.key === peer) as Node).call(name, body, key),
       connected: () => [...up].flatMap((node) => (node === this ? [] : node.key)),
-      peer: () => ({ wireVersion: WIRE.newest }),
       on: this.listeners.set.bind(this.listeners),
       reviewGuests: () => {}
     } as unknown as Network

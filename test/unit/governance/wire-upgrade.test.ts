@@ -39,11 +39,11 @@ it('moves from an old version to the newest that all validators speak', () => {
   expect(createUpgrade({ ann: 6 }, { wireVersion: 6 }).wire.approvals([])).toEqual([])
 })
 
-it('says what a network lacks while an absent validator keeps it at version 5', () => {
+it('names the absent validator that keeps a network at version 5', () => {
   const describe = (versions: Record<string, number>) =>
     createUpgrade(versions, { wireVersion: 5 }).wire.describeDelay([])
-  expect(describe({})).toMatch(/version 5, without signed requests.* speak 6: .*ann… \(not connected\)$/)
-  expect(describe({ ann: 6 })).toBeNull()
+  expect(describe({})).toMatch(/version 5, .* speak 10: .*ann… \(not connected\)$/)
+  expect(describe({ ann: 10 })).toBeNull()
 })
 
 it('starts at 4 with a new field in the genesis, and stops beyond its own version', () => {
@@ -52,20 +52,14 @@ it('starts at 4 with a new field in the genesis, and stops beyond its own versio
   expect(() => createUpgrade({}, { wireVersion: WIRE.newest + 1 })).toThrow(/update hp-p2p/)
 })
 
-it('takes release 0.3 at any version in force, and tells an older one the way', () => {
+it('takes release 0.9 at any version in force, and tells an older one the remedy', () => {
   const ours = offerTo('ann', { oldestWire: () => WIRE.oldest })
-  for (const protocolVersion of [2, 4, 5, 6]) {
-    const theirs = { protocolVersion, newestVersion: 6 }
+  for (const protocolVersion of [6, 9, 10]) {
+    const theirs = { protocolVersion, newestVersion: 10 }
     expect([checkVersionOverlap(ours, theirs), checkVersionOverlap(theirs, ours)]).toEqual([null, null])
   }
-  for (const theirs of [{ protocolVersion: 2 }, { protocolVersion: 2, newestVersion: 5 }])
-    expect(checkVersionOverlap(ours, theirs)).toMatch(/too old .* needs 6: .* go through release 0.3/)
-  const risen = offerTo('ann', { oldestWire: () => 7 })
-  expect(checkVersionOverlap(risen, { protocolVersion: 6, newestVersion: 6 })).toMatch(/needs 7: update hp-p2p$/)
+  for (const theirs of [{ protocolVersion: 2 }, { protocolVersion: 6, newestVersion: 9 }])
+    expect(checkVersionOverlap(ours, theirs)).toMatch(/too old .* needs 10: .* 0.10 first, or stop them all/)
+  expect(checkVersionOverlap({ protocolVersion: 11 }, { protocolVersion: 10 })).toMatch(/needs 11: update hp-p2p$/)
   expect(checkVersionOverlap(ours, { protocolVersion: WIRE.newest + 1 })).toMatch(/this node needs an update/)
-})
-
-it('says what a network lacks while it stays at version 6, and that a liar can halt it', () => {
-  const words = createUpgrade({ ann: 6 }, { wireVersion: 6 }).wire.describeDelay([])
-  expect(words).toMatch(/version 6, .*release 0.3.* speak 7: .*\(speaks 6\); one Byzantine validator can halt/)
 })

@@ -10,7 +10,7 @@ const GONE = { connected: false, isResponsive: false }
 
 it.each([
   ['unreachable', GONE, /other validators reach it/, /firewalls/],
-  ['too-old', { ...GONE, lastWireVersion: 4 }, /speaks wire version 4, and the network needs 6/, /install/],
+  ['too-old', { ...GONE, lastWireVersion: 4 }, /speaks wire version 4, and the network needs 10/, /install/],
   ['banned', { ...GONE, bannedUntil: 1 }, /banned on this node/, /peers unban/],
   ['frozen', { isResponsive: false, seq: TIP - 1 }, /stopped answering/, /restart it/],
   ['lagging', { heardAgoMs: NEVER, seq: TIP - 1 }, /at ledger 99 of 100/, /catches up/],
@@ -103,7 +103,7 @@ it('tells distance by the shortest round trip beside that of the quorum, and onl
   driver.slowValidators = [key(3)]
   const judge = (usualMs: number, last: (typeof facts)[string]) => {
     Object.assign(facts, { [key(1)]: { minLatencyMs: usualMs }, [key(2)]: { minLatencyMs: usualMs }, [key(3)]: last })
-    const [check] = examineQuorum({ slow: findSlow(node, []) } as never)
+    const [check] = examineQuorum({ notVoting: [], slow: findSlow(node, []) } as never)
     return `${check?.state}: ${check?.found}; ${check?.advice}`
   }
   expect(judge(10, { minLatencyMs: 240 })).toMatch(/^note: .* far away \(round trip 240 ms\).*nothing needs repair/)

@@ -1,11 +1,11 @@
 /** The verdict as a running node draws it from its peers, and as the guard of changes and `doctor` use it. */
 import { describe, expect, it } from 'vitest'
-import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
 import { findAbsentees } from '../../../src/operator/diagnosis/absentees.js'
 import { examineQuorum } from '../../../src/operator/diagnosis/quorum.js'
 import { approve } from '../../../src/operator/membership.js'
 import { quorumStatus } from '../../../src/operator/node-view.js'
 import { judgeNode, reachesQuorum } from '../../../src/operator/resilience/topology.js'
+import { STATUS } from './admin-api/fake-source.js'
 import { createRig, key, remove, SELF, synced, TIP, unlOf } from './operator-rig.js'
 
 const RELAY = key(1)
@@ -23,7 +23,7 @@ async function createStar(size: number) {
 
 it('doctor warns of the only relay, and names the remedy', async () => {
   const { node } = await createStar(4)
-  const status = { publicKey: SELF, quorum: quorumStatus(node), resilience: judgeNode(node, false) } as NodeStatus
+  const status = { ...STATUS, publicKey: SELF, quorum: quorumStatus(node), resilience: judgeNode(node, false) }
   expect(examineQuorum(status)).toMatchObject([
     { name: 'quorum', state: 'ok' },
     { state: 'warning', found: expect.stringContaining(RELAY), advice: expect.stringContaining('second node') }

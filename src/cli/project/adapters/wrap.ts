@@ -86,7 +86,7 @@ export async function wrap(
   const paths = asked.length > 0 && { sandboxpaths: [...new Set(asked)] }
   const settings = toSettings({ ...values, ...paths, adapter: adapter.name, resident: true })
   const args = [ADAPTER_FILE, ...toArguments({ ...adapter, words: [binary, ...command.args] })]
-  // Nodes of release 0.8 read the later options as patterns of `writes`, and take only so many.
+  // Older nodes read the options that they do not know as patterns of `writes`, and take only so many.
   const { writes = [], reads = [], maxbody } = adapter.options
   if ((reads.length > 0 || maxbody !== undefined) && writes.length + reads.length > PATTERNS_MAX)
     throw new CliError(`"writes" and "reads" may list ${PATTERNS_MAX} paths together: join some with a *`)

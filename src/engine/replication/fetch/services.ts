@@ -13,9 +13,6 @@ import {
   PROPOSAL_LIMITS
 } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
-import type { Hash, Proposal } from '../../../base/model/index.js'
-import { WIRE } from '../../../base/model/wire.js'
-import { wireNeededBy } from '../../../base/model/wire-needs.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { FEW_TO_SCAN } from '../../ledger/reader.js'
@@ -57,7 +54,7 @@ export async function serve(network: Network, pool: ProposalPool, ledgers: Ledge
       maxResponseBytes: PROPOSAL_LIMITS.messageBytes,
       parallel: { perPeer: 4, observers: 8 }
     },
-    (request, from) => serveProposals(pool, request, () => network.peer(from).wireVersion)
+    (request) => serveProposals(pool, request)
   )
   await network.handle(
     SERVICES.ledgers,
@@ -82,12 +79,7 @@ export async function serve(network: Network, pool: ProposalPool, ledgers: Ledge
   await serveHistory(network, ledgers)
 }
 
-/** @param askerWire the newest wire version that the asking peer supports */
-async function* serveProposals(
-  pool: ProposalPool,
-  request: Uint8Array,
-  askerWire: () => number | null
-): AsyncGenerator<Uint8Array> {
+async function* serveProposals(pool: ProposalPool, request: Uint8Array): AsyncGenerator<Uint8Array> {
   const options = { maxBytes: PROPOSALS_REQUEST_BYTES, name: 'proposals request' }
   const { hashes } = readRequest(() => decodeCanonical(pb.ProposalsRequest, request, options))
   const names = hashes
@@ -95,17 +87,8 @@ async function* serveProposals(
     .map((hash) => readRequest(() => bytesToHex(hash, HASH_BYTES, 'proposal hash')))
   for (const hash of new Set(names)) {
     const whole = pool.whole(hash)
-    if (whole === undefined) continue
-    // A malicious hint can make an older release ask for a proposal that it cannot decode, and it would then penalize
-    // this node.
-    const needed = wireNeededFor(pool, hash)
-    if (needed <= WIRE.oldestPeer || needed <= (askerWire() ?? WIRE.newest)) yield encodeProposalMessage(whole)
+    if (whole !== undefined) yield encodeProposalMessage(whole)
   }
-}
-
-function wireNeededFor(pool: ProposalPool, hash: Hash): number {
-  const proposal = pool.held().find((held) => held.hash === hash) as Proposal
-  return Math.max(wireNeededBy(proposal), proposal.carried === undefined ? 0 : WIRE.approvalLists)
 }
 
 async function* serveLedgers(ledgers: LedgerStore, request: Uint8Array): AsyncGenerator<Uint8Array> {

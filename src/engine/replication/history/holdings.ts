@@ -6,7 +6,6 @@
 import { CodecError, decodeCanonical } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { PublicKey } from '../../../base/model/index.js'
-import { WIRE } from '../../../base/model/wire.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import type { KeptRange, LedgerStore } from '../../ledger/index.js'
 import type { Holes } from './holes.js'
@@ -40,11 +39,9 @@ export function holdingsOf(ledgers: LedgerStore, { list, knownUntil, areExpected
 export const holds = ({ ledgers }: Holdings, seq: number): boolean =>
   ledgers.some(({ first, last }) => first <= seq && seq <= last)
 
-/** True if the peer is known to run a release before 0.10, whose store cannot grow backwards. */
-export function isBeforeBackfill(network: Pick<Network, 'peer'>, peer: PublicKey, answer: Holdings | null): boolean {
-  if (answer !== null) return answer.awaitedFrom === undefined
-  return (network.peer(peer).wireVersion ?? WIRE.newest) < WIRE.holdings
-}
+/** True for the answer of release 0.9, whose store cannot grow backwards. */
+export const isBeforeBackfill = (answer: Holdings | null): boolean =>
+  answer !== null && answer.awaitedFrom === undefined
 
 export async function serveHoldings(
   network: Pick<Network, 'handle'>,
@@ -64,7 +61,7 @@ export async function serveHoldings(
   await network.handle(SERVICE, 2, options, async () => pb.Holdings.encode(holdingsOf(ledgers, holes)))
 }
 
-/** Returns null if the peer gives no valid answer. Releases before 0.9 give none. */
+/** Returns null if the peer gives no valid answer. */
 export async function fetchHoldings(
   network: Pick<Network, 'report' | 'request'>,
   peer: PublicKey,
@@ -95,7 +92,7 @@ export async function fetchHoldings(
  */
 export async function askForOlder(network: Network, peer: PublicKey, signal: AbortSignal) {
   const holdings = await fetchHoldings(network, peer, signal)
-  if (holdings === null) return { from: 1, isFetching: isBeforeBackfill(network, peer, null) ? false : null }
+  if (holdings === null) return { from: 1, isFetching: null }
   const { first = 1 } = holdings.ledgers.at(-1) ?? {}
   const from = holdings.awaitedFrom || first
   return { from, isFetching: from < first, ...(holdings.isPruning && { pruningPeer: peer }) }

@@ -11,7 +11,6 @@ import * as pb from '../../../base/codec/pb/join.js'
 import { LedgersRequest } from '../../../base/codec/pb/sync.js'
 import type { History } from '../../../base/model/history.js'
 import type { ConsensusConfig } from '../../../base/model/index.js'
-import { WIRE } from '../../../base/model/wire.js'
 import { durationMs } from '../../../base/util/duration.js'
 import { NodeError } from '../../../base/util/node-error.js'
 import { type Network, RequestError } from '../../../network/index.js'
@@ -49,7 +48,7 @@ export function wantedFor(history: History): Wanted {
   if (typeof history === 'number') return { ledgers: history }
   const spanMs = durationMs(history)
   if (spanMs === null) return { ledgers: ALL_LEDGERS }
-  // The count is for peers of older releases, whose networks usually close a ledger a second.
+  // The count is an estimate, at a ledger a second, by which a peer decides on a quick start.
   return { ledgers: Math.min(ALL_LEDGERS, spanMs / 1000), spanMs }
 }
 
@@ -101,8 +100,7 @@ export async function fetchStartRecords(
   spanMs = 0
 ): Promise<Uint8Array[]> {
   if (ledgers === Number.POSITIVE_INFINITY) return []
-  const isByTime = spanMs > 0 && (network.peer(turn.source).wireVersion ?? 0) >= WIRE.startByTime
-  const request = pb.StartRequest.encode({ ledgers, spanMs: isByTime ? spanMs : 0 })
+  const request = pb.StartRequest.encode({ ledgers, spanMs })
   const records: Uint8Array[] = []
   let bytes = 0
   const options = optionsOf(turn, LINK_RECORD_BYTES)

@@ -36,9 +36,8 @@ export function findGap(host: Standing, guest: Standing): RecoveryGap | null {
  * Returns a message for the guest's operator. It must fit the 256 characters of a handshake refusal, which older
  * releases show too.
  */
-export function describeGap({ hash, seq, isAbandoned }: RecoveryGap, isOutdated = false): string {
-  const update = isOutdated ? 'update hp-p2p, ' : ''
-  const remedy = `if the operators confirm that, ${update}stop ${isAbandoned ? 'and back up ' : ''}the refused node and run: hp-p2p recover <dir> --accept ${hash}`
+export function describeGap({ hash, seq, isAbandoned }: RecoveryGap): string {
+  const remedy = `if the operators confirm that, stop ${isAbandoned ? 'and back up ' : ''}the refused node and run: hp-p2p recover <dir> --accept ${hash}`
   if (isAbandoned) return `a recovery abandoned your ledgers from ${seq} on; ${remedy} --discard`
   if (seq === 0) return `the network is being recovered with new validators; ${remedy}`
   return `the network was recovered with new validators at ledger ${seq}; ${remedy}`

@@ -8,7 +8,6 @@
 
 import type { Logger } from 'pino'
 import type { Hash, Ledger, PublicKey } from '../../../base/model/index.js'
-import { WIRE } from '../../../base/model/wire.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { abbreviate } from '../../../base/util/format.js'
 import { NodeError } from '../../../base/util/node-error.js'
@@ -113,7 +112,7 @@ export class Recoveries implements LedgerListener {
     const gap = findGap(ours, theirs)
     if (gap === null && own === null && this.#awaitsToo(theirs)) this.#waiting.set(peer, theirs)
     else this.#waiting.delete(peer)
-    return gap === null ? null : describeGap(gap, (theirs.newestVersion ?? 0) < WIRE.recovery)
+    return gap === null ? null : describeGap(gap)
   }
 
   /**

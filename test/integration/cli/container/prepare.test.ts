@@ -254,6 +254,7 @@ describe('the readiness of a container', () => {
   const quorum = { needed: 3, present: 2, validators: 4, missing: [] }
   const well = {
     sync: 'synced',
+    conditions: [] as never[],
     role: 'validator',
     publicKey: 'a',
     notVoting: [],

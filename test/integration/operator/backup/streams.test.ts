@@ -151,6 +151,7 @@ it('begins no second backup in the same stream if the node stops', async () => {
 
 it('passes on the file of a node that cannot stream', async () => {
   const bytes = await orderFrom(async (request, response) => {
+    if (request.url === '/v1/status') return void response.end('{"conditions":[]}')
     const { path } = (await json(request)) as { path: string }
     if (request.url === '/v1/backup') response.end(JSON.stringify(await backUp(node, path, {})))
     else response.writeHead(404).end('{"error":{"code":"not-found"}}')

@@ -7,8 +7,7 @@ import {
   outputsRootOf,
   proposalHashOf
 } from '../../../../src/base/codec/index.js'
-import { LedgersRequest, ProposalsRequest } from '../../../../src/base/codec/pb/sync.js'
-import { WIRE } from '../../../../src/base/model/wire.js'
+import { LedgersRequest } from '../../../../src/base/codec/pb/sync.js'
 import type { LedgerStore } from '../../../../src/engine/ledger/index.js'
 import { type OwnProposal, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
 import { fetchOutputs } from '../../../../src/engine/replication/fetch/outputs.js'
@@ -140,34 +139,6 @@ describe('proposals from peers', () => {
   }
 
   const hashesOf = (proposals: OwnProposal[]) => proposals.map(({ proposal }) => proposal.hash)
-
-  it('are not given to an older release that could not read them, and would blame the sender', async () => {
-    const signer = makeSigner()
-    const pool = new ProposalPool({ ...options, signer, fetch: async () => [] })
-    const draft = { seq: 5, lcl: hash, timeMs: 1, result, selection: { users: [], inputs: [] }, approvals: [] }
-    const list = pool.approvalBook.renew({ seq: 4, timeMs: 0, configHash: hash }, [{ kind: 'wire', version: 8 }])
-    const all = [{}, { approvalLists: list ? [list] : [] }, { result: { ...result, report: { fits: 1 } } }].map(
-      (more) => pool.create({ ...draft, ...more })
-    )
-    const handlers = new Map<string, RequestHandler>()
-    const network = {
-      handle: async (name: string, _version: number, _options: unknown, handler: RequestHandler) => {
-        handlers.set(name, handler)
-      },
-      peer: (key: string) => ({ wireVersion: key === 'old' ? WIRE.approvalLists - 1 : WIRE.newest })
-    } as unknown as Network
-    await serve(network, pool, {} as LedgerStore)
-    const ask = async (peer: string) => {
-      const request = ProposalsRequest.encode({ hashes: hashesOf(all).map((each) => Buffer.from(each, 'hex')) })
-      const answer = handlers.get('proposals')?.(request, peer, new AbortController().signal)
-      const messages: Uint8Array[] = []
-      for await (const message of answer as AsyncIterable<Uint8Array>) messages.push(message)
-      return messages
-    }
-    const encoded = all.map(({ whole }) => encodeProposalMessage(whole))
-    expect(await ask('new')).toEqual(encoded)
-    expect(await ask('old')).toEqual(encoded.slice(0, 1))
-  })
 
   it('do not wait for peers that are silent, nor for what another one lacks', async () => {
     const all = [propose(), propose()]

@@ -19,7 +19,7 @@ it('a peer that does not end with its records does not fill the memory', async (
   expect(count * LINK_RECORD_BYTES).toBeLessThanOrEqual(257 * 1024 * 1024)
 })
 
-it('a history of a time begins by the times of ledgers, and by a count at a peer of an older release', async () => {
+it('a history of a time begins by the times of ledgers', async () => {
   const { path, remove } = await makeDir()
   onTestFinished(remove)
   const store = await LedgerStore.open(path, { log })
@@ -29,12 +29,9 @@ it('a history of a time begins by the times of ledgers, and by a count at a peer
     const ledger = makeLedger(store.tipLink(), { timeMs: 2000 * seq })
     await store.append(ledger, certify(ledger), { sync: false })
   }
-  const findBase = async (wireVersion: number) => {
-    const requestStream = (_peer: string, _service: string, request: Uint8Array) => serveStart(store, request)
-    const network = { peer: () => ({ wireVersion }), requestStream } as unknown as Network
-    const { ledgers, spanMs } = wantedFor('140s')
-    const records = await fetchStartRecords(network, turnOf('11'.repeat(32)), ledgers, spanMs)
-    return records.map((record) => decodeLinkRecord(record).header.seq)
-  }
-  expect([await findBase(8), await findBase(7)]).toEqual([[79], [10]])
+  const requestStream = (_peer: string, _service: string, request: Uint8Array) => serveStart(store, request)
+  const network = { requestStream } as unknown as Network
+  const { ledgers, spanMs } = wantedFor('140s')
+  const records = await fetchStartRecords(network, turnOf('11'.repeat(32)), ledgers, spanMs)
+  expect(records.map((record) => decodeLinkRecord(record).header.seq)).toEqual([79])
 })

@@ -8,10 +8,9 @@ import { type Network, RequestError } from '../../../../src/network/index.js'
 /** Each validator is named after its release. */
 const network = {
   publicKey: 'self',
-  peer: (peer: string) => ({ wireVersion: peer === 'down' ? null : peer === '0.8' ? 9 : 10 }),
   async request(peer: string, name: string, _: Uint8Array, { version }: { version: number }) {
     if (peer === 'down') throw new RequestError('not-connected', peer)
-    if (peer === '0.8' || (peer === '0.9' && version > 1)) throw new RequestError('unsupported', name)
+    if (peer === '0.9' && version > 1) throw new RequestError('unsupported', name)
     const holdings = { ledgers: [], holes: [], checkedUntil: 0, isPruning: false }
     return Holdings.encode(version > 1 ? { ...holdings, awaitedFrom: 0 } : holdings)
   }
@@ -22,7 +21,6 @@ it.each([
   [[], SHORT_HISTORY, false],
   [['0.10', '0.10', 'down'], 9000, true],
   [['0.10', '0.10', '0.9'], 9000, false],
-  [['0.10', '0.10', '0.8'], 9000, false],
   [['down', 'down', 'down'], 9000, false]
 ])('beside the validators %j, a node that wants %i ledgers votes first: %s', async (others, wanted, isQuick) => {
   const configAt = async () => ({ unl: ['self', ...others], threshold: 67 })

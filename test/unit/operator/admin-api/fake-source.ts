@@ -17,7 +17,9 @@ export const STATUS: NodeStatus = {
   publicKey: KEY,
   peerId: '12D3KooW',
   networkId: HASH,
+  fullNetworkId: HASH,
   contractId: 'test',
+  isClosed: false,
   role: 'validator',
   lcl: HASH,
   seq: TIP,
@@ -36,6 +38,13 @@ export const STATUS: NodeStatus = {
   uptimeS: 3700,
   userUrls: ['ws://127.0.0.1:8080'],
   addresses: [],
+  notVoting: [],
+  slow: [],
+  lastDifference: null,
+  undoneDeploy: null,
+  backup: { last: null, failure: null },
+  reach: { state: 'unknown', relayed: [] },
+  conditions: [],
   warnings: ['a warning']
 }
 
@@ -88,6 +97,7 @@ export const CONFIG: ConfigView = {
   },
   hash: HASH,
   quorum: QUORUM,
+  reachesQuorum: true,
   pending: []
 }
 
@@ -136,14 +146,21 @@ export const ABSENT_PEER: PeerRow = {
 /** A node that never was, for the tests of the API alone. */
 export function createFakeSource(change: Partial<AdminSource> = {}): AdminSource {
   return {
-    id: () => ({ publicKey: KEY, peerId: '12D3KooW', networkId: HASH, contractId: 'test', multiaddrs: [] }),
+    id: () => ({
+      publicKey: KEY,
+      peerId: '12D3KooW',
+      networkId: HASH,
+      fullNetworkId: HASH,
+      contractId: 'test',
+      multiaddrs: []
+    }),
     status: () => STATUS,
     peers: () => [],
     unl: () => UNL,
     config: () => CONFIG,
     state: () => ({ root: HASH, isIntact: true, files: 2, bytes: 10, copy: null }),
     doctor: async () => ({ running: true, checks: [{ name: 'node', state: 'ok', found: 'it runs', advice: null }] }),
-    deployments: async () => ({ deployments: [], refusal: null }),
+    deployments: async () => ({ deployments: [], refusal: null, wireVersion: 10, grants: {}, lacksWorld: false }),
     describeProgram: async () => ({ binary: 'bin/contract', args: [], files: [] }),
     approveInvitation: async () => ({ holder: null }),
     revokeInvitations: async () => ({ revoked: 0 }),
