@@ -4,8 +4,8 @@
  *
  * The program must not change the state between executions, so it is suspended with SIGSTOP after each one and
  * continued with SIGCONT for the next. It is killed instead if keeping it would be unsafe: when it holds too much
- * memory, has a file of the state mapped for writing, or keeps running although it was suspended. run.ts then starts a
- * new one.
+ * memory, has a file of the state mapped for writing, or keeps running although it was suspended. keeper.ts then starts
+ * a new one.
  */
 
 import { fstatSync, ftruncateSync } from 'node:fs'

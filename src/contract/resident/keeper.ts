@@ -1,0 +1,146 @@
+/**
+ * Keeps the process of a resident program between executions, and decides when to replace it.
+ *
+ * The program's memory is only a cache of the state. Invariant: a process runs again, even just to shut down, only if
+ * the caller vouches that its last execution was agreed (`continues`).
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import { ASKS_FOR_DISK } from '../../base/model/close-watch.js'
+import { setActiveTimeout } from '../../base/util/active-clock.js'
+import { specOf } from '../fdlist/run.js'
+import { adapterOf } from '../run/agreed-world.js'
+import { emptyRoom, fitsMemory, withCloseWatch } from '../run/read-room.js'
+import type { RunContext } from '../run/types.js'
+import type { StartSpec } from '../start/types.js'
+import type { ReadRoom } from '../types.js'
+import { headOf } from './frames.js'
+import { lifetimeOf, periodOf } from './lifetime.js'
+import { ResidentProcess } from './process.js'
+import { asShutdown, DONE } from './supervised.js'
+
+/** An adapter gets this long to shut its server down gracefully. */
+const SHUTDOWN_MS = 6000
+
+/** A process, and what it was started with. */
+interface Kept {
+  process: ResidentProcess
+  spec: StartSpec
+  /** A process serves one period of ledger time (lifetime.ts). */
+  period: number
+  room: ReadRoom | undefined
+  hasCopyInMemory: boolean
+}
+
+/**
+ * The state of the kept process when the next execution comes:
+ * - current: it serves that execution.
+ * - outdated: its memory is right, but a restart is due, or the program, its limits or its sandbox have changed. Where
+ *   requests have budgets, an adapter may shut down gracefully before it is replaced.
+ * - invalid: it cannot run again, or its memory may differ from the state. It is killed and replaced.
+ */
+type KeptState = 'current' | 'outdated' | 'invalid'
+
+export class ProcessKeeper {
+  #kept: Kept | null = null
+  /** The program whose adapter has asked to keep its copy of the state on the disk. */
+  #onDisk: Pick<StartSpec, 'programHash'> | null = null
+
+  /** Returns the kept process if it may serve this execution, and otherwise a new one. */
+  async obtain(context: RunContext): Promise<ResidentProcess> {
+    const kept = this.#kept
+    if (kept !== null) {
+      const { process } = kept
+      const state = this.#stateOf(kept, context)
+      if (state === 'current') {
+        continueLogs(process, context)
+        if (context.options.intercept !== undefined) process.resetCpuTime()
+        return process
+      }
+      if (state === 'outdated' && process.hasMarks) await shutDownAdapter(process, kept.spec, context)
+    }
+    await this.stop()
+    return await this.#start(context)
+  }
+
+  /** An adapter asks on stderr to have its copy of the state on the disk. The next process gets that. */
+  noteDiskRequest({ logs }: ResidentProcess, spec: StartSpec): void {
+    if (this.#kept?.hasCopyInMemory && logs[1].tail.includes(ASKS_FOR_DISK)) this.#onDisk = spec
+  }
+
+  /** Kills the program, if it runs. No execution may be in progress. */
+  async stop(): Promise<void> {
+    if (this.#kept === null) return
+    const { process, room } = this.#kept
+    this.#kept = null
+    process.kill()
+    await process.ended
+    process.close()
+    if (room !== undefined) await emptyRoom(room)
+  }
+
+  #stateOf(kept: Kept, context: RunContext): KeptState {
+    const { execution, spec, clock } = context
+    // A program that began before requests had budgets lacks the descriptor for marks.
+    const needsMarks = clock !== null
+    if (!execution.continues || kept.process.hasMarks !== needsMarks || !kept.process.isUsable()) return 'invalid'
+    const isRestartDue = execution.renews || kept.period !== periodFor(context)
+    const isOutgrown = kept.hasCopyInMemory && (this.#needsDisk(spec) || !fitsMemory(spec, kept.room))
+    return isRestartDue || isOutgrown || !isDeepStrictEqual(spec, kept.spec) ? 'outdated' : 'current'
+  }
+
+  #needsDisk({ programHash }: StartSpec): boolean {
+    return this.#onDisk !== null && this.#onDisk.programHash === programHash
+  }
+
+  async #start(context: RunContext): Promise<ResidentProcess> {
+    const { execution, options, spec } = context
+    const period = periodFor(context)
+    const room = options.readOnly?.room
+    const started = withCloseWatch(specOf(context), room)
+    const copy = started.view?.stateCopy
+    if (copy && this.#needsDisk(spec)) copy.isInMemory = false
+    const process = await ResidentProcess.start(context, started)
+    process.isAdapter = adapterOf(execution.program ?? options) !== null
+    this.#kept = { process, spec, period, room, hasCopyInMemory: copy?.isInMemory === true }
+    return process
+  }
+}
+
+function periodFor({ execution, options }: RunContext): number {
+  return periodOf(execution.timeMs, lifetimeOf(execution.config, adapterOf(execution.program ?? options)))
+}
+
+function continueLogs(process: ResidentProcess, { tools }: RunContext): void {
+  process.logs[0].continueIn(tools.stdout.open())
+  process.logs[1].continueIn(tools.stderr.open())
+}
+
+/**
+ * Closes an adapter's input, so that it shuts its server down gracefully. What the server saves then belongs to the
+ * coming execution.
+ */
+async function shutDownAdapter(process: ResidentProcess, started: StartSpec, context: RunContext): Promise<void> {
+  const { options, execution, supervisor, spec } = context
+  if (options.readOnly !== undefined || options.intercept !== undefined || !process.isAdapter) return
+  continueLogs(process, context)
+  const cancelTimeout = setActiveTimeout(() => process.kill(), SHUTDOWN_MS)
+  const onStarted = (): void => {
+    process.resume()
+    // The server's clock must not pass the time at which the next one may start.
+    const time = String(execution.timeMs)
+    process.toContract.write(headOf('farewell', '-', time.length) + time, () => process.toContract.destroy())
+  }
+  await supervisor.attend(asShutdown(process), spec.limits, { onStarted }).finally(cancelTimeout)
+  supervisor.settleLogs(process.logs, DONE)
+  passWarnings(process, started, context)
+}
+
+export function passWarnings(
+  { logs }: ResidentProcess,
+  { programHash }: StartSpec,
+  { tools, execution }: RunContext
+): void {
+  tools.adapterWarnings.pass(logs[1].tail, logs[0].tail, execution.seq)
+  tools.lateWriteWarning.take(logs[1].tail, execution.seq, programHash)
+}
