@@ -2,81 +2,45 @@
  * Remembers whether the ledgers before the first one are pruned, or still to come. A join from a recent base, a quick
  * restore and a raised `history` leave them to the backfill. Until they have arrived, nothing may report them as lost,
  * or the history as complete.
+ *
+ * Three things change independently, and one record holds them (older-record.ts).
+ *
+ * The ledgers (`state`):
+ * - none: nothing is left to fetch. Any save enters this state once the store reaches back to `from`, or as far as
+ *   `history` covers. A store without a record behaves the same.
+ * - awaited: the backfill fetches them, and readers are told "not yet". Entered by `expect`, by a raised `history`,
+ *   and from 'unavailable' when some arrive after all.
+ * - unavailable: no validator has them. They count as lost, but the node keeps asking. Entered by `review`.
+ *
+ * Their outputs, which `noteOutputs` moves on:
+ * - unchecked (`isNew`): the store began empty, and its node has not caught up yet.
+ * - lacking (`lacksOutputs`): some ledgers have come without them. This can outlast the wait for the ledgers.
+ * - settled (neither flag): none are awaited.
+ *
+ * The backup of a quick restore:
+ * - needed (`backupFrom`): it has ledgers or outputs that are not here yet. The store's format file is marked as
+ *   incomplete meanwhile.
+ * - not needed: they have all arrived, or there was no such restore.
  */
 
 import { dirname } from 'node:path'
-import * as v from 'valibot'
 import type { History } from '../../base/model/history.js'
-import type { LedgerHeader } from '../../base/model/index.js'
-import { durationMs, isDuration } from '../../base/util/duration.js'
 import { markIncomplete } from '../../base/util/storage-format.js'
-import { isDamage, orNull } from './errors.js'
+import { orNull } from './errors.js'
+import { covers, isRaised } from './history-window.js'
 import { KEYS } from './keys.js'
 import type { WriteOp } from './leveldb/db.js'
+import { encodeRecord, META, type OlderRecord, type Pending, readRecord } from './older-record.js'
 import type { KeptRange } from './ranges.js'
 import type { LedgerReader } from './reader.js'
 
-const META = 'older-ledgers'
-/** What is still to come. A backup passes this on to the restored node. */
-export const PENDING = v.object({
-  /** No older ledger is known to exist anywhere. The default is 1. */
-  from: v.optional(v.number()),
-  /** The peer that has offered them prunes, so the oldest may expire before they are fetched. */
-  pruningPeer: v.optional(v.string()),
-  /** A backup has the ledgers from this one on, so they are not lost even if no peer has them. */
-  backupFrom: v.optional(v.number()),
-  /** The id of that backup, if it is complete. */
-  backupId: v.optional(v.string()),
-  /** A quick restore from an incomplete backup has begun with this ledger. That backup may have the missing outputs. */
-  restoredFrom: v.optional(v.number()),
-  /** The ledgers before this one were pruned on purpose, before `history` was raised. */
-  prunedBefore: v.optional(v.number()),
-  /** Some ledgers have come without their outputs. */
-  lacksOutputs: v.optional(v.literal(true))
-})
-export type Pending = v.InferOutput<typeof PENDING>
-
-const RECORD = v.object({
-  ...PENDING.entries,
-  /** The node's `history` at its last start. */
-  history: v.custom<History>((value) => value === 'full' || Number.isSafeInteger(value) || isDuration(value)),
-  /** The store began empty, and its node has neither caught up nor found outputs to be missing. */
-  isNew: v.optional(v.literal(true)),
-  /** Ledgers are 'unavailable' if no validator has them. They then count as lost, but the node keeps asking. */
-  state: v.picklist(['none', 'awaited', 'unavailable'])
-})
-type Stored = v.InferOutput<typeof RECORD>
-const UNREADABLE: Stored = { history: 'full', state: 'awaited' }
-
-/** True if a node with this `history` and this tip keeps the ledger. */
-export function covers(
-  history: History,
-  tip: LedgerHeader,
-  { seq, timeMs }: Pick<LedgerHeader, 'seq' | 'timeMs'>
-): boolean {
-  if (typeof history === 'number') return seq > tip.seq - history
-  return timeMs >= Math.min(tip.timeMs, Date.now()) - (durationMs(history) ?? Number.POSITIVE_INFINITY)
-}
-
-/** A number and a time cannot be compared, so a change between them counts as a raise. */
-function isRaised(before: History, after: History): boolean {
-  const sizeOf = (history: History) => (typeof history === 'number' ? history : (durationMs(history) ?? Infinity))
-  return before !== 'full' && (typeof before !== typeof after || sizeOf(after) > sizeOf(before))
-}
-
 export class OlderLedgers {
-  #stored: Stored | null = null
+  #stored: OlderRecord | null = null
 
   constructor(private readonly store: LedgerReader & { putMeta(name: string, value: Uint8Array): Promise<void> }) {}
 
   async load(): Promise<void> {
-    try {
-      const bytes = await this.store.getMeta(META)
-      this.#stored = bytes && v.parse(v.pipe(v.string(), v.parseJson(), RECORD), Buffer.from(bytes).toString())
-    } catch (error) {
-      if (!isDamage(error) && !v.isValiError(error)) throw error
-      this.#stored = UNREADABLE
-    }
+    this.#stored = await readRecord(this.store)
   }
 
   /** The ledgers to ask peers for. If `history` is a time, the first of them is unknown, and the range begins too early. */
@@ -98,7 +62,7 @@ export class OlderLedgers {
     return this.#needsBackup(this.#stored) ? this.#stored?.backupFrom : undefined
   }
 
-  #needsBackup(stored: Stored | null): boolean {
+  #needsBackup(stored: OlderRecord | null): boolean {
     return stored?.backupFrom !== undefined && (stored.backupFrom < this.store.first() || stored.lacksOutputs === true)
   }
 
@@ -112,9 +76,11 @@ export class OlderLedgers {
 
   /** Set while an older backup may have what a new one would lack. Rotation ranks backups by this number. */
   get incompleteBefore(): number | undefined {
-    const isLacking = this.wanted !== null && (this.lacksOutputs || this.#prunedEarlier !== this.store.first())
-    const first = isLacking ? this.store.first() : undefined
-    return this.lacksOutputs ? Math.max(first ?? 1, this.#stored?.restoredFrom ?? 1) : first
+    const first = this.store.first()
+    const lacksLedgers = this.wanted !== null
+    if (this.lacksOutputs) return Math.max(lacksLedgers ? first : 1, this.#stored?.restoredFrom ?? 1)
+    const werePrunedOnPurpose = this.#prunedEarlier === first
+    return lacksLedgers && !werePrunedOnPurpose ? first : undefined
   }
 
   /** Ledgers that have come back no longer count as pruned. */
@@ -131,12 +97,19 @@ export class OlderLedgers {
     const { history } = this.#stored
     const [base, tip] = [await orNull(store.header(first - 1)), store.tipLink().header]
     if (base !== null && !covers(history, tip, base)) return first
-    // Only the missing ledgers could say where a time begins. A complete backup has begun no later.
-    const timeStart = this.#stored.restoredFrom === undefined ? (this.backupFrom ?? 1) : 1
-    const start = typeof history === 'number' ? tip.seq - history + 1 : history === 'full' ? 1 : timeStart
-    return Math.min(first, Math.max(start, this.#prunedEarlier ?? 1))
+    return Math.min(first, Math.max(this.#windowStart(history, tip.seq), this.#prunedEarlier ?? 1))
   }
 
+  /** The oldest ledger that `history` may cover. */
+  #windowStart(history: History, tipSeq: number): number {
+    if (history === 'full') return 1
+    if (typeof history === 'number') return tipSeq - history + 1
+    // Only the missing ledgers could say where a time begins. A complete backup has begun no later.
+    const wasBackupComplete = this.#stored?.restoredFrom === undefined
+    return wasBackupComplete ? (this.backupFrom ?? 1) : 1
+  }
+
+  /** What is still to come as of now, for a backup or a new wait. */
   get pending(): Pending {
     const from = this.wanted === null ? this.store.first() : (this.#stored?.from ?? 1)
     const { pruningPeer, backupId, restoredFrom, lacksOutputs } = this.#stored ?? {}
@@ -151,14 +124,15 @@ export class OlderLedgers {
 
   /** Like `expect`, for the batch that opens a gap, so that no crash leaves the gap unawaited. `load` must follow. */
   expectOp(history: History, pending: Pending): WriteOp {
-    return { type: 'put', key: KEYS.meta(META), value: Buffer.from(JSON.stringify(this.#expecting(history, pending))) }
+    return { type: 'put', key: KEYS.meta(META), value: encodeRecord(this.#expecting(history, pending)) }
   }
 
-  #expecting(history: History, pending: Pending): Stored {
+  #expecting(history: History, pending: Pending): OlderRecord {
     const isNew = this.#stored?.isNew
     return { ...this.pending, from: 1, pruningPeer: undefined, ...pending, history, isNew, state: 'awaited' }
   }
 
+  /** Moves the outputs to the state "lacking" or "settled". */
   async noteOutputs(areMissing: boolean): Promise<void> {
     if (this.#stored !== null)
       await this.#save({ ...this.#stored, isNew: undefined, lacksOutputs: areMissing || undefined })
@@ -177,19 +151,25 @@ export class OlderLedgers {
       await this.#save({ ...this.#stored, ...(state && { state }) })
   }
 
-  async #save(wish: Stored): Promise<void> {
+  /** Stores the record, or the state 'none' if no ledger is left to fetch. */
+  async #save(record: OlderRecord): Promise<void> {
     const { store } = this
-    const { history, from = 1, backupFrom, backupId, restoredFrom, lacksOutputs } = wish
-    const base = await orNull(store.header(store.first() - 1))
-    const isComplete = base !== null && (base.seq < from || !covers(history, store.tipLink().header, base))
-    const isNew = this.#stored === null ? store.tip().seq < store.first() || undefined : wish.isNew
-    const next: Stored = isComplete
-      ? { history, isNew, state: 'none', ...(lacksOutputs && { lacksOutputs, backupFrom, backupId, restoredFrom }) }
-      : { ...wish, isNew }
+    const { history, from = 1, backupFrom } = record
+    const newestMissing = await orNull(store.header(store.first() - 1))
+    const isComplete =
+      newestMissing !== null && (newestMissing.seq < from || !covers(history, store.tipLink().header, newestMissing))
+    const isEmpty = store.tip().seq < store.first()
+    const isNew = this.#stored === null ? isEmpty || undefined : record.isNew
+    const next = isComplete ? endWait({ ...record, isNew }) : { ...record, isNew }
     // What has arrived is on disk already, so the mark may go first. After a crash, the record then leads here again.
     if (backupFrom !== undefined || isComplete) await markIncomplete(dirname(store.path), this.#needsBackup(next))
-    const text = JSON.stringify(next)
-    if (text !== JSON.stringify(this.#stored)) await store.putMeta(META, Buffer.from(text))
+    const bytes = encodeRecord(next)
+    if (this.#stored === null || !bytes.equals(encodeRecord(this.#stored))) await store.putMeta(META, bytes)
     this.#stored = next
   }
+}
+
+/** The backup is remembered only while it may still supply outputs. */
+function endWait({ history, isNew, lacksOutputs, backupFrom, backupId, restoredFrom }: OlderRecord): OlderRecord {
+  return { history, isNew, state: 'none', ...(lacksOutputs && { lacksOutputs, backupFrom, backupId, restoredFrom }) }
 }

@@ -27,7 +27,7 @@ import {
 } from '../../engine/config/index.js'
 import { fullNetworkIdOf } from '../../engine/ledger/config-dates.js'
 import { type LedgerStore, RECENT_LEDGERS, verifyChain } from '../../engine/ledger/index.js'
-import { PENDING } from '../../engine/ledger/older.js'
+import { PENDING } from '../../engine/ledger/older-record.js'
 import { RESTORED_META } from '../../engine/ledger/restored.js'
 import { StateError } from '../../engine/state/index.js'
 import { describeAwaited } from '../admin-api/history-words.js'

@@ -26,7 +26,7 @@ import {
   readSettings
 } from '../../engine/config/index.js'
 import type { LedgerStore } from '../../engine/ledger/index.js'
-import type { Pending } from '../../engine/ledger/older.js'
+import type { Pending } from '../../engine/ledger/older-record.js'
 import type { KeptRange } from '../../engine/ledger/ranges.js'
 import { type PinnedState, StateError, type StateStore } from '../../engine/state/index.js'
 import { checkLinkTarget } from '../../engine/state/tree/tree.js'
