@@ -17,6 +17,7 @@ import { APPROVALS_MAX, decodeApprovals, encodeApprovals } from '../base/codec/i
 import * as pb from '../base/codec/pb/consensus.js'
 import { targetOfApproval } from '../base/model/approval-target.js'
 import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PublicKey } from '../base/model/index.js'
+import { Mutex } from '../base/util/mutex.js'
 import { applyApprovals, compareApprovals, isFulfilled } from '../consensus/approvals.js'
 import { isOnTrial } from '../consensus/trial.js'
 import type { MetaStore } from '../engine/replication/stored-json.js'
@@ -81,7 +82,7 @@ export class Approvals {
   #forced: ConfigApproval[]
   #config: ConsensusConfig
   /** Changes of the operator's approvals are serialised, so that none overwrites another. */
-  #changing: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   private constructor(store: MetaStore, own: ConfigApproval[], forced: ConfigApproval[], config: ConsensusConfig) {
     this.#config = config
@@ -147,7 +148,7 @@ export class Approvals {
     config: ConsensusConfig,
     isForced = false
   ): Promise<'pending' | 'in-force' | 'taken-back'> {
-    return this.#change(async () => {
+    return this.#mutex.run(async () => {
       const others = this.#without(approval)
       const inForce = isFulfilled(approval, config)
       const isKnown = others.length < this.#own.length
@@ -179,7 +180,7 @@ export class Approvals {
     // One that was given during a trial is meant to replace whichever program remains.
     const isReplaced = config.program !== this.#config.program && !isOnTrial(this.#config)
     this.#config = config
-    await this.#change(async () => {
+    await this.#mutex.run(async () => {
       const left = this.#own.filter(
         (approval) => !isFulfilled(approval, config) && !(isReplaced && approval.kind === 'program')
       )
@@ -230,12 +231,6 @@ export class Approvals {
   /** Returns the operator's approvals, without the one that has the same target as `approval`. */
   #without(approval: ConfigApproval): ConfigApproval[] {
     return this.#own.filter((known) => targetOfApproval(known) !== targetOfApproval(approval))
-  }
-
-  #change<T>(work: () => Promise<T>): Promise<T> {
-    const next = this.#changing.then(work, work)
-    this.#changing = next.catch(() => {})
-    return next
   }
 
   async #set(approvals: ConfigApproval[], forced: ConfigApproval[]): Promise<void> {

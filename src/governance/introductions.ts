@@ -15,6 +15,7 @@ import { decodeCanonical, hashOf, hashToBytes, LIMITS } from '../base/codec/inde
 import * as pb from '../base/codec/pb/join.js'
 import type { Hash, PublicKey } from '../base/model/index.js'
 import { BoundedMap } from '../base/util/collections/index.js'
+import { Mutex } from '../base/util/mutex.js'
 import { pause } from '../base/util/pause.js'
 import { TokenBucket } from '../base/util/rates/token-bucket.js'
 import type { Chain } from '../engine/replication/driver/chain.js'
@@ -45,8 +46,7 @@ export interface IntroductionsOptions {
 
 /** What a relay keeps for each inviter. */
 interface Inquiry {
-  /** Settles when the last request for keys has ended. */
-  idle: Promise<unknown>
+  requests: Mutex
   /** The request that has not been sent yet. An earlier one could miss an invitation that was made just now. */
   next: Promise<PublicKey[]> | null
   waiting: number
@@ -87,7 +87,7 @@ export class Introductions {
     if (!chain.isValidator(inviter)) return null
     const { key } = openClaim(claim, networkId, from)
     const inquiry = this.#inquiries.touch(inviter, () => ({
-      idle: Promise.resolve(),
+      requests: new Mutex(),
       next: null,
       waiting: 0,
       passed: new TokenBucket(PASSED.perSecond, PASSED.burst)
@@ -102,7 +102,7 @@ export class Introductions {
   #askForKeys(inviter: PublicKey, inquiry: Inquiry): Promise<PublicKey[]> {
     if (inquiry.next !== null) return inquiry.next
     const { network, signal } = this.#options
-    const next = inquiry.idle.then(async () => {
+    inquiry.next = inquiry.requests.run(async () => {
       await pause(GATHER_MS, signal)
       inquiry.next = null
       inquiry.waiting = 0
@@ -111,8 +111,6 @@ export class Introductions {
       const format = { maxBytes: KEYS_BYTES, name: 'invitations', limits: { keys: INVITATIONS_MAX } }
       return decodeCanonical(pb.InvitationKeys, answer, format).keys.map((key) => hashOf(key, 'invitations: key'))
     })
-    inquiry.next = next
-    inquiry.idle = next.catch(() => {})
-    return next
+    return inquiry.next
   }
 }

@@ -18,6 +18,7 @@ import { RememberedFile } from '../system/remembered-file.js'
 import { type FileLoss, WatchedFile } from '../system/watched-file.js'
 import { syncDir } from '../util/durable-file.js'
 import { isAbsence } from '../util/files.js'
+import { Mutex } from '../util/mutex.js'
 import { NodeError } from '../util/node-error.js'
 import { logsAmong, numberOf, SPARE, spareOf } from './file-names.js'
 
@@ -43,7 +44,7 @@ export class LevelFileGuard {
   #callsToSkip = 0
   /** A flush that fails, as on a full disk, also begins a new log. The old log's spare is then the only copy on disk. */
   #isFlushDue = false
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   private constructor(level: Level) {
     this.#level = level
@@ -63,7 +64,7 @@ export class LevelFileGuard {
 
   /** Runs a write to the database, and makes sure that the next start will find it. */
   write(write: () => Promise<void>): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       await write()
       await this.#checkLog(true)
     })
@@ -71,7 +72,7 @@ export class LevelFileGuard {
 
   /** Call this after a compaction, which deletes the log. Its spare would keep the space and the erased values. */
   releaseOldLogs(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       await this.#checkLog(false)
       this.#dropOldSpares()
     })
@@ -79,7 +80,7 @@ export class LevelFileGuard {
 
   /** Saves what was lost. Returns the losses since the last call, including those that a write has found. */
   rescue(): Promise<FileLoss[]> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       await this.#checkManifest()
       await this.#checkLog(false)
       this.#dropOldSpares()
@@ -90,7 +91,7 @@ export class LevelFileGuard {
 
   /** Moves the log's content into a table, so that a stopped node has nothing to lose with its log. */
   emptyLog(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       await this.#checkLog(false)
       if (this.#log?.size === 0) return
       await this.#flush()
@@ -193,12 +194,6 @@ export class LevelFileGuard {
     }
     this.#losses.push({ path, kind })
     await syncDir(this.#dir)
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(work)
-    this.#queue = result.catch(() => {})
-    return result
   }
 }
 

@@ -4,6 +4,7 @@ import { constants } from 'node:fs'
 import { access, readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { statOrNull } from '../util/files.js'
+import { Mutex } from '../util/mutex.js'
 import { shellWord } from '../util/shell-word.js'
 import { errorCodeOf } from '../util/thrown.js'
 import { asUser, type User } from './credentials.js'
@@ -25,7 +26,7 @@ export async function closedError(dir: string): Promise<DirectoryError> {
 }
 
 let owners = new Map<string, User>()
-let turn: Promise<unknown> = Promise.resolve()
+const mutex = new Mutex()
 
 /** For a command of root that works on the nodes of several users. */
 export function setOwners(byDir: (readonly [string, User])[]): void {
@@ -36,9 +37,7 @@ export function setOwners(byDir: (readonly [string, User])[]): void {
 export function asOwnerOf<T>(dir: string, work: () => Promise<T>): Promise<T> {
   const owner = owners.size === 0 ? undefined : owners.get(resolve(dir))
   if (owner === undefined) return work()
-  const result = turn.then(() => asUser(owner, work))
-  turn = result.catch(() => {})
-  return result
+  return mutex.run(() => asUser(owner, work))
 }
 
 /** @throws DirectoryError if another user owns the node's files, for example after root has run the node */

@@ -18,6 +18,7 @@ import type { Hash } from '../../base/model/index.js'
 import type { WrittenFile } from '../../base/system/file-writes.js'
 import type { FileLoss } from '../../base/system/watched-file.js'
 import { LOG_EVENT } from '../../base/util/log-events.js'
+import { Mutex } from '../../base/util/mutex.js'
 import { isUnreadable, StateError, toStateError } from './disk/errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
 import { removeTree } from './disk/files.js'
@@ -72,7 +73,7 @@ export class StateStore {
   readonly #indexCache: IndexCache
   readonly #watcher: Watcher | undefined
   readonly #directory: StateDirectory
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   #closed = false
   readonly #losses: FileLoss[] = []
 
@@ -422,7 +423,7 @@ export class StateStore {
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    await this.#queue
+    await this.#mutex.settled()
     this.#timer.stop()
     try {
       await this.#snapshot.checkpoint()
@@ -436,16 +437,16 @@ export class StateStore {
 
   #run<T>(doing: string, work: () => Promise<T>): Promise<T> {
     if (this.#closed) return Promise.reject(new StateError('io', `${doing}: the state is closed`))
-    const result = this.#queue
-      .then(() => this.#rescueJournal())
-      .then(work)
-      .catch((error: unknown) => {
+    return this.#mutex.run(async () => {
+      try {
+        await this.#rescueJournal()
+        return await work()
+      } catch (error) {
         // The watcher may have noted entries as checked whose results are now lost.
         this.#watcher?.reset()
         throw toStateError(error, doing)
-      })
-    this.#queue = result.catch(() => undefined)
-    return result
+      }
+    })
   }
 
   /** Returns false if the disk is full. An execution may have taken the room that earlier commits still need. */

@@ -8,6 +8,7 @@
 import type { Logger } from 'pino'
 import type { Hash } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
+import { Mutex } from '../../base/util/mutex.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { findOriginalRoot, isDeployed } from '../../engine/config/index.js'
@@ -56,7 +57,7 @@ function reportFailure(error: unknown): FaultReport {
 export class FaultWatch {
   #faulty: FaultyFile[] = []
   #failure: FaultReport | null = null
-  #scanning = Promise.resolve()
+  readonly #scanning = new Mutex()
   #logged = new Set<string>()
   readonly #approved = new BoundedMap<Hash, FaultyFile[] | FaultReport>(EXAMINED_MAX)
   readonly #examining = new Set<Hash>()
@@ -76,13 +77,13 @@ export class FaultWatch {
 
   /** Waits until the program in bin/ has been examined. */
   async settled(): Promise<FaultReport[]> {
-    await this.#scanning
+    await this.#scanning.settled()
     return this.reports
   }
 
   /** Schedules a scan. It is called whenever bin/ may hold another program. */
   rescan(): void {
-    this.#scanning = this.#scanning.then(() => this.#scan())
+    void this.#scanning.run(() => this.#scan())
   }
 
   /** Examines a stored program, so that `checkProgram` can judge it. */

@@ -10,6 +10,7 @@
 
 import type { Logger } from 'pino'
 import type { Hash } from '../../base/model/index.js'
+import { Mutex } from '../../base/util/mutex.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { messageOf } from '../../base/util/thrown.js'
 import type { DeployedProgram } from '../../contract/index.js'
@@ -53,7 +54,7 @@ export class Programs {
   #preparing: Promise<Installed | null> | null = null
   #switching: Promise<void> | null = null
   /** Serialises `markUsed` and `prune`, so that no program is removed just after it was marked. */
-  #tidying: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   readonly #reads = new Set<Promise<unknown>>()
   #problem: string | null = null
 
@@ -127,31 +128,27 @@ export class Programs {
    * count.
    */
   markUsed(hash: Hash): Promise<void> {
-    return this.#tidy(() => this.store.markUsed(hash))
+    return this.#mutex.run(() => this.store.markUsed(hash))
   }
 
   /** Removes unneeded programs. It never rejects, because a leftover program does no harm. */
   async prune(): Promise<void> {
-    await this.#tidy(async () => {
-      const { hashes, agreedMs } = await this.#options.findNeeded()
-      await this.store.prune(new Set(hashes), agreedMs)
-    }).catch((error: unknown) => this.#options.log.warn(`old programs could not be removed: ${messageOf(error)}`))
+    await this.#mutex
+      .run(async () => {
+        const { hashes, agreedMs } = await this.#options.findNeeded()
+        await this.store.prune(new Set(hashes), agreedMs)
+      })
+      .catch((error: unknown) => this.#options.log.warn(`old programs could not be removed: ${messageOf(error)}`))
   }
 
   /** A step of the eraser. It may change the original program, so no switch begins meanwhile. */
   eraseSeedData(): Promise<void> {
-    return this.#tidy(async () => {
+    return this.#mutex.run(async () => {
       while (this.#switching !== null) await this.#switching.catch(() => {})
       const erasing = Promise.resolve(this.#options.eraseSeedData?.())
       this.#reads.add(erasing)
       await erasing.finally(() => this.#reads.delete(erasing))
     })
-  }
-
-  #tidy(work: () => Promise<void>): Promise<void> {
-    const done = this.#tidying.then(work)
-    this.#tidying = done.catch(() => {})
-    return done
   }
 
   async #prepare(hash: Hash | undefined): Promise<Installed | null> {

@@ -10,6 +10,7 @@
 import dns from 'node:dns'
 import { readFile } from 'node:fs/promises'
 import { isIP, type LookupFunction } from 'node:net'
+import { Mutex } from '../../base/util/mutex.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 
 type Address = dns.LookupAddress
@@ -37,7 +38,7 @@ export class NameResolver {
   readonly #sources: NameSources
   /** Several dials of one name wait for one answer. */
   readonly #running = new Map<string, Promise<Address[]>>()
-  #askingSystem: Promise<unknown> = Promise.resolve()
+  readonly #askingSystem = new Mutex()
 
   constructor(sources: NameSources = SYSTEM) {
     this.#sources = sources
@@ -79,9 +80,7 @@ export class NameResolver {
         if (errorCodeOf(error) !== 'ENOTFOUND') throw error
       }
     }
-    const work = this.#askingSystem.then(() => this.#sources.system(name))
-    this.#askingSystem = work.catch(() => {})
-    return await work
+    return await this.#askingSystem.run(() => this.#sources.system(name))
   }
 
   /** Rejects with the code ENOTFOUND only when the servers have answered for each form of the name. */

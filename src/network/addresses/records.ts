@@ -2,6 +2,7 @@ import { type Datastore, Key } from 'interface-datastore'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
 import type { PublicKey } from '../../base/model/index.js'
+import { Mutex } from '../../base/util/mutex.js'
 
 /**
  * Stores one JSON record for each peer under a key prefix of the on-disk peer store. The address book and the bans use
@@ -11,7 +12,7 @@ export class PeerRecords {
   readonly #store: Datastore
   readonly #prefix: string
   readonly #log: Logger
-  #writing: Promise<void> = Promise.resolve()
+  readonly #writing = new Mutex()
 
   constructor(store: Datastore, prefix: string, log: Logger) {
     this.#store = store
@@ -42,12 +43,12 @@ export class PeerRecords {
   }
 
   flush(): Promise<void> {
-    return this.#writing
+    return this.#writing.settled()
   }
 
   #write(work: () => unknown): void {
-    this.#writing = this.#writing
-      .then(async () => void (await work()))
+    this.#writing
+      .run(work)
       .catch((error: unknown) => this.#log.warn({ err: error }, 'the peer store could not be written'))
   }
 }

@@ -11,6 +11,7 @@ import { type GossipSubComponents, TopicValidatorResult } from '@libp2p/gossipsu
 import { RPC } from '@libp2p/gossipsub/message'
 import type { Connection, Startable, Stream } from '@libp2p/interface'
 import type { PublicKey } from '../../base/model/index.js'
+import { Mutex } from '../../base/util/mutex.js'
 import type { Context } from '../context.js'
 import { NetworkError } from '../errors.js'
 import type { Peer } from '../peers/link.js'
@@ -48,7 +49,7 @@ export class Gossip implements Startable {
   /** The key of each peer id. */
   readonly #keys = new Map<string, PublicKey>()
   #pubsub: Pubsub
-  #lastSend: Promise<unknown> = Promise.resolve()
+  readonly #sending = new Mutex()
   /** The wall clock minus the monotonic clock. */
   #clockAheadMs = Date.now() - performance.now()
   readonly intake: Intake
@@ -225,9 +226,7 @@ export class Gossip implements Startable {
 
   /** gossipsub's `publish` takes a few microtasks, in which a later message must not overtake. */
   async #inOrder(send: () => unknown): Promise<void> {
-    const sent = this.#lastSend.then(send)
-    this.#lastSend = sent.catch(() => {})
-    await sent
+    await this.#sending.run(send)
   }
 
   /** gossipsub has no call that sends to chosen peers. */

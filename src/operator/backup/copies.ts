@@ -15,6 +15,7 @@ import { tryLock } from '../../base/system/file-lock.js'
 import { DAY_MS } from '../../base/util/duration.js'
 import { withOpen } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
+import { Mutex } from '../../base/util/mutex.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { contractPaths, loadConfig } from '../../engine/config/index.js'
 import type { BackupResult } from '../admin-api/index.js'
@@ -84,17 +85,17 @@ export async function withNewBackup(
 
 /** Neither systemd's timer nor a container's loop starts a backup while the last one runs, and a slow copy may take days. */
 async function whileBackingUp<T>(dir: string, write: CopySteps['write'], copy: () => Promise<T>): Promise<T> {
-  let writing: Promise<unknown> = Promise.resolve()
+  const writing = new Mutex()
   const isOverdue = () => Date.now() - (readBackupStatus(dir).last?.atMs ?? Date.now()) >= DAY_MS + OVERDUE_MS
   const timer = setInterval(() => {
     // A backup records its own failure, for `status`.
-    writing = writing.then(() => (isOverdue() ? write() : null)).catch(() => {})
+    void writing.run(() => (isOverdue() ? write() : null))
   }, OVERDUE_MS)
   try {
     return await copy()
   } finally {
     clearInterval(timer)
-    await writing
+    await writing.settled()
   }
 }
 

@@ -4,6 +4,7 @@
  * when no sign-in link or session is valid.
  */
 
+import { Mutex } from '../../base/util/mutex.js'
 import { answerProbe, type Probe } from '../admin-api/health.js'
 import { AdminError, type AdminSource, type ConsoleLink } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
@@ -22,7 +23,7 @@ export class Monitoring {
   #server: ConsoleServer | null = null
   #timer: NodeJS.Timeout | undefined
   /** Serialises the requests for links, so that two commands cannot open two ports. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   private constructor(node: NodeView, source: ConsoleSource) {
     this.#node = node
@@ -48,13 +49,11 @@ export class Monitoring {
   }
 
   createLink(port: number | undefined): Promise<ConsoleLink> {
-    const link = this.#turn.then(async () => (await this.#serverOn(port)).createLink())
-    this.#turn = link.catch(() => {})
-    return link
+    return this.#mutex.run(async () => (await this.#serverOn(port)).createLink())
   }
 
   async stop(): Promise<void> {
-    await this.#turn
+    await this.#mutex.settled()
     await this.#close()
   }
 

@@ -2,6 +2,7 @@
 import { promisify } from 'node:util'
 import { brotliCompress, constants, gzip } from 'node:zlib'
 import { BoundedMap } from '../../base/util/collections/index.js'
+import { Mutex } from '../../base/util/mutex.js'
 import type { PageFile } from './types.js'
 
 const TEXT = /^text\/|[/+](json|xml|javascript|wasm)$|^font\/(ttf|otf)$/
@@ -36,21 +37,15 @@ export function chooseCoding(acceptEncoding = ''): Coding | null {
 /** Compresses each file once, and one at a time, because the ledger store uses the same thread pool. */
 export class CompressedFiles {
   readonly #kept = new BoundedMap<string, Buffer>(KEPT.files, { max: KEPT.bytes, of: ({ length }) => length })
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   /** Resolves with null if a deploy has replaced the file. */
   async get(file: PageFile, coding: Coding): Promise<PageFile | null> {
     const key = `${coding} ${file.hash}`
-    const packed = this.#kept.get(key) ?? (await this.#inTurn(() => this.#compress(key, file, coding)))
+    const packed = this.#kept.get(key) ?? (await this.#mutex.run(() => this.#compress(key, file, coding)))
     if (packed === null) return null
     this.#kept.set(key, packed)
     return { bytes: packed.length, hash: file.hash, read: async (at, length) => packed.subarray(at, at + length) }
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work)
-    this.#last = result.catch(() => {})
-    return result
   }
 
   async #compress(key: string, file: PageFile, coding: Coding): Promise<Buffer | null> {

@@ -10,6 +10,7 @@ import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { createKeyPair } from '../../base/crypto/index.js'
 import { replaceFile } from '../../base/util/durable-file.js'
+import { Mutex } from '../../base/util/mutex.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
@@ -59,7 +60,7 @@ export class IntegrationStore {
   #all: readonly Integration[] = []
   #byTokenHash = new Map<string, Integration>()
   readonly #listeners = new Set<IntegrationListener>()
-  #lastChange: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   private readonly path: string
 
@@ -107,7 +108,7 @@ export class IntegrationStore {
 
   /** @param seq the node's last ledger */
   add(name: string, webhook: GivenWebhook | undefined, seq: number): Promise<Issued> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       checkName(name)
       if (this.#all.some((each) => each.name === name))
         throw new IntegrationError(
@@ -135,7 +136,7 @@ export class IntegrationStore {
 
   /** @param token replaces the integration's token */
   edit(name: string, edit: Edit, seq: number, token?: string): Promise<Omit<Issued, 'token'>> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const before = this.get(name)
       const changedMs = Math.max(Date.now(), (before.changedMs ?? 0) + 1)
       const integration: Integration = {
@@ -153,7 +154,7 @@ export class IntegrationStore {
 
   /** Adds an integration of another node, or replaces this node's copy of it. */
   import(integration: Integration, check?: Edit['check']): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const { name, publicKey, tokenHash, renewedMs = 0 } = integration
       const before = this.#all.find((each) => each.publicKey === publicKey)
       if (this.#all.some((each) => each !== before && (each.name === name || each.tokenHash === tokenHash)))
@@ -170,7 +171,7 @@ export class IntegrationStore {
   }
 
   remove(name: string): Promise<Integration> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const before = this.get(name)
       const others = this.#all.filter((each) => each !== before)
       await this.#save(others, { before })
@@ -196,12 +197,6 @@ export class IntegrationStore {
   #use(all: Integration[]): void {
     this.#all = all
     this.#byTokenHash = new Map(all.map((each) => [each.tokenHash, each]))
-  }
-
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
-    const result = this.#lastChange.then(change)
-    this.#lastChange = result.catch(() => {})
-    return result
   }
 }
 

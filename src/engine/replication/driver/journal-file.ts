@@ -9,6 +9,7 @@ import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { type FileLoss, WatchedFile } from '../../../base/system/watched-file.js'
 import { syncDir } from '../../../base/util/durable-file.js'
+import { Mutex } from '../../../base/util/mutex.js'
 
 export interface JournalFile {
   read(): Promise<Uint8Array>
@@ -40,7 +41,7 @@ export class DiskJournalFile implements JournalFile {
   #written: { file: WatchedFile; parts: Uint8Array[]; bytes: number } | undefined
   readonly #losses: FileLoss[] = []
   /** Keeps `rescue` apart from the journal's own calls. */
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
 
   constructor(path: string, handle: FileHandle) {
     this.#path = path
@@ -52,7 +53,7 @@ export class DiskJournalFile implements JournalFile {
   }
 
   append(bytes: Uint8Array): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       // The write is synchronous, because a copy into the page cache takes microseconds and the thread pool would take
       // ten times as long.
       writeWhole(this.#handle.fd, bytes)
@@ -64,24 +65,24 @@ export class DiskJournalFile implements JournalFile {
   }
 
   sync(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       await datasync(this.#handle.fd)
       await this.#rewriteIfLost()
     })
   }
 
   replace(bytes: Uint8Array): Promise<void> {
-    return this.#inTurn(() => this.#replace(bytes))
+    return this.#mutex.run(() => this.#replace(bytes))
   }
 
   /** Writes the file again if it is lost. Returns the losses since the last call. */
   async rescue(): Promise<FileLoss[]> {
-    await this.#inTurn(() => this.#rewriteIfLost())
+    await this.#mutex.run(() => this.#rewriteIfLost())
     return this.#losses.splice(0)
   }
 
   close(): Promise<void> {
-    return this.#inTurn(() => this.#handle.close())
+    return this.#mutex.run(() => this.#handle.close())
   }
 
   async #rewriteIfLost(): Promise<void> {
@@ -112,12 +113,6 @@ export class DiskJournalFile implements JournalFile {
     }
     this.#handle = made
     await old.close()
-  }
-
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const result = this.#queue.then(work)
-    this.#queue = result.catch(() => {})
-    return result
   }
 }
 

@@ -7,6 +7,7 @@ import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
+import { Mutex } from '../../../base/util/mutex.js'
 import { loadIndex, NO_INDEX, type ScanIndex, saveIndex } from './index-file.js'
 import type { ScanStats } from './scanner.js'
 import { visitWritten } from './tracked.js'
@@ -32,7 +33,7 @@ export class IndexCache {
   readonly #bootId = readBootId()
   #saved = NO_INDEX
   #savedBytes = 0
-  #saving: Promise<void> = Promise.resolve()
+  readonly #saving = new Mutex()
   /** What scans have hashed since the index was last compared with the saved one. */
   #hashed: Amount = { files: 0, bytes: 0 }
 
@@ -66,8 +67,7 @@ export class IndexCache {
   }
 
   save(index: ScanIndex): Promise<void> {
-    this.#saving = this.#saving.then(() => this.#write(index))
-    return this.#saving
+    return this.#saving.run(() => this.#write(index))
   }
 
   async #write(index: ScanIndex): Promise<void> {

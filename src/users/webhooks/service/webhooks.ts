@@ -20,6 +20,7 @@ import {
 } from '../../../base/model/webhook.js'
 import { BoundedMap } from '../../../base/util/collections/bounded-map.js'
 import { DAY_MS } from '../../../base/util/duration.js'
+import { Mutex } from '../../../base/util/mutex.js'
 import { shellWord } from '../../../base/util/shell-word.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
@@ -76,7 +77,7 @@ export class Webhooks {
   /** For each new sender, the first ledger that this node has seen being decided. */
   readonly #firstSeen = new WeakMap<Sender, number>()
   readonly #ledgerTimes = new BoundedMap<number, number>(LEDGER_TIMES_KEPT)
-  #lastChange: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   #saveTimer: NodeJS.Timeout | undefined
   #reviewTimer: NodeJS.Timeout | undefined
   #isPlacingDue = false
@@ -144,7 +145,7 @@ export class Webhooks {
   async stop(untilMs?: number): Promise<void> {
     this.#unsubscribe()
     clearInterval(this.#reviewTimer)
-    await this.#inTurn(async () => {
+    await this.#mutex.run(async () => {
       this.#isRunning = false
       await Promise.all(
         [...this.#senders.values()].map((sender) => sender.halt(untilMs && untilMs - performance.now()))
@@ -168,7 +169,7 @@ export class Webhooks {
 
   /** Counts the waiting events that these settings would not deliver. Returns null if that cannot be told. */
   async countDropped({ publicKey }: Integration, after: WebhookSettings | undefined): Promise<number | null> {
-    const sender = await this.#inTurn(async () => this.#senders.get(publicKey))
+    const sender = await this.#mutex.run(async () => this.#senders.get(publicKey))
     return sender === undefined ? null : await countDropped(this.options.events, sender, after)
   }
 
@@ -180,7 +181,7 @@ export class Webhooks {
    * @throws IntegrationError
    */
   skip(name: string, id?: string, reply?: boolean): Promise<SkippedEvent> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const sender = this.#find(name)
       const { pending, stop } = sender
       this.#requireActive(sender)
@@ -213,7 +214,7 @@ export class Webhooks {
    * @throws IntegrationError
    */
   resume(name: string, from?: number): Promise<{ from: number }> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const { ledgers, log } = this.options
       const sender = this.#find(name)
       const [first, next] = [Math.max(1, ledgers.older.awaited?.first ?? ledgers.first()), ledgers.tip().seq + 1]
@@ -413,17 +414,11 @@ export class Webhooks {
   }
 
   #later(change: () => Promise<void>): void {
-    this.#inTurn(change).catch((error: unknown) => this.#report(error))
+    this.#mutex.run(change).catch((error: unknown) => this.#report(error))
   }
 
   /** Events are then delivered again after a restart, which is no reason to stop the node. */
   #report(error: unknown): void {
     this.options.log.warn(`the progress of the webhooks cannot be stored: ${messageOf(error)}`)
-  }
-
-  #inTurn<Result>(change: () => Promise<Result>): Promise<Result> {
-    const result = this.#lastChange.then(change)
-    this.#lastChange = result.catch(() => {})
-    return result
   }
 }
