@@ -11,3 +11,8 @@ export function pause(ms: number, signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', done)
   })
 }
+
+/** Exponential backoff: the pause is `firstMs` after no retry, and doubles with each. */
+export function backoffAfter(retries: number, backoff: { firstMs: number; mostMs?: number }): number {
+  return Math.min(backoff.firstMs * 2 ** retries, backoff.mostMs ?? Number.POSITIVE_INFINITY)
+}

@@ -12,12 +12,13 @@ import { fstatSync, write } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ReadStream } from 'node:tty'
 import { promisify } from 'node:util'
+import { backoffAfter } from '../../base/util/pause.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 
 const UNREAD_MAX_BYTES = 4 * 1024 * 1024
 /** PIPE_BUF on Linux. Writes up to this size do not mix with those of other processes on the same pipe. */
 const BATCH_BYTES = 4096
-const RETRY_MAX_MS = 100
+const BACKOFF = { firstMs: 1, mostMs: 100 }
 
 interface Entry {
   bytes: Uint8Array
@@ -84,14 +85,13 @@ export class OutputQueue {
 const writeSome = promisify(write)
 
 async function writeAll(fd: number, bytes: Uint8Array): Promise<void> {
-  for (let at = 0, pauseMs = 1; at < bytes.length; ) {
+  for (let at = 0, retries = 0; at < bytes.length; ) {
     try {
       at += (await writeSome(fd, bytes, at)).bytesWritten
-      pauseMs = 1
+      retries = 0
     } catch (error) {
       if (errorCodeOf(error) !== 'EAGAIN') throw error
-      await delay(pauseMs)
-      pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)
+      await delay(backoffAfter(retries++, BACKOFF))
     }
   }
 }

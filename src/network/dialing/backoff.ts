@@ -4,6 +4,7 @@
  * large network. A trusted peer that was lost recently is retried "eagerly", because it is probably restarting.
  */
 
+import { backoffAfter } from '../../base/util/pause.js'
 import type { Context } from '../context.js'
 import type { NetworkLimits } from '../limits.js'
 import type { Members } from '../members.js'
@@ -24,8 +25,8 @@ const EAGER_REDIAL_MS = 1000
  */
 function redialDelayMs(failures: number, waiting: number, isEager: boolean, limits: NetworkLimits): number {
   const { redialMinMs, redialMaxMs, redialsPerSecond, eagerRedialsPerSecond } = limits
-  const maxMs = isEager ? Math.min(EAGER_REDIAL_MS, redialMaxMs) : redialMaxMs
-  const grownMs = Math.min(maxMs, redialMinMs * 2 ** Math.min(failures, 20)) * (0.75 + Math.random() * 0.25)
+  const mostMs = isEager ? Math.min(EAGER_REDIAL_MS, redialMaxMs) : redialMaxMs
+  const grownMs = backoffAfter(Math.min(failures, 20), { firstMs: redialMinMs, mostMs }) * (0.75 + Math.random() * 0.25)
   // The jitter is centred on this node's share, so that the total rate holds.
   const partMs = (waiting * 1000) / (isEager ? eagerRedialsPerSecond : redialsPerSecond)
   return Math.max(grownMs, partMs * (0.75 + Math.random() / 2))

@@ -10,6 +10,7 @@
 import type { PublicKey } from '../../base/model/index.js'
 import { activeNow } from '../../base/util/active-clock.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
+import { backoffAfter } from '../../base/util/pause.js'
 import type { Context } from '../context.js'
 import { pingByStream, pingConnection } from '../patches/ping.js'
 import { socketOf } from '../patches/socket.js'
@@ -118,7 +119,7 @@ export class Liveness {
     if (silenceOf(peer, nowMs) <= limits.doubtPeerAfterMs) {
       // This silence is over, and the pause before the next redial begins.
       if (redial !== undefined && redial.nextMs === 0)
-        redial.nextMs = nowMs + REDIAL_INTERVAL_MS * 2 ** (redial.count - 1)
+        redial.nextMs = nowMs + backoffAfter(redial.count - 1, { firstMs: REDIAL_INTERVAL_MS })
       return
     }
     if (redial === undefined || (redial.nextMs !== 0 && nowMs >= redial.nextMs)) {

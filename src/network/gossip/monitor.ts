@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { PublicKey } from '../../base/model/index.js'
 import { activeNow } from '../../base/util/active-clock.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
+import { backoffAfter } from '../../base/util/pause.js'
 import type { Context } from '../context.js'
 import { slackOf } from '../peers/delay.js'
 import type { Link, Peer } from '../peers/link.js'
@@ -87,7 +88,7 @@ export class GossipMonitor {
     const { noGossipTimeoutMs } = this.#parts.limits
     const doublings = Math.min(this.#muteCuts.get(publicKey) ?? 0, MAX_DOUBLINGS)
     const muteMs = nowMs - mute.sinceMs - slackOf(peer)
-    if (muteMs > noGossipTimeoutMs * 2 ** doublings) return true
+    if (muteMs > backoffAfter(doublings, { firstMs: noGossipTimeoutMs })) return true
     if (muteMs > noGossipTimeoutMs * REOPEN_AFTER * (mute.reopened + 1)) {
       mute.reopened++
       this.#parts.log.debug({ peer: publicKey }, 'the connection carries no gossip; reopening its streams')

@@ -3,6 +3,7 @@
  * not used, because they accept datagrams from any sender and crash on short datagrams.
  */
 import { createSocket } from 'node:dgram'
+import { backoffAfter } from '../../base/util/pause.js'
 import { raceAbort } from '../wire/deadline.js'
 
 const NAT_PMP_PORT = 5351
@@ -72,7 +73,7 @@ export class NatPmp {
             return
           }
           socket.send(request)
-          timer = setTimeout(() => send(attempt + 1), FIRST_WAIT_MS * 2 ** attempt)
+          timer = setTimeout(() => send(attempt + 1), backoffAfter(attempt, { firstMs: FIRST_WAIT_MS }))
         }
         // The callback of `connect` would also run when the router is unreachable.
         socket.once('connect', () => send(0))

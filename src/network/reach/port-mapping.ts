@@ -4,6 +4,7 @@
  */
 
 import { networkInterfaces } from 'node:os'
+import { backoffAfter } from '../../base/util/pause.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { isPublicIp } from '../addresses/ip.js'
 import type { Context } from '../context.js'
@@ -20,9 +21,8 @@ const MAP_TIMEOUT_MS = 10_000
 const LEASE_S = 3600
 /** A restarted router has lost its mappings, and may have another external address. */
 const RENEW_MS = 60_000
-/** The backoff between searches for a router doubles from the first value up to the second. */
-const FIRST_RETRY_MS = 5000
-const RETRY_MS = 300_000
+/** The backoff between searches for a router. */
+const BACKOFF = { firstMs: 5000, mostMs: 300_000 }
 /** The shortest time between two renewals. */
 const SOON_MS = 5000
 const STOP_TIMEOUT_MS = 3000
@@ -126,7 +126,7 @@ export class PortMapper {
     if (this.#stopping.signal.aborted) return
     this.#renewedMs = performance.now()
     this.#failures = mapped.length > 0 ? 0 : this.#failures + 1
-    const retryMs = Math.min(RETRY_MS, FIRST_RETRY_MS * 2 ** Math.min(this.#failures, 10))
+    const retryMs = backoffAfter(this.#failures, BACKOFF)
     this.#nextMs = this.#renewedMs + (mapped.length > 0 ? Math.min(RENEW_MS, (lifetimeS * 1000) / 2) : retryMs)
     this.#error = errors.length === 0 || mapped.length > 0 ? null : errors.join('; ').slice(0, 300)
     this.#mappings = mapped

@@ -10,6 +10,7 @@
 import { DialBack, DialBackResult } from '../../base/codec/pb/network.js'
 import type { PublicKey } from '../../base/model/index.js'
 import { activeNow } from '../../base/util/active-clock.js'
+import { backoffAfter } from '../../base/util/pause.js'
 import { ipOf, needsRelay, parseAddress, withPeerId } from '../addresses/addresses.js'
 import { isPublicIp } from '../addresses/ip.js'
 import { ownAddresses } from '../addresses/local-address.js'
@@ -111,7 +112,7 @@ export class Reachability {
     const isConfirmed = this.#parts.nat.state === 'public' && this.#failedRounds === 0
     const roundMs = isConfirmed
       ? STABLE_ROUND_MS
-      : Math.min(ROUND_MS, FIRST_ROUND_MS * 2 ** Math.max(0, this.#failedRounds - 1))
+      : backoffAfter(Math.max(0, this.#failedRounds - 1), { firstMs: FIRST_ROUND_MS, mostMs: ROUND_MS })
     for (const [key, { atMs }] of this.#answers) {
       // A trusted peer's answer outlives its connection, so that the peer is not asked again while it catches up.
       const holds =

@@ -11,6 +11,7 @@ import * as v from 'valibot'
 import { whileSpare } from '../../base/system/disk-reserve.js'
 import { withOpen } from '../../base/util/files.js'
 import { isWithin } from '../../base/util/is-within.js'
+import { backoffAfter } from '../../base/util/pause.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { isOwn, sha256Of, tagOf } from './names.js'
 import { resolveLinks } from './place.js'
@@ -23,7 +24,7 @@ const PASSWORDS = ['RESTIC_PASSWORD', 'RESTIC_PASSWORD_FILE', 'RESTIC_PASSWORD_C
 const REASON_LENGTH = 600
 /** restic takes a lock for stale after 30 minutes, so this outlasts one that a crash has left. */
 const LOCK_WAIT_MS = 35 * 60_000
-const LOCK_PAUSE_MS = { first: 2000, most: 120_000 }
+const LOCK_BACKOFF = { firstMs: 2000, mostMs: 120_000 }
 /** restic shows its users 8 digits, and version 0.14 reports no more of a new snapshot. */
 const ID = v.pipe(
   v.string(),
@@ -149,7 +150,7 @@ class Restic implements Repository {
   async #whenUnlocked<T>(work: () => Promise<T>): Promise<T> {
     const { signal } = this.rotation
     const endMs = performance.now() + LOCK_WAIT_MS
-    for (let pauseMs = LOCK_PAUSE_MS.first; ; pauseMs = Math.min(2 * pauseMs, LOCK_PAUSE_MS.most)) {
+    for (let retries = 0; ; retries++) {
       try {
         return await work()
       } catch (error) {
@@ -157,7 +158,8 @@ class Restic implements Repository {
       }
       // This removes only stale locks. Another node may remove the same one first.
       await collect(this.#run(['unlock'])).catch(() => {})
-      await delay(pauseMs * Math.random(), undefined, { signal }).catch(() => signal?.throwIfAborted())
+      const pauseMs = backoffAfter(retries, LOCK_BACKOFF) * Math.random()
+      await delay(pauseMs, undefined, { signal }).catch(() => signal?.throwIfAborted())
     }
   }
 }

@@ -9,6 +9,7 @@ import { encodeStep, NO_UPLOADS, NOT_TEXT, UPLOAD } from '../../base/codec/uploa
 import { saysBehindJobs } from '../../base/model/stop.js'
 import { tryParseJson } from '../../base/util/json.js'
 import type { Signal } from '../../base/util/light-signal.js'
+import { backoffAfter } from '../../base/util/pause.js'
 import { contractError } from '../http/api/answers.js'
 import { HttpError } from '../http/errors.js'
 import type { Answered } from '../requests/types.js'
@@ -102,7 +103,7 @@ export class UploadSender {
         const reason = `no ledger has stored the next piece of the file (${'code' in answered ? answered.code : 'busy'}): upload it again`
         throw new HttpError(503, 'busy', reason, { retryAfterMs: 1000 })
       }
-      await delay(UPLOAD.pauseMs * 2 ** (attempt - 1))
+      await delay(backoffAfter(attempt - 1, { firstMs: UPLOAD.pauseMs }))
     }
   }
 }

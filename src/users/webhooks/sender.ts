@@ -9,7 +9,7 @@ import type { Logger } from 'pino'
 import { type Cursor, isBefore, parseCursor } from '../../base/codec/events/cursor.js'
 import type { WebhookAttempt, WebhookFault, WebhookStatus } from '../../base/model/webhook.js'
 import { DAY_MS } from '../../base/util/duration.js'
-import { pause } from '../../base/util/pause.js'
+import { backoffAfter, pause } from '../../base/util/pause.js'
 import type { EventService } from '../events/types.js'
 import type { Integration, Webhook } from '../integrations/types.js'
 import { isCall } from './api-call.js'
@@ -212,7 +212,7 @@ export class Sender {
   ): Promise<boolean> {
     const { event } = pending
     const { webhook, name } = this.integration
-    const { firstMs, mostMs, jitter } = this.options.backOff ?? BACK_OFF
+    const backOff = this.options.backOff ?? BACK_OFF
     const startMs = Date.now()
     const { givenUpMs, owed } = this.progress
     const before = { givenUpMs, owed: owed?.cursor === pending.cursor ? owed : undefined }
@@ -240,7 +240,7 @@ export class Sender {
         // The next call opens a new connection, and so cannot fail in this way again.
         if (code === 'stale') continue
         this.#counts.failed++
-        const pauseMs = Math.min(mostMs, firstMs * 2 ** pending.failures++) * (1 - jitter * Math.random())
+        const pauseMs = backoffAfter(pending.failures++, backOff) * (1 - backOff.jitter * Math.random())
         if (code === 'status_410') {
           this.#stopAt('gone')
           break

@@ -15,6 +15,7 @@
  *
  * For example, 500 ledgers at 20 ms each give a copy 10 s. For 50 such ledgers, no copy is tried.
  */
+import { backoffAfter } from '../../../base/util/pause.js'
 
 /** A healthy node has the ledger that it executes, and one that has closed meanwhile. */
 export const USUAL_BACKLOG = 2
@@ -139,7 +140,7 @@ function afterStart(measured: Measured, tookMs: number, { size, nowMs }: Moment)
     ...measured,
     isCold: false,
     afterCopyMs: measured.afterCopyMs + tookMs,
-    notBeforeMs: nowMs + Math.min(pauseMs, WARM_UP_MAX_MS) * 2 ** measured.refusals,
+    notBeforeMs: nowMs + backoffAfter(measured.refusals, { firstMs: Math.min(pauseMs, WARM_UP_MAX_MS) }),
     trial: trial && { ...trial, size, sinceMs: nowMs }
   }
 }

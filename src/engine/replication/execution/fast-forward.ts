@@ -9,7 +9,7 @@
 
 import type { Logger } from 'pino'
 import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
-import { pause } from '../../../base/util/pause.js'
+import { backoffAfter, pause } from '../../../base/util/pause.js'
 import { Deadline } from '../../../network/wire/deadline.js'
 import { isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
 import { readToExecute } from '../driver/read-chain.js'
@@ -33,8 +33,7 @@ const IN_ORDER_MS = 2000
 /** The timeout of one background round keeps silent peers from blocking the other ledgers. */
 const LATE_MS = 30_000
 /** The pause after a round with missing outputs. It doubles after each pass over all waiting ledgers that brings none. */
-const RETRY_MS = 1000
-const RETRY_MAX_MS = 60_000
+const BACKOFF = { firstMs: 1000, mostMs: 60_000 }
 /** The delivery is given up after this many failed passes, which take more than ten minutes. */
 const FAILED_PASSES_MAX = 16
 /** A fetch that has brought nothing for this long only waits. */
@@ -126,12 +125,12 @@ export class FastForward {
       if (missing.length < seqs.length) [missedInPass, failedPasses] = [0, 0]
       else missedInPass += missing.length
       if (missing.length === 0) continue
-      let pauseMs = RETRY_MS
+      let pauseMs = BACKOFF.firstMs
       // Peers that have pruned the oldest outputs may still have the newer ones, so each ledger gets its turn first.
       if (missedInPass >= this.#late.length) {
         if (++failedPasses > FAILED_PASSES_MAX) return this.#giveUp()
         missedInPass = 0
-        pauseMs = Math.min(RETRY_MAX_MS, RETRY_MS * 2 ** failedPasses)
+        pauseMs = backoffAfter(failedPasses, BACKOFF)
       }
       await pause(pauseMs, this.#signal)
     }

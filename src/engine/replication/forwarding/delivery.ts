@@ -9,6 +9,7 @@
 
 import type { Logger } from 'pino'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
+import { backoffAfter } from '../../../base/util/pause.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { ForwardAnswer } from './wire.js'
 
@@ -37,8 +38,7 @@ export interface DeliveryOptions {
 }
 
 /** The backoff before retrying validators that refused or timed out. It doubles with each retry. */
-const RETRY_MS = 250
-const RETRY_MAX_MS = 4000
+const BACKOFF = { firstMs: 250, mostMs: 4000 }
 /** After this many ledgers without progress, twice as many validators get the forward. The wait then doubles. */
 const WAIT_LEDGERS = 3
 
@@ -53,7 +53,7 @@ export class Delivery {
   #running: Promise<void> | null = null
   /** How many validators should hold the forward. */
   #wanted = 1
-  #retryMs = RETRY_MS
+  #retries = 0
   #timer: NodeJS.Timeout | null = null
   #waitLedgers = WAIT_LEDGERS
   /** The ledger at which the number of carriers is doubled, unless there is progress before. */
@@ -149,7 +149,7 @@ export class Delivery {
         continue
       }
       this.#carriers.set(target, this.#seq)
-      this.#retryMs = RETRY_MS
+      this.#retries = 0
       onTaken(target)
     }
   }
@@ -165,11 +165,11 @@ export class Delivery {
 
   #retryLater(): void {
     if (this.#stopping.signal.aborted || this.#timer !== null) return
+    const pauseMs = backoffAfter(this.#retries++, BACKOFF)
     this.#timer = setTimeout(() => {
       this.#timer = null
       this.#tried.clear()
       this.#push()
-    }, this.#retryMs)
-    this.#retryMs = Math.min(RETRY_MAX_MS, 2 * this.#retryMs)
+    }, pauseMs)
   }
 }

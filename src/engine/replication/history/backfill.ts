@@ -14,7 +14,7 @@ import type { Hash, PublicKey } from '../../../base/model/index.js'
 import { reserveOf } from '../../../base/system/disk-reserve.js'
 import { measureSizedDisk } from '../../../base/system/disk-room.js'
 import { BackgroundTask } from '../../../base/util/background-task.js'
-import { pause } from '../../../base/util/pause.js'
+import { backoffAfter, pause } from '../../../base/util/pause.js'
 import type { Network } from '../../../network/index.js'
 import { Deadline } from '../../../network/wire/deadline.js'
 import { type Hole, outputsAgreedBy, spanOf } from '../../ledger/activity.js'
@@ -39,7 +39,7 @@ const TURN_TIMEOUT_MS = 30_000
 /** After its turn, a peer yields to the others for this multiple of the turn's time. */
 const YIELD_FACTOR = 4
 /** The pause between two sweeps doubles while they bring nothing. It is at least a multiple of the time that they waste. */
-const SWEEP_PAUSE = { minMs: 2000, maxMs: 600_000, wasteFactor: 20 }
+const SWEEP_PAUSE = { firstMs: 2000, mostMs: 600_000, wasteFactor: 20 }
 /** The operator is warned if nothing has arrived for this long. */
 const STALLED_MS = 30_000
 /** This multiple of the disk's reserve stays free, because reads fail at the reserve, and a full disk stops the node. */
@@ -78,7 +78,7 @@ class Sweep {
 
   constructor(
     readonly peer: PublicKey,
-    public pauseMs = SWEEP_PAUSE.minMs
+    public retries = 0
   ) {}
 }
 
@@ -128,7 +128,7 @@ export class Backfill extends BackgroundTask {
     await older.review()
     await this.#reviewOutputs()
     if (older.wanted === null)
-      return await pause(older.lacksOutputs || older.isNew ? POLL_MS : SWEEP_PAUSE.maxMs, this.signal)
+      return await pause(older.lacksOutputs || older.isNew ? POLL_MS : SWEEP_PAUSE.mostMs, this.signal)
     await this.#giveWay()
     // A run cannot be verified before the store has a whole ledger.
     if (this.#lacksRoom || ledgers.first() > ledgers.tip().seq) return await pause(POLL_MS, this.signal)
@@ -193,9 +193,9 @@ export class Backfill extends BackgroundTask {
     const sweeps = network.connected().map((peer) => {
       const sweep = this.#sweeps.get(peer) ?? new Sweep(peer)
       if (sweep.next <= last) return sweep
-      const pauseMs = Math.max(sweep.pauseMs, SWEEP_PAUSE.wasteFactor * sweep.wastedMs)
+      const pauseMs = Math.max(backoffAfter(sweep.retries, SWEEP_PAUSE), SWEEP_PAUSE.wasteFactor * sweep.wastedMs)
       sweep.restartAtMs = Math.min(sweep.restartAtMs, nowMs + pauseMs)
-      return nowMs < sweep.restartAtMs ? sweep : new Sweep(peer, Math.min(2 * sweep.pauseMs, SWEEP_PAUSE.maxMs))
+      return nowMs < sweep.restartAtMs ? sweep : new Sweep(peer, sweep.retries + 1)
     })
     this.#sweeps = new Map(sweeps.map((sweep) => [sweep.peer, sweep]))
     const validators = new Set(peers.validators())
@@ -213,7 +213,7 @@ export class Backfill extends BackgroundTask {
     const fetched = await this.#fetch(sweep.peer, wanted)
     const tookMs = performance.now() - startMs
     this.#fetched += fetched
-    if (fetched > 0) sweep.pauseMs = SWEEP_PAUSE.minMs
+    if (fetched > 0) sweep.retries = 0
     else if (wanted.size > 0) sweep.wastedMs += Math.min(Math.max(tookMs, TURN.minMs), SLOW_TURN_MS)
     sweep.requests = tookMs > SLOW_TURN_MS ? 1 : Math.min(2 * sweep.requests, TURN.requests)
     sweep.yieldsUntilMs = performance.now() + YIELD_FACTOR * tookMs

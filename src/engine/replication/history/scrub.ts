@@ -12,7 +12,7 @@ import { LIMITS } from '../../../base/codec/index.js'
 import type { Genesis, PublicKey } from '../../../base/model/index.js'
 import { BackgroundTask } from '../../../base/util/background-task.js'
 import { DAY_MS } from '../../../base/util/duration.js'
-import { pause } from '../../../base/util/pause.js'
+import { backoffAfter, pause } from '../../../base/util/pause.js'
 import type { Network } from '../../../network/index.js'
 import { type LedgerProblem, type LedgerStore, TrustChain, verifyChain } from '../../ledger/index.js'
 import { readStored, writeStored } from '../stored-json.js'
@@ -32,8 +32,7 @@ const BATCH = 16
 const PAUSE_FACTOR = 4
 const PAUSE_MIN_MS = 5
 /** The backoff for a repair that no peer could supply. */
-const RETRY_MS = 2000
-const RETRY_MAX_MS = 60_000
+const BACKOFF = { firstMs: 2000, mostMs: 60_000 }
 /** The operator is warned after this many failed repairs. */
 const TRIES_BEFORE_WARNING = 2
 /** The ranges that wait for a retry are merged beyond this number. */
@@ -120,11 +119,9 @@ export class Scrub extends BackgroundTask {
   async #pass(ranges: Range[], endMs: number): Promise<void> {
     const { signal } = this
     this.#left = await this.#checkRanges(ranges)
-    let waitMs = RETRY_MS
-    while (this.#left.length > 0 && !signal.aborted && performance.now() < endMs) {
-      await pause(waitMs, this.signal)
+    for (let retries = 0; this.#left.length > 0 && !signal.aborted && performance.now() < endMs; retries++) {
+      await pause(backoffAfter(retries, BACKOFF), this.signal)
       if (!signal.aborted) this.#left = await this.#checkRanges(this.#left)
-      waitMs = Math.min(2 * waitMs, RETRY_MAX_MS)
     }
   }
 

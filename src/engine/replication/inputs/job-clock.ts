@@ -21,6 +21,7 @@ import { createKeyPair, Signer } from '../../../base/crypto/index.js'
 import type { ExecutionResult, Ledger, LedgerInput } from '../../../base/model/index.js'
 import { CLOCK_KEY, type JobReport } from '../../../base/model/jobs.js'
 import { carriedIn, hasEffect, workOf } from '../../../base/model/retry.js'
+import { backoffAfter } from '../../../base/util/pause.js'
 import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
 import type { ProposalContent } from '../driver/proposal-content.js'
 import type { Clock } from '../network-clock.js'
@@ -31,7 +32,7 @@ const CLOCK_SEED = 'hp-p2p/clock/1'
 const TICKS = { perSecond: 2, burst: 64 }
 /** The first tick may come before the ledgers' time has reached the job's, and its effect is agreed only by the second. */
 const FREE_TICKS = 2
-const BACKOFF_MS = { first: 250, most: 60_000 }
+const BACKOFF = { firstMs: 250, mostMs: 60_000 }
 /** The wall clock may jump, so a long wait is made of short ones. */
 const WAIT_MS_MAX = 1000
 /** An idle network closes its ledgers more often than this. */
@@ -134,7 +135,7 @@ export class JobClock {
     if (this.#waitMs > 0) return { ticks: [], holdsInputs: false }
     this.#ticks.take()
     const excess = ++this.#fruitless - FREE_TICKS
-    if (excess >= 0) this.#notBeforeMs = performance.now() + Math.min(BACKOFF_MS.first * 2 ** excess, BACKOFF_MS.most)
+    if (excess >= 0) this.#notBeforeMs = performance.now() + backoffAfter(excess, BACKOFF)
     // Where ledgers are slower than jobs fall due, requests must still get every other one.
     const isUsersTurn = workOf(ledger).some(isTick) && this.#dueMs > ledger.header.timeMs
     // After a halt, the others' proposals may be from before it, and give a new input a time before its deadline.

@@ -22,8 +22,8 @@ useInlineReads()
 
 // The scrub pauses for seconds to spare a running node. These tests check what it repairs, so its pauses are shortened.
 vi.mock(import('../../../../src/base/util/pause.js'), async (original) => {
-  const { pause } = await original()
-  return { pause: (ms: number, signal: AbortSignal) => pause(ms / 10, signal) }
+  const { pause, ...others } = await original()
+  return { ...others, pause: (ms: number, signal: AbortSignal) => pause(ms / 10, signal) }
 })
 
 const LENGTH = 140

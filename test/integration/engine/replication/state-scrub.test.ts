@@ -11,8 +11,8 @@ import { DISK_DIR, makeBytes, Sandbox } from '../../../unit/engine/state/helpers
 
 // Only the day between two passes is kept.
 vi.mock('../../../../src/base/util/pause.js', async (original) => {
-  const { pause } = await original<typeof import('../../../../src/base/util/pause.js')>()
-  return { pause: (ms: number, signal: AbortSignal) => pause(ms > 3_600_000 ? ms : 0, signal) }
+  const { pause, ...others } = await original<typeof import('../../../../src/base/util/pause.js')>()
+  return { ...others, pause: (ms: number, signal: AbortSignal) => pause(ms > 3_600_000 ? ms : 0, signal) }
 })
 vi.setConfig({ testTimeout: 60_000 })
 afterEach(() => void vi.restoreAllMocks())
