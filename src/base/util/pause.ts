@@ -16,3 +16,8 @@ export function pause(ms: number, signal: AbortSignal): Promise<void> {
 export function backoffAfter(retries: number, backoff: { firstMs: number; mostMs?: number }): number {
   return Math.min(backoff.firstMs * 2 ** retries, backoff.mostMs ?? Number.POSITIVE_INFINITY)
 }
+
+/** The pause that keeps background work to 1 / (1 + `factor`) of the time. Unlike `TimeShare`, it allows no burst. */
+export function restAfter(workedMs: number, rest: { factor: number; leastMs?: number; mostMs?: number }): number {
+  return Math.min(Math.max(rest.factor * workedMs, rest.leastMs ?? 0), rest.mostMs ?? Number.POSITIVE_INFINITY)
+}

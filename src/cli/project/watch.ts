@@ -1,5 +1,6 @@
 /** The loop of `hp-p2p dev` that polls a project for edits, and deploys each to the local network. */
 import { setTimeout as delay } from 'node:timers/promises'
+import { restAfter } from '../../base/util/pause.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { isNeed } from '../../engine/config/index.js'
 import { adminRequest } from '../../operator/admin-api/index.js'
@@ -9,9 +10,8 @@ import { installProgram, UndoneError } from './install.js'
 import type { MergedOutput } from './merged-output.js'
 import type { Project } from './project.js'
 
-const POLL_MS = 300
 /** The pause is this many times as long as a poll of the files, so that a large project does not occupy a core. */
-const IDLE_FACTOR = 5
+const REST = { factor: 5, leastMs: 300 }
 
 export interface Workbench {
   project: Project
@@ -28,14 +28,14 @@ export async function watchProject({ project, cluster, output, show }: Workbench
   let problem: string | null = null
   let failure: string | null = null
   let firstSeq = 0
-  let pauseMs = POLL_MS
+  let pauseMs = REST.leastMs
   const readNeeds = () => (project.program.manifest.settings ?? []).filter(isNeed).join('\n')
   const granted = readNeeds()
   const needsRestart = () => readNeeds() !== granted
   const installEdit = async () => {
     const startMs = performance.now()
     if (!(await project.update(show, signal))) {
-      pauseMs = Math.max(POLL_MS, IDLE_FACTOR * (performance.now() - startMs))
+      pauseMs = restAfter(performance.now() - startMs, REST)
       return
     }
     if (needsRestart()) return

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino'
+import { restAfter } from '../../base/util/pause.js'
 import { KEYS, seqDigits } from './keys.js'
 import type { LedgerDb, WriteOp } from './leveldb/db.js'
 
@@ -9,9 +10,7 @@ const SLICE_BYTES = 32 * 1024 * 1024
 /** Among keys that are hashes, a compaction rewrites the kept values too. It waits until this share is dead. */
 const DEAD_SHARE_MIN = 1 / 4
 /** After a compaction the disk is left alone for this many times as long, within these bounds. */
-const REST_FACTOR = 9
-const REST_MS_MIN = 10_000
-const REST_MS_MAX = 120_000
+const REST = { factor: 9, leastMs: 10_000, mostMs: 120_000 }
 
 const BY_SEQ = [KEYS.allInputs, KEYS.allOutputs, KEYS.allExecutions, KEYS.allLedgers, KEYS.allTaken].map(String)
 const BY_HASH = [KEYS.allHashes, KEYS.allUsers, KEYS.allUsersUntil].map(String)
@@ -122,7 +121,7 @@ export class Reclaimer {
     }
     if (!isPrunedDue && !areHashesDue) return
     const endMs = performance.now()
-    this.#restsUntilMs = endMs + Math.min(REST_MS_MAX, Math.max(REST_MS_MIN, REST_FACTOR * (endMs - startMs)))
+    this.#restsUntilMs = endMs + restAfter(endMs - startMs, REST)
   }
 
   async #measure(ranges: readonly KeyRange[]): Promise<number> {

@@ -42,7 +42,7 @@ export const CONFIRM_LIMITS = {
    * A question that took longer has made all validators work, and shows that they are overloaded. It keeps its place for
    * `factor` times the excess, which slows only an address that uses all its places.
    */
-  rest: { factor: 3, maxMs: 5000 },
+  rest: { factor: 3, mostMs: 5000 },
   rounds: 8,
   holdMs: 2000,
   /** A gateway may end a range of events before the ledgers of this last period, which it may not have yet. */

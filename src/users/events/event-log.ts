@@ -7,6 +7,7 @@
  */
 import { BoundedMap } from '../../base/util/collections/bounded-map.js'
 import { Changes } from '../../base/util/collections/changes.js'
+import { restAfter } from '../../base/util/pause.js'
 import { JobLine } from './job-line.js'
 import { LedgerEvents } from './ledger-events.js'
 import { Summaries } from './summaries.js'
@@ -58,7 +59,7 @@ export class EventLog {
   constructor(archive: EventArchive, head: Head, isBusy: () => boolean) {
     this.#archive = archive
     this.#head = head
-    this.#store = new JobLine((tookMs) => sleep(tookMs * (isBusy() ? 3 : 1)))
+    this.#store = new JobLine((tookMs) => sleep(restAfter(tookMs, { factor: isBusy() ? 3 : 1 })))
     this.#peers = new JobLine(() => sleep(0))
   }
 

@@ -7,7 +7,7 @@
 
 import type { Logger } from 'pino'
 import type { Hash, Ledger } from '../../../base/model/index.js'
-import { pause } from '../../../base/util/pause.js'
+import { pause, restAfter } from '../../../base/util/pause.js'
 import { isDiskFull, messageOf } from '../../../base/util/thrown.js'
 import type { Network } from '../../../network/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
@@ -40,7 +40,7 @@ const LEDGER_POLL_MS = 25
 /** Peers whose state is older than this many ledgers are behind themselves. */
 const LEDGERS_BACK_MAX = 64
 /** After a full read, none follows for this multiple of its time. A contract may cause differing results in every ledger. */
-const REREAD_PAUSE_FACTOR = 9
+const REREAD_REST = { factor: 9 }
 const REREAD_BLOCKS = 1024
 
 export interface StateRepairOptions {
@@ -136,7 +136,7 @@ export class StateRepair {
     const verifier = state.beginVerifying('state')
     while (!verifier.isDone && !signal.aborted) await this.verify(verifier, REREAD_BLOCKS)
     const endMs = performance.now()
-    this.#nextRereadMs = endMs + REREAD_PAUSE_FACTOR * (endMs - startMs)
+    this.#nextRereadMs = endMs + restAfter(endMs - startMs, REREAD_REST)
   }
 
   /** Removes the files of an aborted copy once the replay has caught up, because no later copy will reuse them. */

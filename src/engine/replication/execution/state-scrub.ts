@@ -5,7 +5,7 @@
 
 import type { Logger } from 'pino'
 import { BackgroundTask } from '../../../base/util/background-task.js'
-import { pause } from '../../../base/util/pause.js'
+import { pause, restAfter } from '../../../base/util/pause.js'
 import { listFiles, type StateCopy, type StateStore } from '../../state/index.js'
 import type { Executor } from './executor.js'
 import type { StateRepair } from './state-repair.js'
@@ -23,8 +23,7 @@ const SLICE_BLOCKS = 16
 const WAIT_PER_BLOCK_MS = 4
 const SLICE_BLOCKS_MAX = 1024
 /** A pause takes this multiple of its slice, so a pass costs at most a twentieth of the time. */
-const PAUSE_FACTOR = 19
-const PAUSE_MIN_MS = 5
+const REST = { factor: 19, leastMs: 5 }
 /** This many files get their inotify watches in one slice. A state with fewer entries leaves that to its scans. */
 const WATCH_SLICE_FILES = 256
 
@@ -88,7 +87,7 @@ export class StateScrub extends BackgroundTask {
         await stateRepair.verify(verifier, Math.min(blocks, SLICE_BLOCKS_MAX))
         tookMs = performance.now() - startMs
       }, signal)
-      await pause(Math.max(PAUSE_MIN_MS, PAUSE_FACTOR * tookMs), signal)
+      await pause(restAfter(tookMs, REST), signal)
     }
     if (!signal.aborted) log.debug({ copy }, 'a copy of the state has been scrubbed')
   }

@@ -14,7 +14,7 @@ import type { Hash, PublicKey } from '../../../base/model/index.js'
 import { reserveOf } from '../../../base/system/disk-reserve.js'
 import { measureSizedDisk } from '../../../base/system/disk-room.js'
 import { BackgroundTask } from '../../../base/util/background-task.js'
-import { backoffAfter, pause } from '../../../base/util/pause.js'
+import { backoffAfter, pause, restAfter } from '../../../base/util/pause.js'
 import type { Network } from '../../../network/index.js'
 import { Deadline } from '../../../network/wire/deadline.js'
 import { type Hole, outputsAgreedBy, spanOf } from '../../ledger/activity.js'
@@ -23,7 +23,7 @@ import { subtractRanges } from '../../ledger/ranges.js'
 import { FEW_LEDGERS } from '../execution/copy-or-replay.js'
 import { fetchOutputs } from '../fetch/outputs.js'
 import { fetchHoldings } from './holdings.js'
-import { BUSY_PAUSE_FACTOR, Holes, type HolesOptions, repeatDespiteFaults } from './holes.js'
+import { backgroundRest, Holes, type HolesOptions, repeatDespiteFaults } from './holes.js'
 import { LedgerBackfill, type LedgerBackfillStatus } from './ledger-backfill.js'
 
 const POLL_MS = 500
@@ -37,7 +37,7 @@ const SLOW_TURN_MS = 1000
 /** Only an answer that keeps arriving may take longer. */
 const TURN_TIMEOUT_MS = 30_000
 /** After its turn, a peer yields to the others for this multiple of the turn's time. */
-const YIELD_FACTOR = 4
+const YIELD = { factor: 4 }
 /** The pause between two sweeps doubles while they bring nothing. It is at least a multiple of the time that they waste. */
 const SWEEP_PAUSE = { firstMs: 2000, mostMs: 600_000, wasteFactor: 20 }
 /** The operator is warned if nothing has arrived for this long. */
@@ -137,7 +137,7 @@ export class Backfill extends BackgroundTask {
       return await pause(Math.min(POLL_MS + this.#older.failingMs / 4, LEDGERS_RETRY_MAX_MS), this.signal)
     // A new validator has no users yet, but those of the others wait for its votes.
     const isBusy = users.isBusy || hasWork(ledgers.tipLink().header)
-    await pause(Math.min(performance.now() - startMs, SLOW_TURN_MS) * (isBusy ? BUSY_PAUSE_FACTOR : 1), this.signal)
+    await pause(restAfter(Math.min(performance.now() - startMs, SLOW_TURN_MS), backgroundRest(isBusy)), this.signal)
   }
 
   /**
@@ -173,7 +173,7 @@ export class Backfill extends BackgroundTask {
     const sweep = this.#lacksRoom ? undefined : this.#choose()
     if (sweep !== undefined) {
       const tookMs = await this.#takeTurn(sweep)
-      const restMs = Math.min(tookMs, SLOW_TURN_MS) * (users.isBusy ? BUSY_PAUSE_FACTOR : 1)
+      const restMs = restAfter(Math.min(tookMs, SLOW_TURN_MS), backgroundRest(users.isBusy))
       await pause(Math.max(TURN.minMs - tookMs, restMs), this.signal)
       return
     }
@@ -216,7 +216,7 @@ export class Backfill extends BackgroundTask {
     if (fetched > 0) sweep.retries = 0
     else if (wanted.size > 0) sweep.wastedMs += Math.min(Math.max(tookMs, TURN.minMs), SLOW_TURN_MS)
     sweep.requests = tookMs > SLOW_TURN_MS ? 1 : Math.min(2 * sweep.requests, TURN.requests)
-    sweep.yieldsUntilMs = performance.now() + YIELD_FACTOR * tookMs
+    sweep.yieldsUntilMs = performance.now() + restAfter(tookMs, YIELD)
     if (!this.#options.peers.validators().includes(sweep.peer)) this.#observersYieldUntilMs = sweep.yieldsUntilMs
     return tookMs
   }

@@ -15,6 +15,7 @@ import { measureDisk } from '../../../base/system/disk-room.js'
 import { durationMs } from '../../../base/util/duration.js'
 import { makeDirs } from '../../../base/util/files.js'
 import { formatBytes } from '../../../base/util/format.js'
+import { restAfter } from '../../../base/util/pause.js'
 import type { ContractRunner } from '../../../contract/index.js'
 import { lifetimeOf, periodOf } from '../../../contract/resident/lifetime.js'
 import type { NodeConfig } from '../../config/index.js'
@@ -29,11 +30,8 @@ const INTERVAL_MAX = 1000
 const PER_HISTORY = 4
 const COUNT_MAX = 32
 const DRAFT = 'draft'
-/**
- * The next checkpoint waits for this multiple of the time that the last one took, which limits the cost to 1 % of the
- * time.
- */
-const REST_FACTOR = 100
+/** Checkpoints take at most 1 % of the time. */
+const REST = { factor: 99 }
 const ENTRY_BYTES = 4096
 /** Checkpoints are a convenience, and must leave this much of the disk to ledgers and state. */
 const FREE_BYTES_MIN = 1024 ** 3
@@ -92,7 +90,8 @@ export class Checkpoints {
         this.#problem = message
       })
       .finally(() => {
-        this.#nextMs = startMs + REST_FACTOR * (performance.now() - startMs)
+        const endMs = performance.now()
+        this.#nextMs = endMs + restAfter(endMs - startMs, REST)
         this.#writing = null
       })
   }

@@ -15,6 +15,7 @@
 import type { Logger } from 'pino'
 import { expireLogs } from '../../../base/logs/index.js'
 import { durationMs } from '../../../base/util/duration.js'
+import { restAfter } from '../../../base/util/pause.js'
 import type { SetAside } from '../../../base/util/set-aside.js'
 import { contractPaths, expireLocalBackups, type NodeConfig, removeAbandonedScratch } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
@@ -29,7 +30,7 @@ const SWEEPS_PER_HISTORY = 4
 /** The first sweep comes earlier, because a node may be restarted often. */
 const FIRST_MS = 10 * 60_000
 /** However short the history, sweeps take at most a tenth of the time. */
-const REST_FACTOR = 9
+const REST = { factor: 9 }
 
 export interface EraserOptions {
   config: Pick<NodeConfig, 'dir' | 'history'>
@@ -65,7 +66,8 @@ export class Eraser implements LedgerListener {
     const startMs = performance.now()
     if (this.#options.config.history === 'full' || this.#sweeping !== null || startMs < this.#nextMs) return
     this.#sweeping = this.#sweep().finally(() => {
-      this.#nextMs = startMs + Math.max(this.#intervalMs, (1 + REST_FACTOR) * (performance.now() - startMs))
+      const endMs = performance.now()
+      this.#nextMs = Math.max(startMs + this.#intervalMs, endMs + restAfter(endMs - startMs, REST))
       this.#sweeping = null
     })
   }

@@ -9,7 +9,7 @@
 
 import type { Logger } from 'pino'
 import { BackgroundTask } from '../../../base/util/background-task.js'
-import { pause } from '../../../base/util/pause.js'
+import { pause, restAfter } from '../../../base/util/pause.js'
 import { BLOCK_LEDGERS, blockEndOf, blockOf, type Hole } from '../../ledger/activity.js'
 import { KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
 import { countLedgers } from '../../ledger/ranges.js'
@@ -18,8 +18,8 @@ const POLL_MS = 1000
 const AFTER_FAULT_MS = 60_000
 /** After this long, outputs no longer count as awaited, so that a script that waits for them ends. */
 const AWAITED_MS = 600_000
-/** A pause takes this multiple of the work before it while users wait, and otherwise as long as that work. */
-export const BUSY_PAUSE_FACTOR = 4
+/** Work on the history rests longer while users wait. */
+export const backgroundRest = (isBusy: boolean) => ({ factor: isBusy ? 4 : 1 })
 
 export interface HolesOptions {
   ledgers: LedgerStore
@@ -133,7 +133,7 @@ export class Holes extends BackgroundTask {
     await this.#checkPrepended()
     const hasMore = (await this.#checkNext()) || this.#prepended > 0
     this.#wasLevel = this.unchecked <= KEPT_MIN
-    const restMs = (performance.now() - startMs) * (this.#options.users.isBusy ? BUSY_PAUSE_FACTOR : 1)
+    const restMs = restAfter(performance.now() - startMs, backgroundRest(this.#options.users.isBusy))
     await pause(hasMore ? Math.min(restMs, POLL_MS) : POLL_MS, this.signal)
   }
 

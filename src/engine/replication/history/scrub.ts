@@ -12,7 +12,7 @@ import { LIMITS } from '../../../base/codec/index.js'
 import type { Genesis, PublicKey } from '../../../base/model/index.js'
 import { BackgroundTask } from '../../../base/util/background-task.js'
 import { DAY_MS } from '../../../base/util/duration.js'
-import { backoffAfter, pause } from '../../../base/util/pause.js'
+import { backoffAfter, pause, restAfter } from '../../../base/util/pause.js'
 import type { Network } from '../../../network/index.js'
 import { type LedgerProblem, type LedgerStore, TrustChain, verifyChain } from '../../ledger/index.js'
 import { readStored, writeStored } from '../stored-json.js'
@@ -29,8 +29,7 @@ const LAST_MS = 60_000
 /** Ledgers that are checked without a pause. */
 const BATCH = 16
 /** A pause takes this multiple of its batch, so a pass costs at most a fifth of a core. */
-const PAUSE_FACTOR = 4
-const PAUSE_MIN_MS = 5
+const REST = { factor: 4, leastMs: 5 }
 /** The backoff for a repair that no peer could supply. */
 const BACKOFF = { firstMs: 2000, mostMs: 60_000 }
 /** The operator is warned after this many failed repairs. */
@@ -174,7 +173,7 @@ export class Scrub extends BackgroundTask {
       signal.throwIfAborted()
       if (isResumable) this.#position.next = next
       if (performance.now() - this.#position.savedAtMs > POSITION.saveMs) await this.#savePosition()
-      await pause(Math.max(PAUSE_MIN_MS, PAUSE_FACTOR * tookMs), this.signal)
+      await pause(restAfter(tookMs, REST), this.signal)
     }
     // The outputs of the last ledger can be checked once the next one has agreed on them.
     if (next <= to) keepForRetry(left, { from: next, to: next, problem: null, tries })

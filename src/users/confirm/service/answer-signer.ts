@@ -15,6 +15,7 @@ import {
   toConfirmRefusal
 } from '../../../base/model/confirmation.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
+import { restAfter } from '../../../base/util/pause.js'
 import type { Chain } from '../../../engine/replication/driver/chain.js'
 import { JobLine } from '../../events/job-line.js'
 import type { Events } from '../../events/service/events.js'
@@ -58,7 +59,7 @@ export class AnswerSigner {
     const { events, clock, users } = options
     this.#options = options
     this.#ranges = new EventRanges(events.hub.log, events.hub.chunks, () => clock.now())
-    this.#line = new JobLine((tookMs) => sleep(tookMs * (users.isBusy ? 3 : 1)))
+    this.#line = new JobLine((tookMs) => sleep(restAfter(tookMs, { factor: users.isBusy ? 3 : 1 })))
   }
 
   /** Runs CPU work within an origin's share of time. */

@@ -14,6 +14,7 @@ import {
 import type { PublicKey } from '../../../base/model/index.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { toAbortSignal } from '../../../base/util/light-signal.js'
+import { restAfter } from '../../../base/util/pause.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { quorumOf, safeFaults } from '../../../consensus/quorum.js'
 import type { ConfigDates } from '../../../engine/ledger/config-dates.js'
@@ -44,7 +45,7 @@ function withRest(release: () => void): () => void {
   const { hedgeMs, rest } = CONFIRM_LIMITS
   const dueMs = performance.now() + hedgeMs
   return () => {
-    const restMs = Math.min(rest.factor * (performance.now() - dueMs), rest.maxMs)
+    const restMs = restAfter(performance.now() - dueMs, rest)
     if (restMs > 0) setTimeout(release, restMs).unref()
     else release()
   }

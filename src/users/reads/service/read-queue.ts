@@ -13,6 +13,7 @@
 import { setMaxListeners } from 'node:events'
 import type { PublicKey } from '../../../base/model/index.js'
 import { setActiveTimeout } from '../../../base/util/active-clock.js'
+import { restAfter } from '../../../base/util/pause.js'
 import { COST_LIMITS, CostBook } from '../../../engine/mempool/cost-book.js'
 import { READS_PER_USER, ReadError } from '../../index.js'
 import { Offenders } from './offenders.js'
@@ -39,7 +40,7 @@ export const QUEUE_LIMITS = {
   /** The contents of the reads that share a turn. */
   groupBytes: 64 * 1024,
   /** After a suspect's read has failed, the next one waits as long as that has taken, but at most this long. */
-  restMs: 1000
+  rest: { factor: 1, mostMs: 1000 }
 }
 
 /** The turn of one read, or of a group of reads that share an execution. */
@@ -354,7 +355,7 @@ export class ReadQueue<Job, Answer> {
       else if (hasFailed || cancelled !== null) this.#offenders.failed(user.key, tookMs)
     }
     if (isApart && !isServed && !this.#isStopped)
-      this.#rest = setTimeout(() => this.#endRest(), Math.min(tookMs, QUEUE_LIMITS.restMs))
+      this.#rest = setTimeout(() => this.#endRest(), restAfter(tookMs, QUEUE_LIMITS.rest))
   }
 
   async #serve(group: Group<Job, Answer>): Promise<void> {
