@@ -1,26 +1,23 @@
-/** One address alone thus gets a quarter of the capacity. */
-const FREE_PER_HELD = 3
+import { OriginShares } from '../../base/util/rates/origin-shares.js'
 
-/**
- * Divides a capacity among addresses: each may hold a third of what it leaves free. With a fixed share for each, a few
- * addresses could take everything. Here their shares shrink as they fill it, and room remains for those who hold little.
- */
-export class Shares {
-  readonly held = new Map<string, number>()
+/** An address may hold a third of what it leaves free, so one alone gets a quarter of the capacity. */
+const FACTOR = 1 / 3
+
+/** Shares for which an address can wait. */
+export class Shares extends OriginShares {
   /** The addresses take turns. */
   readonly #waiting = new Map<string, Set<() => boolean>>()
-  #free: number
 
   constructor(capacity: number) {
-    this.#free = capacity
+    super(() => capacity, FACTOR)
   }
 
   /** Returns a function that gives the amount back, or null if it does not fit. */
   tryTake(address: string, amount: number): (() => void) | null {
-    if (((this.held.get(address) ?? 0) + amount) * FREE_PER_HELD > this.#free - amount) return null
-    this.#count(address, amount)
+    if (this.headroom(address, amount) < 0) return null
+    this.add(address, amount)
     return () => {
-      this.#count(address, -amount)
+      this.add(address, -amount)
       for (const [first] of [...this.#waiting.values()]) first?.()
     }
   }
@@ -45,12 +42,5 @@ export class Shares {
       this.#waiting.set(address, line.add(attempt))
       signal.addEventListener('abort', attempt)
     })
-  }
-
-  #count(address: string, change: number): void {
-    const amount = (this.held.get(address) ?? 0) + change
-    this.#free -= change
-    if (amount === 0) this.held.delete(address)
-    else this.held.set(address, amount)
   }
 }

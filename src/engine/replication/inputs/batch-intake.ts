@@ -19,12 +19,12 @@ import type { Hash, Input, Ledger, PublicKey } from '../../../base/model/index.j
 import { isBatch } from '../../../base/model/inputs/index.js'
 import { Emitter } from '../../../base/util/collections/index.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
+import { OriginShares } from '../../../base/util/rates/origin-shares.js'
 import { coversExpiry, type DedupLog, findTaken, knowsLiveBatches, loggedIdOf } from '../../../consensus/dedup-log.js'
 import { type BatchInput, findObstacle } from '../../../consensus/request-batches.js'
 import { type DropCause, type InputOutcome, STOPPING } from '../../mempool/input-outcomes.js'
 import { DEFAULT_PENDING_LIMITS } from '../../mempool/limits.js'
 import { type Charge, LoadShedder } from '../../mempool/load-shedder.js'
-import { OriginShares } from '../../mempool/origin-shares.js'
 import type { PendingInputs } from '../../mempool/pending-inputs.js'
 import type { Clock } from '../network-clock.js'
 

@@ -6,7 +6,7 @@
  * capacity, and n busy origins settle at leaving 1 / (n + 1) of it free.
  */
 export class OriginShares {
-  readonly #held = new Map<string, number>()
+  readonly held = new Map<string, number>()
   #total = 0
 
   constructor(
@@ -15,19 +15,19 @@ export class OriginShares {
   ) {}
 
   heldBy(origin: string): number {
-    return this.#held.get(origin) ?? 0
+    return this.held.get(origin) ?? 0
   }
 
-  /** How far the origin is below its bound. It is 0 or less if the origin must wait. */
-  headroom(origin: string): number {
-    return this.factor * (this.capacity() - this.#total) - this.heldBy(origin)
+  /** How far the origin is below its bound, once it has taken `more`. */
+  headroom(origin: string, more = 0): number {
+    return this.factor * (this.capacity() - this.#total - more) - (this.heldBy(origin) + more)
   }
 
   /** A negative amount gives back. Sums must be exact, or an origin would never be forgotten. */
   add(origin: string, amount: number): void {
     const held = this.heldBy(origin) + amount
-    if (held === 0) this.#held.delete(origin)
-    else this.#held.set(origin, held)
+    if (held === 0) this.held.delete(origin)
+    else this.held.set(origin, held)
     this.#total += amount
   }
 }
