@@ -50,7 +50,7 @@ export interface PeerShare {
 }
 
 /**
- * A share of this node's time for each peer. The account outlives connections, so reconnecting does not refill it.
+ * A share of this node's time for each peer or address. It outlives connections, so reconnecting does not refill it.
  *
  * If `least` is given, the share is twice the median peer's use. All peers may then be busy together, but none alone.
  */

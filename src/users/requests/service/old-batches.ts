@@ -12,7 +12,7 @@ import { REQUEST_BATCH } from '../../../base/codec/index.js'
 import type { Hash } from '../../../base/model/index.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
-import { TimeShare } from '../../../base/util/rates/time-share.js'
+import { PeerTimes } from '../../../base/util/rates/peer-rates.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
@@ -34,7 +34,7 @@ const UNKNOWN: FinalBatchStatus = { status: 'unknown' }
 
 export class OldBatches {
   readonly #found = new BoundedMap<string, FinalBatchStatus>(SEARCH_LIMITS.remembered)
-  readonly #times = new BoundedMap<string, TimeShare>(SEARCH_LIMITS.origins)
+  readonly #times = new PeerTimes({ most: SEARCH_LIMITS.share }, SEARCH_LIMITS.burstMs, SEARCH_LIMITS.origins)
   readonly #searching = new Set<string>()
 
   constructor(
@@ -52,7 +52,7 @@ export class OldBatches {
     const found = this.#found.get(key)
     if (found !== undefined) return found
     const origin = addressGroupOf(address)
-    const time = this.#times.touch(origin, () => new TimeShare(SEARCH_LIMITS.share, SEARCH_LIMITS.burstMs))
+    const time = this.#times.of(origin)
     if (time.isSpent || this.#searching.has(origin) || this.#searching.size >= SEARCH_LIMITS.atOnce) return 'busy'
     this.#searching.add(origin)
     const isIncomplete = ledgers.older.awaited !== null

@@ -21,11 +21,10 @@ import { answerHashes } from '../../../base/codec/receipts/answers-record.js'
 import { toHex } from '../../../base/crypto/index.js'
 import type { AnswerPath, Hash, LedgerProof, PublicKey } from '../../../base/model/index.js'
 import { JOBS_RUNNING } from '../../../base/model/jobs.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
 import type { Signal } from '../../../base/util/light-signal.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { OriginShares } from '../../../base/util/rates/origin-shares.js'
-import { TimeShare } from '../../../base/util/rates/time-share.js'
+import { PeerTimes } from '../../../base/util/rates/peer-rates.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
 import type { LedgerListener } from '../../../engine/replication/driver/chain.js'
@@ -40,7 +39,7 @@ export const WAITER_LIMITS = {
   all: 65_536,
   ofOrigin: 8192,
   /** The share of the node's time that one origin may spend on the answers to resends, and on receipts for them. */
-  resendShare: 0.1,
+  resendShare: { most: 0.1 },
   resendBurstMs: 1000,
   /** Reading and hashing a stored ledger is counted at this speed, and so is sending its answers. */
   loadedBytesPerMs: 100_000,
@@ -108,7 +107,7 @@ export class RequestService implements Requests, LedgerListener {
   readonly #afterLedger = new Set<() => void>()
   /** The users whose whole output of a ledger has been given as the answer to a raw request. */
   readonly #givenRaw = new WeakMap<RecordedAnswers, Set<PublicKey>>()
-  readonly #resendTimes = new BoundedMap<string, TimeShare>(WAITER_LIMITS.origins)
+  readonly #resendTimes = new PeerTimes(WAITER_LIMITS.resendShare, WAITER_LIMITS.resendBurstMs, WAITER_LIMITS.origins)
 
   constructor(options: RequestServiceOptions) {
     this.#options = options
@@ -318,21 +317,17 @@ export class RequestService implements Requests, LedgerListener {
     if (!this.#waiters.has(waiter) || this.#endIfOverdrawn(waiter)) return
     const startMs = performance.now()
     work()
-    if (waiter.isResend) this.#timeOf(waiter).spend(performance.now() - startMs)
+    if (waiter.isResend) this.#resendTimes.of(waiter.origin).spend(performance.now() - startMs)
   }
 
   #endIfOverdrawn(waiter: Waiter): boolean {
-    const isOverdrawn = waiter.isResend && this.#timeOf(waiter).isSpent
+    const isOverdrawn = waiter.isResend && this.#resendTimes.of(waiter.origin).isSpent
     if (isOverdrawn) waiter.end({ status: 'unknown', code: 'busy', reason: OVERDRAWN, seq: waiter.seq })
     return isOverdrawn
   }
 
   #spendOn(waiter: Waiter, bytes: number): void {
-    this.#timeOf(waiter).spend(bytes / WAITER_LIMITS.loadedBytesPerMs)
-  }
-
-  #timeOf({ origin }: Waiter): TimeShare {
-    return this.#resendTimes.touch(origin, () => new TimeShare(WAITER_LIMITS.resendShare, WAITER_LIMITS.resendBurstMs))
+    this.#resendTimes.of(waiter.origin).spend(bytes / WAITER_LIMITS.loadedBytesPerMs)
   }
 }
 
