@@ -6,6 +6,7 @@
  */
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
+import { dirname } from 'node:path'
 import { FIXED_FOLDER, IS_SANDBOXED, makePrivateFolder } from '../machine.js'
 import { TMP_PLACE } from '../mirror-code.js'
 import { PREBUILT } from './prebuilt.js'
@@ -15,6 +16,8 @@ const FOLDERS = ['cache', 'tmp', 'runtime']
 
 /** Names are in Latin-1, which keeps those that are not UTF-8. */
 const listTmp = (): string[] => (IS_SANDBOXED ? fs.readdirSync('/tmp', 'latin1').map((name) => `/tmp/${name}`) : [])
+
+const isOwn = (path: string): boolean => fs.lstatSync(path, { throwIfNoEntry: false })?.uid === process.getuid?.()
 
 function remove(path: string): void {
   const bytes = Buffer.from(path, 'latin1')
@@ -46,6 +49,8 @@ export class RunFolders {
 
   /** The folders exist during `work`, which must leave no process behind. */
   async lend<Result>(work: () => Promise<Result>): Promise<Result> {
+    // Between runs the private folder is empty, and systems remove such folders from /tmp after some days.
+    if (!IS_SANDBOXED && !isOwn(dirname(this.root))) this.#root = undefined
     for (const name of ['', ...FOLDERS]) fs.mkdirSync(`${this.root}/${name}`, { mode: 0o700 })
     try {
       return await work()
