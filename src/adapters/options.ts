@@ -111,7 +111,7 @@ export interface AdapterOptions {
   maxbody?: number
   /**
    * The files, folders and SQLite tables whose changes by a read are thrown away, as in `["state/tmp/", "table:hits"]`. It
-   * replaces the default, which is `["cache/", ".cache/", "__pycache__/", "*.log"]`.
+   * replaces the default, which is `["cache/", ".cache/", "__pycache__/", "*.log"]`, and lacks `*.log` under `stdio`.
    */
   disposable?: string[]
   /** `deploy` sets this in place of `disposable`, for a network whose earlier adapter threw more away. */

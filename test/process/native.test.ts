@@ -13,6 +13,7 @@ import {
 import { constants, homedir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { PREBUILT as HELPERS } from '../../src/adapters/stdio/prebuilt.js'
 import { decodeReport, encodeSetup } from '../../src/contract/launcher/protocol.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { needs } from '../helpers/needs.js'
@@ -21,6 +22,21 @@ const PREBUILT = 'src/contract/native/prebuilt'
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'hp-p2p')
 const HAS_COMPILER = existsSync(CACHE) && readdirSync(CACHE).some((name) => name.startsWith('compiler-'))
 const HAS_QEMU = spawnSync('qemu-aarch64', ['--version']).status === 0
+
+async function writeHelper(name: string): Promise<string> {
+  const path = join(await makeTempDir(), name)
+  writeFileSync(path, HELPERS[name] ?? '', { encoding: 'base64', mode: 0o755 })
+  return path
+}
+
+it(
+  "the adapter's library needs only the C library's symbols",
+  needs('Linux', process.platform === 'linux'),
+  async () => {
+    const env = { LD_BIND_NOW: '1', LD_PRELOAD: await writeHelper(`entropy-${process.arch}`) }
+    expect(spawnSync('/bin/true', { env, encoding: 'utf8' })).toMatchObject({ status: 0, stderr: '' })
+  }
+)
 
 describe('the prebuilt programs', () => {
   it('are in dist as they are in src', () => {
@@ -85,6 +101,11 @@ describe('the programs for ARM64 under qemu', needs('qemu-aarch64', HAS_QEMU), (
       value: constants.errno.EINVAL
     })
     expect(status).toBe(1)
+  })
+
+  it('the write guard starts a command with its limit, as in a ledger', async () => {
+    const words = [await writeHelper('write-guard-arm64'), 'off', '', '', '0', '7', 'sh', '-c', 'ulimit -t']
+    expect(String(spawnSync('qemu-aarch64', words).stdout)).toBe('7\n')
   })
 
   it('the tracer reads its settings, uses up process ids, and says that it cannot trace', async () => {

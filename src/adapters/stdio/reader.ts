@@ -20,7 +20,7 @@ import { findFirstContent, innerPathOf } from '../data.js'
 import { isDatabaseLog } from '../database-logs.js'
 import { isWritable } from '../files.js'
 import { READ_ROOM } from '../http/copy-layout.js'
-import type { Change } from '../http/disposable.js'
+import { ANY_LOG, type Change, DEFAULT_DISPOSABLE } from '../http/disposable.js'
 import type { Write } from '../http/folder-watch.js'
 import { describeWrites, judgeRead } from '../http/read-verdict.js'
 import { StateCopy } from '../http/state-copy.js'
@@ -28,7 +28,7 @@ import { WritableFiles } from '../http/writable-files.js'
 import { LocalFiles } from '../local.js'
 import { IS_SANDBOXED } from '../machine.js'
 import type { Mirror } from '../mirror.js'
-import { type AdapterOptions, disposableOf } from '../options.js'
+import type { AdapterOptions } from '../options.js'
 import { asStart } from '../program.js'
 import type { CommandLine } from './command-line.js'
 import type { Place, Run } from './run.js'
@@ -39,6 +39,8 @@ const COPY_WAIT_MS = 2500
 /** Only a file up to this size is searched for the copy's path. */
 const SEARCHED_BYTES_MAX = 2 ** 20
 const HAS_GUARD = HAS_HELPERS && !/^([0-4]\.|5\.[0-8]\.)/.test(release())
+/** A server's reads are GETs, but any command can be sent as a read, also one whose purpose is a line in hours.log. */
+const CACHES = DEFAULT_DISPOSABLE.filter((entry) => entry !== ANY_LOG)
 const NEEDS_LEDGER = 'this command changes the state, which a read cannot, so nothing was saved: send a request'
 const STILL_COPYING =
   'this read needs a copy of the state, which is not ready: ask again, or send a request if it changes data'
@@ -98,6 +100,7 @@ export class CommandReader {
     const run = await this.#guard('note', copy.dir, runner)
     const stray = this.mirror.collect()
     const writes = await copy.scan(await writable.findSuspects([]))
+    unlockFolders(copy)
     if (run === null) throw new Refusal(NEEDS_LEDGER)
     const shown = { ...run, stdout: withAgreedPath(copy, run.stdout), stderr: withAgreedPath(copy, run.stderr) }
     if (run.failure !== null) return shown
@@ -111,7 +114,7 @@ export class CommandReader {
       isOwnList: this.options.disposable !== undefined,
       request: { target: '', body: Buffer.concat([Buffer.from(args.join('\n')), input]) }
     }
-    const verdict = judgeRead(facts, disposableOf(this.options))
+    const verdict = judgeRead(facts, this.options.disposable ?? CACHES)
     if (verdict.needsLedger) throw new Refusal(`${NEEDS_LEDGER}. ${describeWrites(verdict.written)}`)
     return shown
   }
@@ -148,6 +151,15 @@ export class CommandReader {
       .filter(isWritable)
       .map((place) => `${place}/${randomUUID().slice(-12)}`)
   }
+}
+
+/** A folder's mode does not count as a write, so it would last, and make the writes of later reads fail unseen. */
+function unlockFolders({ dir, watch }: StateCopy): void {
+  const unlock = (stats: fs.BigIntStats, path: string) => {
+    if (stats.isDirectory() && (stats.mode & 0o700n) !== 0o700n) fs.chmodSync(`${dir}/${path}`, 0o755)
+  }
+  unlock(fs.lstatSync(dir, { bigint: true }), '')
+  watch.entries.forEach(unlock)
 }
 
 /** Programs print and store their working directory. The copy's name is random, so no other text contains it. */

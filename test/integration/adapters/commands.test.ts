@@ -1,6 +1,6 @@
 /** Command-line programs under the stdio adapter, with the node's own runner, sandbox and tracer. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { ADAPTER_FILE, type AdapterOptions, toArguments } from '../../../src/adapters/options.js'
@@ -85,7 +85,12 @@ describe('a command', skipFor(findTracingLack()), () => {
       'echo 2 > $HP_BIN/db.json',
       'cd $HP_BIN; echo 2 > db.json.new; mv db.json.new db.json'
     ]
-    if (sandbox === 'on') changes.push('echo > /hp-contract/state/a')
+    if (sandbox === 'on')
+      changes.push(
+        'echo > /hp-contract/state/a',
+        'exec 9<a; echo > /dev/fd/9',
+        'exec 9<folder; echo > /proc/self/fd/9/c'
+      )
     // The program hides every error.
     for (const change of changes)
       expect(await read(`(${change}) >/dev/null 2>&1; echo saved`), change).toContain(REFUSED)
@@ -96,9 +101,26 @@ describe('a command', skipFor(findTracingLack()), () => {
 
   it("does not take a user's file for a log, or miss a write through a mapping", NEEDS_PYTHON, async () => {
     const { read } = await open()
-    expect(await read('echo >> "tool".log; echo done')).toBe('done')
+    const logging = 'echo >> "old".log; echo >> "new".log; echo done'
+    expect(await read(logging)).toMatch(/nothing was saved.*old.log.*new.log.*"disposable"/)
+    expect(await (await open({ disposable: ['*.log'] })).read(logging)).toBe('done')
+    expect(await read('c=.cache; mkdir $c; echo > $c/index; echo done')).toBe('done')
     const mapped = `python3 -Sc 'import mmap; f = open("a", "r+b"); m = mmap.mmap(f.fileno(), 0); m[0] += 1'`
     for (const change of ['echo > trip.log', 'rm *.log', mapped]) expect(await read(change), change).toContain(REFUSED)
+  })
+
+  it('is not affected by the folders that an earlier read has made read-only', async () => {
+    const { read } = await open()
+    for (const earlier of ['chmod a-w . folder', 'mkdir -p new/inner; chmod a-w new']) {
+      await read(earlier)
+      for (const file of ['c', 'folder/c']) expect(await read(`touch ${file}; echo saved`), earlier).toContain(REFUSED)
+    }
+  })
+
+  it('runs without a sandbox after the system has cleaned /tmp', async () => {
+    const { send } = await open({}, {}, { sandbox: 'off' })
+    rmdirSync(resolve(String((await send(['echo $TMPDIR'])).answers), '../..'))
+    expect((await send(['touch $TMPDIR/a && echo done'])).answers).toEqual(['done'])
   })
 
   it('is started as a shell would start it, with the same limits', async () => {

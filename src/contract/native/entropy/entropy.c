@@ -29,3 +29,8 @@ unsigned _ZNSt13random_device9_M_getvalEv(void *) {
     if (count != -EINTR) __builtin_trap();
   return value;
 }
+
+/* system.c refers to this, and a loader that binds all symbols at once, as musl's does, must find it. */
+_Noreturn void run(long *) {
+  __builtin_trap();
+}

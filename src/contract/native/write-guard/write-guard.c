@@ -181,7 +181,10 @@ static enum verdict judge_call(const struct rule *rule) {
   if (address && !peek(address, name, PATH_BYTES)) return UNKNOWN;
   if (rule->kind == BINDS && !*name) return HARMLESS;
   char *rest = *name == '/' ? path : fd == AT_FDCWD ? put_caller(path, "/cwd") : put_number(put_caller(path, "/fd/"), fd);
-  if (*name) put_text(put_text(rest, "/"), name);
+  /* These two would name the guard's own descriptors. */
+  if (is_equal(name, "/dev/fd/", 8)) put_caller(path, name + sizeof "/dev" - 1);
+  else if (is_equal(name, "/proc/self/", 11)) put_caller(path, name + sizeof "/proc/self" - 1);
+  else if (*name) put_text(put_text(rest, "/"), name);
   if (rule->kind == MAKES_FOLDER && exists(path, 0)) return HARMLESS;
   enum verdict verdict = judge_place(path, rule->kind != CHANGES_NAME);
   return verdict == WRITES && rule->kind == OPENS && lend_database(path, flags) ? HARMLESS : verdict;
