@@ -12,6 +12,7 @@ import type { Logger } from 'pino'
 import { checkInteger, decodeCanonical, hashOf, hashToBytes } from '../base/codec/index.js'
 import * as pb from '../base/codec/pb/join.js'
 import type { Ledger, PublicKey } from '../base/model/index.js'
+import { Mutex } from '../base/util/mutex.js'
 import { pause } from '../base/util/pause.js'
 import type { Chain, LedgerListener } from '../engine/replication/driver/chain.js'
 import { JOIN_SERVICES } from '../engine/replication/fetch/services.js'
@@ -79,7 +80,7 @@ export class Guests implements LedgerListener {
   readonly #askers = new Set<PublicKey>()
   /** When each peer is asked next, by performance.now(). */
   readonly #dueMs = new Map<PublicKey, number>()
-  readonly #asking = new Map<PublicKey, Promise<void>>()
+  readonly #asking = new Map<PublicKey, Mutex>()
   readonly #openPeers = new Set<PublicKey>()
   #admitted: Set<PublicKey>
   /** Visitors are announced by the timer. One that keeps changing its key would otherwise make this node flood its peers. */
@@ -217,21 +218,19 @@ export class Guests implements LedgerListener {
   #ask(network: GuestNetwork, peer: PublicKey): Promise<void> {
     const { signal, log } = this.#options
     const ask = async (): Promise<void> => {
+      this.#dueMs.set(peer, performance.now() + TICK_MS)
       const answer = await askForGuests(network, peer, signal)
       if (!answer.isClosed) this.#openPeers.add(peer)
       if (await this.lists.take(peer, answer)) this.#dueMs.set(peer, performance.now() + REFRESH_MS)
       this.review()
     }
-    const asking = (this.#asking.get(peer) ?? Promise.resolve())
-      .then(() => {
-        this.#dueMs.set(peer, performance.now() + TICK_MS)
-        return ask()
-      })
+    const mutex = this.#asking.get(peer) ?? new Mutex()
+    this.#asking.set(peer, mutex)
+    return mutex
+      .run(ask)
       .catch((error: unknown) => log.debug({ err: error, peer }, 'a peer has not named its guests'))
       .finally(() => {
-        if (this.#asking.get(peer) === asking) this.#asking.delete(peer)
+        if (this.#asking.get(peer)?.isIdle) this.#asking.delete(peer)
       })
-    this.#asking.set(peer, asking)
-    return asking
   }
 }

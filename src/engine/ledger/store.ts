@@ -13,6 +13,7 @@ import {
 import type { History } from '../../base/model/history.js'
 import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../../base/model/index.js'
 import { durationMs, isDuration } from '../../base/util/duration.js'
+import { Mutex } from '../../base/util/mutex.js'
 import { STORAGE_FORMAT } from '../../base/util/storage-format.js'
 import { ActivityIndex } from './activity.js'
 import { isInDoubt } from './ambiguous-history.js'
@@ -96,8 +97,8 @@ export class LedgerStore extends LedgerReader {
   readonly #log: Logger
   #isMarked = false
   #history: History
-  #writes: Promise<unknown> = Promise.resolve()
-  #pruning: Promise<void> | null = null
+  readonly #writes = new Mutex()
+  readonly #pruning = new Mutex()
   readonly #holds = { execution: Number.POSITIVE_INFINITY, webhooks: Number.POSITIVE_INFINITY }
   #pins = 0
   /** The first ledger when this process last erased the pruned ones. */
@@ -268,7 +269,7 @@ export class LedgerStore extends LedgerReader {
    * @throws LedgerStoreError 'not-proven', also if the base is not above the tip
    */
   async skipTo(start: Start & { milestones: Uint8Array[] }, awaited?: Pending): Promise<void> {
-    await this.#pruning
+    await this.#pruning.settled()
     await this.#exclusive(async () => {
       const chain = this.started()
       const { seq } = chain.tip.header
@@ -319,7 +320,7 @@ export class LedgerStore extends LedgerReader {
     })
     for (const wake of this.#awaiting) wake()
     this.#pruneLater(run.length)
-    if (this.#pruning === null) this.#reclaimer?.wake()
+    if (this.#pruning.isIdle) this.#reclaimer?.wake()
   }
 
   /**
@@ -440,7 +441,7 @@ export class LedgerStore extends LedgerReader {
     let isPinned = true
     this.#pins += 1
     // A batch that is under way still drops ledgers, and moves `first()` only afterwards.
-    await this.#pruning
+    await this.#pruning.settled()
     return () => {
       if (isPinned) this.#pins -= 1
       isPinned = false
@@ -493,13 +494,9 @@ export class LedgerStore extends LedgerReader {
 
   /** Runs one pruning or prepending at a time. */
   async #inTurn(prune: () => Promise<void>): Promise<void> {
-    const run = (this.#pruning ?? Promise.resolve()).then(prune)
-    const settled = run.catch(() => {})
-    this.#pruning = settled
     try {
-      await run
+      await this.#pruning.run(prune)
     } finally {
-      if (this.#pruning === settled) this.#pruning = null
       this.#reclaimer?.wake()
     }
   }
@@ -541,7 +538,7 @@ export class LedgerStore extends LedgerReader {
   }
 
   #pruneLater(appended: number): void {
-    if (this.#pruning !== null || !this.#mayPrune()) return
+    if (!this.#pruning.isIdle || !this.#mayPrune()) return
     const history = this.#history
     if (history === 'full') return
     const { seq } = this.tip()
@@ -556,8 +553,8 @@ export class LedgerStore extends LedgerReader {
   async close(): Promise<void> {
     this.#closing ??= (async () => {
       await this.#reclaimer?.stop()
-      await this.#pruning
-      await this.#writes.catch(() => {})
+      await this.#pruning.settled()
+      await this.#writes.settled()
       // A store that takes no more writes must still close. Nothing depends on these.
       await this.db.write(this.executions.closeOps(), { sync: false }).catch(() => {})
       await this.db.close()
@@ -568,8 +565,6 @@ export class LedgerStore extends LedgerReader {
   /** Runs one write at a time, in the order of the calls. */
   async #exclusive<T>(write: () => Promise<T>): Promise<T> {
     if (this.#closing !== null) throw new LedgerStoreError('closed', `The ledger store ${this.db.path} is closed.`)
-    const result = this.#writes.then(write)
-    this.#writes = result.catch(() => {})
-    return await result
+    return await this.#writes.run(write)
   }
 }
