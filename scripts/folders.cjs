@@ -100,13 +100,16 @@ const layers = {
     }
   },
   'src/engine': {
-    order: [['config', 'ledger', 'state', 'mempool'], 'compare', 'replication'],
+    order: [['config', 'ledger', 'state', 'mempool'], ['compare', 'run', 'peers', 'lifecycle'], 'replication'],
     jobs: {
       config: "hp.cfg, which is read before anything runs, and so imports little besides other components' limits",
       ledger: 'The chain and the execution records, in LevelDB',
       state: "The contract's files: their hash tree, their agreed snapshot, and their copying from peers",
       mempool: 'The inputs that wait for a ledger, and how they share its space and time',
       compare: 'Describes how two results differ',
+      run: "Turns a ledger into the contract's input, and its output into a result. `replay` and `check` use it too.",
+      peers: 'Requests to peers that `join` needs too; `Fetch`, which chooses the source of everything that is fetched',
+      lifecycle: 'Stops the parts of a node in order, on request or after a fatal error',
       replication: 'Keeps the chain and the state in sync with the peers: inputs, consensus, execution and catch-up'
     }
   },
@@ -123,7 +126,7 @@ const layers = {
   },
   'src/engine/replication': {
     order: [
-      'disk-full directory-watch lifecycle runner read-request stored-json genesis close-times connected-users',
+      'close-times connected-users',
       'driver',
       'recovery',
       'disk migrate-last-run',
@@ -135,8 +138,7 @@ const layers = {
       driver: 'Drives the core; holds the journal, proposal pool and chain',
       recovery: 'Tracks the accepted recoveries, and waits for the newest backup after a restore',
       forwarding: "Carries observers' inputs to validators",
-      fetch:
-        'Both sides of the requests between peers; `Fetch`, which chooses the source of everything that is fetched',
+      fetch: 'Fetches and serves proposals, ledgers, outputs and states',
       inputs: "Takes users' inputs and fills proposals",
       execution: 'Runs ledgers, commits or repairs the state, and answers users',
       history:
@@ -197,11 +199,11 @@ const limits = {
   'users/*/service': { never: 'base/system base/logs base/compat sdk' },
   operator: { never: 'sdk engine/mempool engine/compare adapters' },
   'operator/admin-api': {
-    only: `${FORMATS} base/system engine/ledger/views engine/replication/differences/types governance/types`
+    only: `${FORMATS} base/system engine/ledger/views governance/types`
   },
   'operator/web-console': { only: 'base/logs operator/admin-api' },
   'operator/backup': {
-    only: `${FORMATS} base/logs/command-log base/system engine/config engine/ledger engine/state adapters/options adapters/machine operator/admin-api`
+    only: `${FORMATS} base/logs/command-log base/system engine/config engine/ledger engine/state engine/replication/stopped adapters/options adapters/machine operator/admin-api`
   },
   'operator/query': { only: 'sdk operator/admin-api/query' },
   node: {

@@ -15,9 +15,9 @@
 
 import * as v from 'valibot'
 import type { ConfigApproval, Hash, Ledger, PublicKey } from '../base/model/index.js'
+import { type MetaStore, readStored, writeStored } from '../engine/ledger/stored-json.js'
+import { JOIN_SERVICES } from '../engine/peers/service-names.js'
 import type { Chain, LedgerListener } from '../engine/replication/driver/chain.js'
-import { JOIN_SERVICES } from '../engine/replication/fetch/services.js'
-import { type MetaStore, readStored, writeStored } from '../engine/replication/stored-json.js'
 import { type Network, RequestError } from '../network/index.js'
 import type { ApprovalSource } from './approvals.js'
 import { CLAIM_BYTES, openClaim, renewExpiry } from './join/claims.js'

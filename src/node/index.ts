@@ -19,6 +19,7 @@ import {
   type VerifyReport,
   verifyKept
 } from '../engine/ledger/index.js'
+import { openLedgerStore } from '../engine/replication/stopped.js'
 import type { SyncProgress } from '../engine/state/index.js'
 import type {
   AdminSource,
@@ -30,7 +31,6 @@ import type {
 } from '../operator/admin-api/index.js'
 import { rethrowAsAdminError } from '../operator/admin-api/index.js'
 import type { RequestSearch, RequestsFound } from '../operator/admin-api/request-list.js'
-import { openLedgerStore } from '../operator/backup/stores.js'
 import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.js'
 import { searchRequests } from '../operator/requests/search.js'
 import { findStateRoot } from '../operator/state-diff.js'
@@ -39,8 +39,8 @@ import { createDefaultLog } from './default-log.js'
 import { type HotPocketNode, openNode } from './node.js'
 
 export { NodeError } from '../base/util/node-error.js'
+export { forgetVotes } from '../engine/replication/stopped.js'
 export { type Joined, type JoinOptions, prepareJoin, probeAccess } from '../governance/join/prepare.js'
-export { forgetVotes } from '../operator/offline/forget-votes.js'
 export { acceptRecoveries, type RecoveryReport, recover } from '../operator/offline/recover.js'
 
 export interface StartOptions {

@@ -4,7 +4,7 @@
  */
 
 import type { NodeLock } from '../base/system/directory-lock.js'
-import type { Lifecycle } from '../engine/replication/lifecycle.js'
+import type { Lifecycle } from '../engine/lifecycle/lifecycle.js'
 import { type AdminSource, createAdminServer } from './admin-api/index.js'
 import { seekAdmission } from './candidacy.js'
 import { toConditions, toSentence } from './diagnosis/check.js'

@@ -11,7 +11,7 @@ import type { PublicKey } from '../base/model/index.js'
 import { abbreviate } from '../base/util/format.js'
 import { KEPT_MIN } from '../engine/ledger/index.js'
 import { type KeptRange, subtractRanges } from '../engine/ledger/ranges.js'
-import { fetchHoldings, type Holdings, holdingsOf, holds } from '../engine/replication/history/holdings.js'
+import { fetchHoldings, type Holdings, holdingsOf, holds } from '../engine/peers/holdings.js'
 import { LAST_COPY, STILL_FETCHING } from './admin-api/history-words.js'
 import type { NodeView } from './node-view.js'
 

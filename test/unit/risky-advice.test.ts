@@ -33,7 +33,7 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'operator/diagnosis/backups.ts': [1, 'deletes only the record of copies, which the next copy makes anew [encrypted]'],
   'operator/diagnosis/state.ts': [2, 'only without the agreed state, and into a new directory [state-scrub]'],
   'operator/offline/forget-votes.ts': [1, 'only after a recovery, and only without a journal [recover]'],
-  'operator/offline/last-votes.ts': [1, 'only for a damaged journal, which is set aside [recover]'],
+  'engine/replication/recovery/last-votes.ts': [1, 'only for a damaged journal, which is set aside [recover]'],
   'operator/offline/recover.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'operator/offline/recovery-plan.ts': [2, 'only if no survivor has what the journal shows [recover]'],
   'operator/diagnosis/catalogue.ts': [
@@ -43,7 +43,7 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'engine/replication/driver/evidence-store.ts': [1, 'moves only evidence, which the node does not need [evidence]'],
   'engine/replication/driver/journal-format.ts': [3, 'only for a journal that the node cannot use [journal, rekey]'],
   'engine/replication/driver/journaled.ts': [1, 'only for a damaged journal; the validator then abstains [journaled]'],
-  'engine/replication/recovery/gap.ts': [2, 'discards only abandoned ledgers, after a backup [recover]'],
+  'engine/peers/gap.ts': [2, 'discards only abandoned ledgers, after a backup [recover]'],
   'engine/replication/recovery/recoveries.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'users/hotpocket/self-signed.ts': [1, 'only for an unusable certificate that the node has made [hotpocket]']
 }

@@ -19,8 +19,8 @@ import { KEYS } from '../../../dist/engine/ledger/keys.js'
 import type { WriteOp } from '../../../dist/engine/ledger/leveldb/db.js'
 import { appendOps } from '../../../dist/engine/ledger/writing.js'
 import { forgetJournal } from '../../../dist/engine/replication/driver/journal-note.js'
-import { recordAnswers } from '../../../dist/engine/replication/execution/ledger-requests.js'
-import { RequestFrames } from '../../../dist/engine/replication/execution/request-frames.js'
+import { recordAnswers } from '../../../dist/engine/run/ledger-requests.js'
+import { RequestFrames } from '../../../dist/engine/run/request-frames.js'
 import { ThrowawaySigner } from './throwaway-signer.js'
 
 /** The pace of a network with 1,000 requests a day. */

@@ -3,7 +3,7 @@ import type { Hash } from '../../base/model/index.js'
 import { exists } from '../../base/util/files.js'
 import { contractPaths, type NodeConfig } from '../../engine/config/index.js'
 import { ConfigDates } from '../../engine/ledger/config-dates.js'
-import { createGenesis } from '../../engine/replication/genesis.js'
+import { createGenesis } from '../../engine/peers/genesis.js'
 import { adminRequest } from '../../operator/admin-api/index.js'
 import { orOffline, withLedgers, withLedgersIfAny } from './node-api.js'
 

@@ -14,9 +14,9 @@ import { isWithin } from '../../base/util/is-within.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import { genesisFileOf } from '../ledger/genesis-file.js'
-import { DirectoryWatch } from './directory-watch.js'
+import { DirectoryWatch } from '../lifecycle/directory-watch.js'
+import type { Lifecycle } from '../lifecycle/lifecycle.js'
 import type { Disk } from './disk.js'
-import type { Lifecycle } from './lifecycle.js'
 
 const POLL_MS = 1000
 const LOSSES_KEPT = 16

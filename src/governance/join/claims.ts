@@ -9,9 +9,9 @@ import { decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } f
 import * as pb from '../../base/codec/pb/join.js'
 import { createKeyPair, Signer, verifySignature } from '../../base/crypto/index.js'
 import type { Hash, PublicKey } from '../../base/model/index.js'
-import { JOIN_SERVICES } from '../../engine/replication/fetch/services.js'
-import { readRequest } from '../../engine/replication/read-request.js'
-import { type MetaStore, readStored, writeStored } from '../../engine/replication/stored-json.js'
+import { type MetaStore, readStored, writeStored } from '../../engine/ledger/stored-json.js'
+import { readRequest } from '../../engine/peers/read-request.js'
+import { JOIN_SERVICES } from '../../engine/peers/service-names.js'
 import { type Network, RequestError } from '../../network/index.js'
 
 export const CLAIM_BYTES = 128

@@ -11,8 +11,8 @@
 import * as v from 'valibot'
 import type { Ledger, PublicKey } from '../../base/model/index.js'
 import { prefixOf } from '../../base/model/network-id.js'
+import { type MetaStore, readStored, writeStored } from '../../engine/ledger/stored-json.js'
 import type { Chain, LedgerListener } from '../../engine/replication/driver/chain.js'
-import { type MetaStore, readStored, writeStored } from '../../engine/replication/stored-json.js'
 
 /** The most observers that one validator may host. It equals a node's limit on connected observers. */
 export const OBSERVERS_MAX = 128

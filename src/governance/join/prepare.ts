@@ -42,11 +42,11 @@ import {
   readGivenKey
 } from '../../engine/config/index.js'
 import { LedgerStore, RECENT_LEDGERS } from '../../engine/ledger/index.js'
-import { beginJournal } from '../../engine/replication/driver/journal-note.js'
-import { describeNetwork } from '../../engine/replication/genesis.js'
-import { askForOlder } from '../../engine/replication/history/holdings.js'
-import { wantedFor } from '../../engine/replication/history/start-records.js'
-import { describeJoinGap } from '../../engine/replication/recovery/gap.js'
+import { describeJoinGap } from '../../engine/peers/gap.js'
+import { describeNetwork } from '../../engine/peers/genesis.js'
+import { askForOlder } from '../../engine/peers/holdings.js'
+import { wantedFor } from '../../engine/peers/start-records.js'
+import { beginVotes } from '../../engine/replication/stopped.js'
 import { createNetwork, MAX_INVITATION_BYTES, type Network, NetworkError, RequestError } from '../../network/index.js'
 import { chooseJoinedCommand } from '../programs/command.js'
 import { type ContractManifest, manifestHash } from '../programs/manifest.js'
@@ -405,7 +405,7 @@ async function storeStart(
       await saveClaim(store, { ...parts.claim, expiresMs: renewExpiry(parts.claim.expiresMs) })
     if (parts.isClosed) await saveInviter(store, parts.peer, parts.network.peer(parts.peer).seq ?? 0, parts.relay)
     // A key that was not made here may have voted before, so its node must count as having lost the journal.
-    if (parts.isKeyUnused) await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
+    if (parts.isKeyUnused) await beginVotes(dir, store, parts.keyPair.publicKey)
     const wanted = options.isFromGenesis ? { ledgers: Number.POSITIVE_INFINITY } : wantedFor(history)
     const needsAllFirst = options.isFromGenesis || (history === 'full' && !options.takesPeersHistory)
     const isQuick = isCandidate && !needsAllFirst && (await mayStartQuickly(network, peer, wanted, signal))

@@ -11,9 +11,9 @@ import * as pb from '../../base/codec/pb/join.js'
 import type { PublicKey } from '../../base/model/index.js'
 import { quorumOf } from '../../consensus/quorum.js'
 import type { LedgerStore } from '../../engine/ledger/index.js'
-import { JOIN_SERVICES } from '../../engine/replication/fetch/services.js'
-import { fetchHoldings, isBeforeBackfill } from '../../engine/replication/history/holdings.js'
-import type { Wanted } from '../../engine/replication/history/start-records.js'
+import { fetchHoldings, isBeforeBackfill } from '../../engine/peers/holdings.js'
+import { JOIN_SERVICES } from '../../engine/peers/service-names.js'
+import type { Wanted } from '../../engine/peers/start-records.js'
 import { type Network, RequestError } from '../../network/index.js'
 
 /** A history of up to this many ledgers takes seconds, and is fetched before the node votes. */

@@ -3,11 +3,11 @@
  * are ms since the epoch, and sizes are bytes.
  */
 
+import type { Agreement, DifferenceStatus } from '../../base/model/differences.js'
 import type { Hash, PublicKey } from '../../base/model/index.js'
 import type { ProgramFault } from '../../base/model/program-fault.js'
 import type { SkippedEvent, WebhookStatus } from '../../base/model/webhook.js'
 import type { ContentView, LedgerSummary, LedgerView } from '../../engine/ledger/views.js'
-import type { Agreement, DifferenceStatus } from '../../engine/replication/differences/types.js'
 import type { Condition, Severity } from './conditions.js'
 import type { IntegrationOperations } from './integrations.js'
 import type { ConfigView, PendingChangeView, UnlView } from './membership.js'

@@ -10,6 +10,7 @@ import { hasLedgers } from '../../base/system/directory-owner.js'
 import { withOpen } from '../../base/util/files.js'
 import { contractPaths, loadConfig } from '../../engine/config/index.js'
 import type { LedgerStore } from '../../engine/ledger/index.js'
+import { withStateStore, withStoppedLedgers } from '../../engine/replication/stopped.js'
 import type { BackupResult } from '../admin-api/index.js'
 import { ArchiveReader, type ArchiveSource, type ArchiveTarget, isBackupFile, nameOf } from './archive.js'
 import { type BackupOrder, backUp } from './back-up.js'
@@ -25,7 +26,6 @@ import {
 } from './ledger-file.js'
 import { FrameQueue, type LedgerProgress } from './ledger-frames.js'
 import { backupFrameBytes } from './restore.js'
-import { withStateStore, withStoppedLedgers } from './stores.js'
 
 /**
  * `exportLedgers` for a node directory whose node does not run.

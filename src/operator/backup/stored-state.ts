@@ -7,12 +7,12 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { hasLedgers } from '../../base/system/directory-owner.js'
 import { requireSpare, temporaryUse } from '../../base/system/disk-reserve.js'
+import { withStateStore, withStoppedLedgers } from '../../engine/replication/stopped.js'
 import { hashState } from '../../engine/state/index.js'
 import { ArchiveReader, type ArchiveSource } from './archive.js'
 import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
 import { ArchiveError } from './errors.js'
 import { FrameQueue, ledgerFrameBytes } from './ledger-frames.js'
-import { withStateStore, withStoppedLedgers } from './stores.js'
 
 export interface StoredState {
   /** The folder that holds the state's files. It must not be written to. */

@@ -20,7 +20,7 @@ import {
   readSettings,
   variableOf
 } from '../../engine/config/index.js'
-import { inspectJournalFile, JournalError } from '../../engine/replication/driver/journal.js'
+import { inspectVotes } from '../../engine/replication/stopped.js'
 import { FILE_SYSTEM_ADVICE, LINKED_STATE } from '../../engine/state/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { adviseOnFiles, check, raise } from './check.js'
@@ -32,11 +32,11 @@ const MAX_OWNER_CHECKS = 10_000
 export async function examineJournal(dir: string, networkId: Hash, key: PublicKey): Promise<DoctorCheck> {
   const name = 'journal'
   try {
-    const { records, bytes } = await inspectJournalFile(contractPaths(dir).journal, networkId, key)
+    const found = await inspectVotes(dir, networkId, key)
+    if ('damage' in found) return raise('journal-damaged', found.damage)
+    const { records, bytes } = found
     return check(name, 'ok', `${formatCount(records, 'record')}, ${formatBytes(bytes)}`)
   } catch (error) {
-    // The error's message already names the remedy.
-    if (error instanceof JournalError) return raise('journal-damaged', error.message)
     if (errorCodeOf(error) !== 'ENOENT')
       return raise('journal-damaged', messageOf(error), adviseOnFiles(error, contractPaths(dir).hist))
     const advice =

@@ -7,7 +7,7 @@
 import type { History } from '../../base/model/history.js'
 import { DAY_MS, describeSpan, durationMs, toDuration } from '../../base/util/duration.js'
 import { abbreviate } from '../../base/util/format.js'
-import { keepsFullHistory } from '../../engine/replication/history/full-history.js'
+import { keepsFullHistory } from '../../engine/peers/holdings.js'
 import { CLOSING_ADVICE, describeExposure } from '../../governance/programs/exposure.js'
 import type { PeerInfo } from '../../network/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'

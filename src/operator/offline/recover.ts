@@ -17,9 +17,12 @@ import { SetAside } from '../../base/util/set-aside.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { contractPaths, readRecoveries, writeRecoveries } from '../../engine/config/index.js'
 import type { LedgerLink, LedgerStore } from '../../engine/ledger/index.js'
-import { restoreResultFromFile } from '../../engine/replication/driver/journaled-result.js'
-import { listRecoveries } from '../../engine/replication/recovery/recoveries.js'
-import { withLedgerStore, withStoppedLedgers } from '../backup/stores.js'
+import {
+  listRecoveries,
+  restoreLastResult,
+  withLedgerStore,
+  withStoppedLedgers
+} from '../../engine/replication/stopped.js'
 import { planRecovery } from './recovery-plan.js'
 
 export interface RecoveryReport {
@@ -62,7 +65,7 @@ export async function recover(
       if (accepted.length > 0) await writeRecoveries(dir, [...(await readRecoveries(dir)), written.recovery])
       return written
     }
-    await restoreResultFromFile(ledgers, contractPaths(dir).journal)
+    await restoreLastResult(dir, ledgers)
     const { ledger, certificate, before, isLocked } = await planRecovery(dir, ledgers, unl)
     const report = { ...describe(ledger, ledger.config?.unl ?? [], before.unl), isLocked, isWritten: false }
     if (accepted.length === 0) return report

@@ -15,9 +15,9 @@ import {
   type LedgerStore,
   type RecoveredResult
 } from '../../engine/ledger/index.js'
-import { readConfig, readToExecute } from '../../engine/replication/driver/read-chain.js'
-import { failedRun, isSkipped, skippedRun } from '../../engine/replication/execution/run.js'
-import { readVotes } from './last-votes.js'
+import { readConfig, readToExecute } from '../../engine/ledger/read-chain.js'
+import { readVotes } from '../../engine/replication/stopped.js'
+import { failedRun, isSkipped, skippedRun } from '../../engine/run/run.js'
 
 /** The recovery that a survivor can make from its last ledger. */
 export interface Plan {

@@ -5,11 +5,9 @@
 
 import type { PublicKey } from '../../base/model/index.js'
 import { hasLedgers } from '../../base/system/directory-owner.js'
-import { contractPaths, type RekeyResult, replaceKey } from '../../engine/config/index.js'
-import { beginJournal } from '../../engine/replication/driver/journal-note.js'
-import { restoreResultFromFile } from '../../engine/replication/driver/journaled-result.js'
+import { type RekeyResult, replaceKey } from '../../engine/config/index.js'
+import { beginVotes, restoreLastResult, withLedgerStore } from '../../engine/replication/stopped.js'
 import { rethrowAsAdminError } from '../admin-api/index.js'
-import { withLedgerStore } from '../backup/stores.js'
 
 /**
  * Gives a node directory a new key pair, and drops the old key's journal. The caller ensures that no
@@ -18,7 +16,7 @@ import { withLedgerStore } from '../backup/stores.js'
 export async function rekeyContractDir(dir: string): Promise<RekeyResult> {
   // The old key's journal may hold the only copy of a result that users were told.
   if (await hasLedgers(dir).catch(rethrowAsAdminError))
-    await withLedgerStore(dir, (ledgers) => restoreResultFromFile(ledgers, contractPaths(dir).journal))
+    await withLedgerStore(dir, (ledgers) => restoreLastResult(dir, ledgers))
   // After a crash between these steps, either key counts as having lost its journal.
   const result = await replaceKey(dir)
   if (!result.isGiven) await adoptNewKey(dir, result.publicKey)
@@ -31,5 +29,5 @@ export async function rekeyContractDir(dir: string): Promise<RekeyResult> {
  */
 export async function adoptNewKey(dir: string, key: PublicKey): Promise<void> {
   if (!(await hasLedgers(dir))) return
-  await withLedgerStore(dir, (ledgers) => beginJournal(ledgers, contractPaths(dir).journal, key))
+  await withLedgerStore(dir, (ledgers) => beginVotes(dir, ledgers, key))
 }

@@ -11,7 +11,7 @@ import type { ConsensusConfig, Ledger, LedgerInput, PublicKey, UserOutput } from
 import { isBatch, isSigned } from '../../base/model/inputs/index.js'
 import { CLOCK_KEY } from '../../base/model/jobs.js'
 import { workOf } from '../../base/model/retry.js'
-import { RequestFrames } from '../../engine/replication/execution/request-frames.js'
+import { RequestFrames } from '../../engine/run/request-frames.js'
 
 export type Interface = Pick<ConsensusConfig, 'interface'>
 

@@ -4,7 +4,7 @@ import { encodeFrame, isFrame, splitFrames } from '../../../src/base/codec/frame
 import { BEHIND_JOBS } from '../../../src/base/model/jobs.js'
 import { STOP_REASONS } from '../../../src/base/model/stop.js'
 import { QuorumClient } from '../../../src/client/node.js'
-import { usersOf } from '../../../src/engine/replication/execution/ledger-requests.js'
+import { usersOf } from '../../../src/engine/run/ledger-requests.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
 import { type Carry, connect, PaperNodes, silence, textsOf } from '../../unit/client/paper-nodes.js'
 

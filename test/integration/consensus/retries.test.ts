@@ -15,7 +15,7 @@ import { closeLedger, type LedgerTip, nextTip } from '../../../src/consensus/clo
 import { checkBody } from '../../../src/engine/ledger/check.js'
 import { InputAudit } from '../../../src/engine/ledger/input-audit.js'
 import { lostIn, spentIn } from '../../../src/engine/replication/execution/costs.js'
-import { stoppedIn } from '../../../src/engine/replication/execution/ledger-requests.js'
+import { stoppedIn } from '../../../src/engine/run/ledger-requests.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../../unit/consensus/helpers.js'
 
 const BUDGET_MS = 1000

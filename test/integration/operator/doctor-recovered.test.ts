@@ -5,7 +5,7 @@ import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/index.js'
 import { contractPaths, createContractDir } from '../../../src/engine/config/index.js'
 import { writeRecoveries } from '../../../src/engine/config/recoveries.js'
 import { buildRecovery } from '../../../src/engine/ledger/index.js'
-import { withLedgerStore } from '../../../src/operator/backup/stores.js'
+import { withLedgerStore } from '../../../src/engine/replication/stopped.js'
 import { examineDirectory } from '../../../src/operator/diagnosis/stopped.js'
 import { type Closed, GENESIS, makeChain, makeDir } from '../../unit/engine/ledger/chain.js'
 

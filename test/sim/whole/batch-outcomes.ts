@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Hash, RequestAnswer } from '../../../src/base/model/index.js'
 import type { BatchInput } from '../../../src/consensus/request-batches.js'
-import { RecordedAnswers } from '../../../src/engine/replication/execution/ledger-requests.js'
+import { RecordedAnswers } from '../../../src/engine/run/ledger-requests.js'
 import type { Outcome } from '../../../src/users/requests/types.js'
 import { isMarked } from './load-profile.js'
 import type { Stage } from './stage.js'

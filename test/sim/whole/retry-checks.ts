@@ -1,7 +1,7 @@
 import type { Hash, Ledger, LedgerInput, PublicKey } from '../../../src/base/model/index.js'
 import { carriedIn, runningGroupOf, workOf } from '../../../src/base/model/retry.js'
 import { loggedIdOf } from '../../../src/consensus/dedup-log.js'
-import { usersOf } from '../../../src/engine/replication/execution/ledger-requests.js'
+import { usersOf } from '../../../src/engine/run/ledger-requests.js'
 import { messagesIn } from './marked-contract.js'
 import type { MarkedEnd } from './marked-run.js'
 import type { WholeMark } from './marks.js'

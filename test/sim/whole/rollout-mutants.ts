@@ -69,7 +69,7 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
   trial('a failed program stays', TRIAL, 'hasFailed ? inForce.fallback : inForce.program', 'inForce.program'),
   trial('the original returns, whatever ran before', TRIAL, 'inForce.program ?? ORIGINAL_PROGRAM', 'ORIGINAL_PROGRAM'),
   trial('it takes inputs', 'consensus/close-ledger.ts', 'proposer } = isOnTrial(changed)', 'proposer } = false'),
-  trial('it is skipped after a ledger with inputs', 'engine/replication/execution/run.ts', ' || isOnTrial(config)', ''),
+  trial('it is skipped after a ledger with inputs', 'engine/run/run.ts', ' || isOnTrial(config)', ''),
   {
     name: 'update: the version rises without an old validator',
     replacements: [

@@ -5,7 +5,7 @@ import { networkIdOf } from '../../../src/base/codec/index.js'
 import { contractPaths, createContractDir, loadConfig } from '../../../src/engine/config/index.js'
 import { Journal, openJournalFile } from '../../../src/engine/replication/driver/journal.js'
 import { noteJournal } from '../../../src/engine/replication/driver/journal-note.js'
-import { withLedgerStore } from '../../../src/operator/backup/stores.js'
+import { withLedgerStore } from '../../../src/engine/replication/stopped.js'
 import { adoptNewKey, rekeyContractDir } from '../../../src/operator/offline/rekey.js'
 import { GENESIS, makeDir } from '../engine/ledger/chain.js'
 

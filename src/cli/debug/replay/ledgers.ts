@@ -13,7 +13,7 @@ import type {
   UserOutput
 } from '../../../base/model/index.js'
 import { newScratchPath, readRecoveries } from '../../../engine/config/index.js'
-import { isSkipped } from '../../../engine/replication/execution/run.js'
+import { isSkipped } from '../../../engine/run/run.js'
 import { ArchiveReader } from '../../../operator/backup/archive.js'
 import { FrameQueue, LedgerFrames, ledgerFrameBytes } from '../../../operator/backup/ledger-frames.js'
 

@@ -8,8 +8,8 @@
  */
 
 import type { Hash, Ledger } from '../../../base/model/index.js'
+import type { Run } from '../../run/run.js'
 import { type DirNode, rootOf, type StateStore } from '../../state/index.js'
-import type { Run } from './run.js'
 
 /** A place in the chain. A state at this place includes the executions of all ledgers up to this number and time. */
 export interface Position {

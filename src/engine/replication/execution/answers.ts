@@ -14,10 +14,10 @@ import { usersOutputsOf } from '../../../base/model/reserved-keys.js'
 import { workOf } from '../../../base/model/retry.js'
 import type { UserNotice } from '../../../base/model/user-notice.js'
 import type { Executions } from '../../ledger/index.js'
+import { RecordedAnswers } from '../../run/ledger-requests.js'
 import type { ConnectedUsers } from '../connected-users.js'
 import type { Chain } from '../driver/chain.js'
 import type { DeliveredMark } from './delivered.js'
-import { RecordedAnswers } from './ledger-requests.js'
 
 /** The agreed outcome of a ledger's execution. */
 export type Settlement =

@@ -12,9 +12,9 @@ import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
 import { backoffAfter, pause } from '../../../base/util/pause.js'
 import { Deadline } from '../../../network/wire/deadline.js'
 import { isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
-import { readToExecute } from '../driver/read-chain.js'
+import { readToExecute } from '../../ledger/read-chain.js'
+import type { Lifecycle } from '../../lifecycle/lifecycle.js'
 import type { PeerChoice } from '../fetch/peer-choice.js'
-import type { Lifecycle } from '../lifecycle.js'
 import type { Answers, Settlement } from './answers.js'
 
 export interface FastForwardOptions {

@@ -7,7 +7,7 @@ import type { Logger } from 'pino'
 import { abbreviate } from '../../../base/util/format.js'
 import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
 import type { PartyLineWait } from '../../../contract/index.js'
-import type { Run } from './run.js'
+import type { Run } from '../../run/run.js'
 
 const KEPT_MS = 5 * 60_000
 /** A validator that is down is missed in every ledger. */

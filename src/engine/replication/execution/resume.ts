@@ -15,10 +15,10 @@
 import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
 import type { ExecutionResult, Hash } from '../../../base/model/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
+import { readToExecute } from '../../ledger/read-chain.js'
+import { isSame, mayCommit, type Run } from '../../run/run.js'
+import { isStateError } from '../../state/disk/errors.js'
 import type { StateStore } from '../../state/index.js'
-import { readToExecute } from '../driver/read-chain.js'
-import { isSame, mayCommit, type Run } from './run.js'
-import { isStateError } from './state-repair.js'
 
 type Ledgers = Pick<LedgerStore, 'tip' | 'first' | 'header' | 'getOutputs'>
 type State = Pick<StateStore, 'committedRoot' | 'recover'>

@@ -6,7 +6,7 @@
 import { pause } from '../../../base/util/pause.js'
 import { ContractError, type ContractRunner, type Execution, type ExecutionOutcome } from '../../../contract/index.js'
 import { executeUndoing } from '../../../contract/run/undo.js'
-import type { Lifecycle } from '../lifecycle.js'
+import type { Lifecycle } from '../../lifecycle/lifecycle.js'
 import type { StateRepair } from './state-repair.js'
 
 interface Parts {

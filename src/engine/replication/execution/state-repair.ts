@@ -11,15 +11,9 @@ import { pause, restAfter } from '../../../base/util/pause.js'
 import { isDiskFull, messageOf } from '../../../base/util/thrown.js'
 import type { Network } from '../../../network/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
-import {
-  dropFetched,
-  StateError,
-  type StateErrorCode,
-  type StateStore,
-  type SyncProgress,
-  type Verifier
-} from '../../state/index.js'
-import { readToExecute } from '../driver/read-chain.js'
+import { readToExecute } from '../../ledger/read-chain.js'
+import { isStateError } from '../../state/disk/errors.js'
+import { dropFetched, type StateStore, type SyncProgress, type Verifier } from '../../state/index.js'
 import { copyState } from '../fetch/state-copy.js'
 import { findRoots } from '../fetch/state-sources.js'
 import type { Backlog } from './backlog.js'
@@ -228,8 +222,4 @@ export class StateRepair {
     }
     this.copyFailure = error
   }
-}
-
-export function isStateError(error: unknown, ...codes: StateErrorCode[]): error is StateError {
-  return error instanceof StateError && codes.includes(error.code)
 }

@@ -5,9 +5,9 @@ import * as pb from '../../../base/codec/pb/sync.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import { type KeptLedgers, type LedgerStore, orNull } from '../../ledger/index.js'
 import { RUN } from '../../ledger/runs.js'
-import { readRequest } from '../read-request.js'
-import { optionsOf } from './fetch.js'
-import type { Turn } from './race.js'
+import { optionsOf } from '../../peers/fetch.js'
+import type { Turn } from '../../peers/race.js'
+import { readRequest } from '../../peers/read-request.js'
 
 const SERVICE = 'history'
 const REQUEST_BYTES = 64

@@ -8,9 +8,9 @@ import { CodecError, decodeOutputList, LIMITS, outputsRootOf } from '../../../ba
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { Hash, PublicKey, UserOutput } from '../../../base/model/index.js'
 import type { Network } from '../../../network/index.js'
-import { type Demotions, Fetch, optionsOf } from './fetch.js'
-import type { Turn } from './race.js'
-import { SERVICES } from './services.js'
+import { type Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
+import type { Turn } from '../../peers/race.js'
+import { SERVICES } from '../../peers/service-names.js'
 
 const TIMEOUTS = { firstByteMs: 3000 }
 

@@ -6,8 +6,8 @@
 import type { Logger } from 'pino'
 import type { Hash, Ledger, PublicKey, UserOutput } from '../../../base/model/index.js'
 import type { Network } from '../../../network/index.js'
+import { Demotions } from '../../peers/fetch.js'
 import type { Chain, LedgerListener } from '../driver/chain.js'
-import { Demotions } from './fetch.js'
 import { fetchOutputs } from './outputs.js'
 
 export class PeerChoice implements LedgerListener {

@@ -18,11 +18,11 @@ import {
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
 import type { Network } from '../../../network/index.js'
+import { Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
+import type { Turn } from '../../peers/race.js'
+import { SERVICES } from '../../peers/service-names.js'
 import { openProposal, partNamesOf } from '../driver/proposal-parts.js'
 import type { IsWanted } from '../driver/proposal-pool.js'
-import { Demotions, Fetch, optionsOf } from './fetch.js'
-import type { Turn } from './race.js'
-import { SERVICES } from './services.js'
 
 interface Fetched {
   message: ProposalMessage

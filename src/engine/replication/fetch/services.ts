@@ -16,26 +16,10 @@ import * as pb from '../../../base/codec/pb/sync.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { FEW_TO_SCAN } from '../../ledger/reader.js'
+import { readRequest } from '../../peers/read-request.js'
+import { SERVICES } from '../../peers/service-names.js'
 import type { ProposalPool } from '../driver/proposal-pool.js'
-import { readRequest } from '../read-request.js'
 import { serveHistory } from './history-runs.js'
-
-/** Names of the request protocols; protocols/sync.md specifies them. */
-export const SERVICES = { proposals: 'proposals', ledgers: 'ledgers', outputs: 'outputs' } as const
-
-/** Names of the request protocols; protocols/join.md and deploy.md specify them. */
-export const JOIN_SERVICES = {
-  contract: 'contract',
-  start: 'start',
-  quickStart: 'quick-start',
-  claim: 'claim',
-  guests: 'guests',
-  guestsChanged: 'guests-changed',
-  invitations: 'invitations',
-  introduce: 'introduce',
-  program: 'program',
-  settings: 'settings'
-} as const
 
 /** Ledgers asked for in one request. */
 export const LEDGERS_PER_REQUEST = 256

@@ -17,8 +17,8 @@ import * as pb from '../../../base/codec/pb/sync.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { pause } from '../../../base/util/pause.js'
 import { RequestError, type RequestOptions } from '../../../network/index.js'
-import { ANSWER_MS_MAX, Demotions, Fetch, optionsOf } from '../fetch/fetch.js'
-import type { Turn } from '../fetch/race.js'
+import { ANSWER_MS_MAX, Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
+import type { Turn } from '../../peers/race.js'
 import { LEDGERS_PER_REQUEST } from '../fetch/services.js'
 import {
   BadLedger,

@@ -20,10 +20,10 @@ import type { ContractRunner } from '../../../contract/index.js'
 import { lifetimeOf, periodOf } from '../../../contract/resident/lifetime.js'
 import type { NodeConfig } from '../../config/index.js'
 import { KEPT_FOR_OTHERS, type LedgerStore } from '../../ledger/index.js'
+import { type Checkpoint, checkpointAt, checkpointsDir, listCheckpoints } from '../../state/checkpoint-files.js'
 import { EXECUTABLE_MODE, FILE_MODE, syncPaths } from '../../state/disk/files.js'
 import { type DirNode, EMPTY_ROOT, type FileNode, type StateStore } from '../../state/index.js'
 import { blockCount, blockHash, blockLength } from '../../state/tree/tree.js'
-import { type Checkpoint, checkpointAt, checkpointsDir, listCheckpoints } from './checkpoint-files.js'
 
 const INTERVAL_MAX = 1000
 /** A short history gets this many checkpoints, so that most of its ledgers have one before them. */

@@ -20,10 +20,10 @@ import type { Network } from '../../../network/index.js'
 import { checkBody, checkClosing } from '../../ledger/check.js'
 import { orNull } from '../../ledger/errors.js'
 import type { LedgerStore } from '../../ledger/index.js'
+import { type MetaStore, readStored, writeStored } from '../../ledger/stored-json.js'
+import type { Lifecycle } from '../../lifecycle/lifecycle.js'
+import { SERVICES } from '../../peers/service-names.js'
 import type { Chain, LedgerListener } from '../driver/chain.js'
-import { SERVICES } from '../fetch/services.js'
-import type { Lifecycle } from '../lifecycle.js'
-import { type MetaStore, readStored, writeStored } from '../stored-json.js'
 
 const META = 'abandoned-tip'
 const POLL_MS = 2000

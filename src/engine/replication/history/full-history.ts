@@ -3,14 +3,6 @@ import { spellOutAmbiguous } from '../../../base/util/duration.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 
-/** True if the node has every ledger, and will delete none. */
-export function keepsFullHistory(
-  { history }: Pick<NodeConfig, 'history'>,
-  ledgers: Pick<LedgerStore, 'first'>
-): boolean {
-  return history === 'full' && ledgers.first() <= 1
-}
-
 /** Returns the config for a node whose store keeps everything because of a doubtful `history`. Nothing else is erased then. */
 export function withHistoryInForce(
   config: NodeConfig,

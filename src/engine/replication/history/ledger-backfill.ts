@@ -16,10 +16,10 @@ import { type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
 import { proveRun } from '../../ledger/prepend.js'
 import { countLedgers, subtractRanges } from '../../ledger/ranges.js'
 import { RUN } from '../../ledger/runs.js'
-import { Demotions, Fetch } from '../fetch/fetch.js'
+import { Demotions, Fetch } from '../../peers/fetch.js'
+import { fetchHoldings, holds } from '../../peers/holdings.js'
+import type { Turn } from '../../peers/race.js'
 import { bytesOfRun, fetchRun } from '../fetch/history-runs.js'
-import type { Turn } from '../fetch/race.js'
-import { fetchHoldings, holds } from './holdings.js'
 import { ARCHIVE_PATIENCE_MS } from './skip.js'
 
 /** The operator is warned if all requests have failed for this long. */

@@ -16,11 +16,11 @@ import {
   orNull,
   type TrustChain
 } from '../../ledger/index.js'
-import { Demotions, Fetch, optionsOf } from '../fetch/fetch.js'
+import { Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
+import type { Turn } from '../../peers/race.js'
+import { SERVICES } from '../../peers/service-names.js'
+import { fetchStartRecords } from '../../peers/start-records.js'
 import { fetchOutputs } from '../fetch/outputs.js'
-import type { Turn } from '../fetch/race.js'
-import { SERVICES } from '../fetch/services.js'
-import { fetchStartRecords } from './start-records.js'
 
 const TIMEOUTS = { firstByteMs: 5000 }
 

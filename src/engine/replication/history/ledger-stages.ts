@@ -10,7 +10,7 @@ import { CodecError, type ParsedRecord, parseLedgerRecord } from '../../../base/
 import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../../base/model/index.js'
 import { type AcceptedRecoveries, type ClosedLedger, checkClosedLedger, type LedgerLink } from '../../ledger/index.js'
 import { inRuns, type PreparedRun, verifyAhead, votesOf } from '../../ledger/runs.js'
-import type { Turn } from '../fetch/race.js'
+import type { Turn } from '../../peers/race.js'
 
 /** A request brings several such runs, so that receiving, verifying and storing overlap. */
 const RUN_LEDGERS = 64

@@ -12,11 +12,11 @@ import type { PublicKey } from '../../../base/model/index.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { Network } from '../../../network/index.js'
 import { decodeLinkRecord, describeRanges, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
+import { Fetch } from '../../peers/fetch.js'
+import { askForOlder } from '../../peers/holdings.js'
+import type { Turn } from '../../peers/race.js'
+import { type FetchedStart, fetchStart, wantedFor } from '../../peers/start-records.js'
 import type { Chain } from '../driver/chain.js'
-import { Fetch } from '../fetch/fetch.js'
-import type { Turn } from '../fetch/race.js'
-import { askForOlder } from './holdings.js'
-import { type FetchedStart, fetchStart, wantedFor } from './start-records.js'
 
 /** A node with full history searches this long for the next ledger before it accepts a gap. */
 export const ARCHIVE_PATIENCE_MS = 60_000

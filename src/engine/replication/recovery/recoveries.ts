@@ -13,8 +13,8 @@ import { abbreviate } from '../../../base/util/format.js'
 import { NodeError } from '../../../base/util/node-error.js'
 import type { HelloInfo, Network } from '../../../network/index.js'
 import { type LedgerStore, orNull, type Recovery } from '../../ledger/index.js'
+import { describeGap, findGap } from '../../peers/gap.js'
 import type { Chain, LedgerListener } from '../driver/chain.js'
-import { describeGap, findGap } from './gap.js'
 
 type RecoveryNetwork = Pick<Network, 'peer' | 'disconnect'>
 type Greeting = Pick<HelloInfo, 'publicKey' | 'seq' | 'recoveries' | 'newestVersion'>

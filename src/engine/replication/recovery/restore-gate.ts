@@ -16,10 +16,10 @@ import type { PublicKey } from '../../../base/model/index.js'
 import type { Network } from '../../../network/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { RESTORED_META } from '../../ledger/restored.js'
+import { type MetaStore, readStored, writeStored } from '../../ledger/stored-json.js'
+import type { Lifecycle } from '../../lifecycle/lifecycle.js'
 import type { Chain } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
-import type { Lifecycle } from '../lifecycle.js'
-import { type MetaStore, readStored, writeStored } from '../stored-json.js'
 
 const POLL_MS = 200
 

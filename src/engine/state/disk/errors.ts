@@ -61,3 +61,7 @@ export function toStateError(error: unknown, doing: string): StateError {
   }
   return new StateError('io', `${doing} failed: ${reason}`, { cause: error })
 }
+
+export function isStateError(error: unknown, ...codes: StateErrorCode[]): error is StateError {
+  return error instanceof StateError && codes.includes(error.code)
+}

@@ -7,8 +7,8 @@
 
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../../base/model/index.js'
+import { readRequest } from '../../../engine/peers/read-request.js'
 import type { Chain } from '../../../engine/replication/driver/chain.js'
-import { readRequest } from '../../../engine/replication/read-request.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import { SignatureFeed } from './signature-feed.js'
 import {

@@ -6,7 +6,7 @@
 
 import type { ConsensusConfig, Hash, LedgerHeader } from '../../../base/model/index.js'
 import { isOnTrial } from '../../../consensus/trial.js'
-import { findSkipped } from '../../../engine/replication/execution/run.js'
+import { findSkipped } from '../../../engine/run/run.js'
 
 /** The search gives up after this many ledgers, and assumes that the program has run before them. */
 const LEDGERS_SEARCHED_MAX = 256

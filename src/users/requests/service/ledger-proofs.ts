@@ -21,7 +21,7 @@ import { BoundedMap } from '../../../base/util/collections/index.js'
 import { quorumOf } from '../../../consensus/quorum.js'
 import { quorumRuleOf } from '../../../engine/ledger/config-dates.js'
 import { decodeLinkRecord, type LedgerEntry, type LedgerStore } from '../../../engine/ledger/index.js'
-import type { RecordedAnswers } from '../../../engine/replication/execution/ledger-requests.js'
+import type { RecordedAnswers } from '../../../engine/run/ledger-requests.js'
 
 export type ProofLedgers = Pick<LedgerStore, 'getGenesis' | 'getConfig' | 'linkRecord' | 'milestones'>
 

@@ -19,7 +19,7 @@ import type { Chain } from '../../../engine/replication/driver/chain.js'
 import type { Settlement } from '../../../engine/replication/execution/answers.js'
 import type { Backlog } from '../../../engine/replication/execution/backlog.js'
 import { learnSettlement, type SettlementSources } from '../../../engine/replication/execution/fast-forward.js'
-import { hasBatches, RecordedAnswers } from '../../../engine/replication/execution/ledger-requests.js'
+import { hasBatches, RecordedAnswers } from '../../../engine/run/ledger-requests.js'
 import { Deadline } from '../../../network/wire/deadline.js'
 import type { NotExecuted, Unknown } from '../types.js'
 

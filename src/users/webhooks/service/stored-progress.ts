@@ -4,7 +4,7 @@ import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { WEBHOOKS_META, type WebhookStart } from '../../../base/model/webhook.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
-import { type MetaStore, readStored } from '../../../engine/replication/stored-json.js'
+import { type MetaStore, readStored } from '../../../engine/ledger/stored-json.js'
 import { isLeftOver } from './first-ledger.js'
 import { PROGRESS } from './partners.js'
 

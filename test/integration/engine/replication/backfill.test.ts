@@ -12,11 +12,11 @@ import {
   verifyKept
 } from '../../../../src/engine/ledger/index.js'
 import { RUN } from '../../../../src/engine/ledger/runs.js'
+import { holdingsOf, serveHoldings } from '../../../../src/engine/peers/holdings.js'
 import type { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
 import * as runs from '../../../../src/engine/replication/fetch/history-runs.js'
 import { serve } from '../../../../src/engine/replication/fetch/services.js'
 import { Backfill } from '../../../../src/engine/replication/history/backfill.js'
-import { holdingsOf, serveHoldings } from '../../../../src/engine/replication/history/holdings.js'
 import { skipLostLedgers } from '../../../../src/engine/replication/history/skip.js'
 import { serveStart } from '../../../../src/governance/join/join-services.js'
 import { type Network, RequestError } from '../../../../src/network/index.js'

@@ -15,15 +15,15 @@ import type {
 } from '../../../../src/base/model/index.js'
 import type { ExecutionOutcome } from '../../../../src/contract/index.js'
 import { LedgerStoreError } from '../../../../src/engine/ledger/index.js'
+import { Lifecycle } from '../../../../src/engine/lifecycle/lifecycle.js'
 import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
 import type { Settlement } from '../../../../src/engine/replication/execution/answers.js'
 import { Backlog } from '../../../../src/engine/replication/execution/backlog.js'
-import { CoordinatedRestart } from '../../../../src/engine/replication/execution/coordinated-restart.js'
 import { Executor, type ExecutorOptions } from '../../../../src/engine/replication/execution/executor.js'
 import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.js'
 import { findUncommittedRun } from '../../../../src/engine/replication/execution/resume.js'
 import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.js'
-import { Lifecycle } from '../../../../src/engine/replication/lifecycle.js'
+import { CoordinatedRestart } from '../../../../src/engine/run/coordinated-restart.js'
 import { StateError } from '../../../../src/engine/state/index.js'
 
 const USER = 'ab'.repeat(32)

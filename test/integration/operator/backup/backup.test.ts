@@ -40,6 +40,7 @@ import {
   verifyKept
 } from '../../../../src/engine/ledger/index.js'
 import { RESTORED_META } from '../../../../src/engine/ledger/restored.js'
+import { withLedgerStore } from '../../../../src/engine/replication/stopped.js'
 import { StateStore } from '../../../../src/engine/state/index.js'
 import { Approvals } from '../../../../src/governance/approvals.js'
 import { isProgramWhole } from '../../../../src/governance/deploy/store.js'
@@ -57,7 +58,6 @@ import {
   verifyExport,
   writeBackup
 } from '../../../../src/operator/backup/index.js'
-import { withLedgerStore } from '../../../../src/operator/backup/stores.js'
 import { needs } from '../../../helpers/needs.js'
 import { waitUntil } from '../../../helpers/wait.js'
 import { callCli, finishCli, startCli } from '../../../unit/cli/run-cli.js'

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { pino } from 'pino'
 import { contractPaths, createContractDir, loadConfig } from '../../../../src/engine/config/index.js'
 import { LedgerStore } from '../../../../src/engine/ledger/index.js'
-import { createGenesis } from '../../../../src/engine/replication/genesis.js'
+import { createGenesis } from '../../../../src/engine/peers/genesis.js'
 import { StateStore } from '../../../../src/engine/state/index.js'
 import type { BackupParts } from '../../../../src/operator/backup/index.js'
 

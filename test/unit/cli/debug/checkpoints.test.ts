@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { type Checkpoint, listCheckpoints } from '../../../../src/engine/replication/history/checkpoint-files.js'
 import { Checkpoints, findSurplus } from '../../../../src/engine/replication/history/checkpoints.js'
+import { type Checkpoint, listCheckpoints } from '../../../../src/engine/state/checkpoint-files.js'
 import { hashState } from '../../../../src/engine/state/index.js'
 import { log, ZERO } from '../../engine/ledger/chain.js'
 import { openState } from './helpers.js'

@@ -5,7 +5,7 @@ import { DAY_MS } from '../../../../src/base/util/duration.js'
 import { contractPaths } from '../../../../src/engine/config/index.js'
 import { verifyChain } from '../../../../src/engine/ledger/index.js'
 import { scrubPeriodMs } from '../../../../src/engine/replication/history/scrub.js'
-import { withLedgerStore } from '../../../../src/operator/backup/stores.js'
+import { withLedgerStore } from '../../../../src/engine/replication/stopped.js'
 import { makeDir } from './chain.js'
 import { fillStore, makeChangingChain } from './changing-chain.js'
 

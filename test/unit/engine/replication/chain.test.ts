@@ -2,7 +2,7 @@ import { ClassicLevel } from 'classic-level'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LedgerStore, LedgerStoreError } from '../../../../src/engine/ledger/index.js'
 import { KEYS } from '../../../../src/engine/ledger/keys.js'
-import { readTip } from '../../../../src/engine/replication/driver/read-chain.js'
+import { readTip } from '../../../../src/engine/ledger/read-chain.js'
 import { GENESIS, log, makeChain, makeDir } from '../ledger/chain.js'
 
 it('a node starts with a damaged ledger below its last one, and votes once that does not matter any more', async () => {

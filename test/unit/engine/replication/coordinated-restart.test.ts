@@ -3,10 +3,7 @@ import { expect, it } from 'vitest'
 import { encodeRequestBatch, REQUEST_BATCH } from '../../../../src/base/codec/request-batch.js'
 import { createKeyPair, taggedHash } from '../../../../src/base/crypto/index.js'
 import type { Ledger } from '../../../../src/base/model/index.js'
-import {
-  CoordinatedRestart,
-  type CoordinatedRestartOptions
-} from '../../../../src/engine/replication/execution/coordinated-restart.js'
+import { CoordinatedRestart, type CoordinatedRestartOptions } from '../../../../src/engine/run/coordinated-restart.js'
 
 const networkId = 'aa'.repeat(32)
 const PROPOSAL = '07'.repeat(32)

@@ -3,7 +3,7 @@ import type { AgreedResult, Ledger } from '../../../../src/base/model/index.js'
 import { WIRE } from '../../../../src/base/model/wire.js'
 import { closeLedger } from '../../../../src/consensus/close-ledger.js'
 import { encodeFdList } from '../../../../src/contract/fdlist/stdin.js'
-import { executionOf } from '../../../../src/engine/replication/execution/run.js'
+import { executionOf } from '../../../../src/engine/run/run.js'
 import { hashOf, makeConfig, makeProposal, TIP } from '../../consensus/helpers.js'
 
 function hintAfter(status: AgreedResult['status'], { wireVersion = 8, hasInput = false, hasConfig = false } = {}) {

@@ -14,7 +14,7 @@ import { wireNeededBy } from '../../../../src/base/model/wire-needs.js'
 import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.js'
 import { encodeExecution } from '../../../../src/contract/resident/frames.js'
 import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { executionOf } from '../../../../src/engine/replication/execution/run.js'
+import { executionOf } from '../../../../src/engine/run/run.js'
 import { GENESIS } from '../ledger/chain.js'
 
 const validator = createKeyPair()

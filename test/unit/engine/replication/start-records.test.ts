@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { decodeLinkRecord, LedgerStore, LINK_RECORD_BYTES } from '../../../../src/engine/ledger/index.js'
-import { fetchStartRecords, wantedFor } from '../../../../src/engine/replication/history/start-records.js'
+import { fetchStartRecords, wantedFor } from '../../../../src/engine/peers/start-records.js'
 import { serveStart } from '../../../../src/governance/join/join-services.js'
 import type { Network } from '../../../../src/network/index.js'
 import { turnOf } from '../../../helpers/slow-sources.js'

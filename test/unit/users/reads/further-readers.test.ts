@@ -5,11 +5,11 @@ import { ContractReads, type ContractReadsOptions } from '../../../../src/users/
 import { log } from '../../engine/state/helpers.js'
 
 const { create, version } = vi.hoisted(() => ({ create: vi.fn(), version: { seq: 1, timeMs: 0, configHash: '' } }))
-vi.mock('../../../../src/engine/replication/runner.js', () => ({
+vi.mock('../../../../src/engine/run/runner.js', () => ({
   createRunner: create,
   contractLimits: () => ({ execTimeoutMs: 10_000 })
 }))
-vi.mock('../../../../src/engine/replication/driver/read-chain.js', () => ({ readConfig: async () => ({}) }))
+vi.mock('../../../../src/engine/ledger/read-chain.js', () => ({ readConfig: async () => ({}) }))
 vi.mock('../../../../src/users/reads/service/first-ledger.js', () => ({
   FirstLedgers: class {
     find = async () => 'done'

@@ -24,11 +24,7 @@ import type {
 } from '../../../../src/base/model/index.js'
 import { quorumOf } from '../../../../src/consensus/quorum.js'
 import { buildRecovery, encodeLinkRecord } from '../../../../src/engine/ledger/index.js'
-import {
-  RecordedAnswers,
-  recordAnswers,
-  usersOf
-} from '../../../../src/engine/replication/execution/ledger-requests.js'
+import { RecordedAnswers, recordAnswers, usersOf } from '../../../../src/engine/run/ledger-requests.js'
 import { LedgerProofs, type ProofLedgers } from '../../../../src/users/requests/service/ledger-proofs.js'
 import { pathsOf } from '../../../../src/users/requests/service/request-service.js'
 import { type Content, certify, GENESIS, makeConfig, makeLedger, SIGNERS } from '../../engine/ledger/chain.js'

@@ -4,11 +4,11 @@
  */
 
 import type { Logger } from 'pino'
-import { LIMITS } from '../../../base/codec/index.js'
-import type { ConsensusConfig, Hash, Ledger } from '../../../base/model/index.js'
-import { NodeError } from '../../../base/util/node-error.js'
-import { type LedgerTip, tipOf } from '../../../consensus/close-ledger.js'
-import { isDamage, type LedgerLink, type LedgerStore } from '../../ledger/index.js'
+import { LIMITS } from '../../base/codec/index.js'
+import type { ConsensusConfig, Hash, Ledger } from '../../base/model/index.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { type LedgerTip, tipOf } from '../../consensus/close-ledger.js'
+import { isDamage, type LedgerLink, type LedgerStore } from './index.js'
 
 /** Header and hash of the last ledger. */
 async function readTipLink(ledgers: LedgerStore): Promise<LedgerLink> {

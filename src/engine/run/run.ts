@@ -4,8 +4,8 @@
  * with the agreed one.
  */
 
-import { configHashOf, EMPTY_OUTPUTS_ROOT, hasWork, outputsRootOf } from '../../../base/codec/index.js'
-import { ledgerSecretOf } from '../../../base/codec/ledger-secret.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT, hasWork, outputsRootOf } from '../../base/codec/index.js'
+import { ledgerSecretOf } from '../../base/codec/ledger-secret.js'
 import type {
   AgreedResult,
   ConsensusConfig,
@@ -14,10 +14,10 @@ import type {
   Ledger,
   LedgerHeader,
   UserOutput
-} from '../../../base/model/index.js'
-import { WIRE, wireOf } from '../../../base/model/wire.js'
-import { isOnTrial } from '../../../consensus/trial.js'
-import type { Execution, ExecutionOutcome } from '../../../contract/index.js'
+} from '../../base/model/index.js'
+import { WIRE, wireOf } from '../../base/model/wire.js'
+import { isOnTrial } from '../../consensus/trial.js'
+import type { Execution, ExecutionOutcome } from '../../contract/index.js'
 import { orderOf, recordAnswers, stoppedIn, usersOf } from './ledger-requests.js'
 
 /** A ledger's outcome on this node. The next ledger says whether the network agrees. */

@@ -4,7 +4,7 @@
  */
 
 import * as v from 'valibot'
-import type { LedgerStore } from '../ledger/index.js'
+import type { LedgerStore } from './index.js'
 
 export type MetaStore = Pick<LedgerStore, 'getMeta' | 'putMeta'> & Partial<Pick<LedgerStore, 'setAsideMeta'>>
 

@@ -6,18 +6,18 @@
  * base (the header that the node continues from), and the ledger after the base, which shows that the base was closed.
  */
 
-import { CodecError, encodeConsensusConfig, LIMITS } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/join.js'
-import { LedgersRequest } from '../../../base/codec/pb/sync.js'
-import type { History } from '../../../base/model/history.js'
-import type { ConsensusConfig } from '../../../base/model/index.js'
-import { durationMs } from '../../../base/util/duration.js'
-import { NodeError } from '../../../base/util/node-error.js'
-import { type Network, RequestError } from '../../../network/index.js'
-import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../ledger/index.js'
-import { optionsOf } from '../fetch/fetch.js'
-import type { Turn } from '../fetch/race.js'
-import { JOIN_SERVICES, SERVICES } from '../fetch/services.js'
+import { CodecError, encodeConsensusConfig, LIMITS } from '../../base/codec/index.js'
+import * as pb from '../../base/codec/pb/join.js'
+import { LedgersRequest } from '../../base/codec/pb/sync.js'
+import type { History } from '../../base/model/history.js'
+import type { ConsensusConfig } from '../../base/model/index.js'
+import { durationMs } from '../../base/util/duration.js'
+import { NodeError } from '../../base/util/node-error.js'
+import { type Network, RequestError } from '../../network/index.js'
+import { decodeLinkRecord, LINK_RECORD_BYTES } from '../ledger/index.js'
+import { optionsOf } from './fetch.js'
+import type { Turn } from './race.js'
+import { JOIN_SERVICES, SERVICES } from './service-names.js'
 
 /** The limit is far above the number of config changes in any real network. */
 const START_RECORDS_MAX = 100_000

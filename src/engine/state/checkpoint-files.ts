@@ -5,7 +5,7 @@
 
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCodeOf } from '../../../base/util/thrown.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
 
 /** A copy of the state on which ledger `seq` was executed, as an ordinary directory. That ledger's root proves it. */
 export interface Checkpoint {

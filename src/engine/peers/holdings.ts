@@ -3,12 +3,12 @@
  * It only tells the backfill what to await and whom to ask, and feeds the checks before a validator is removed.
  */
 
-import { CodecError, decodeCanonical } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { type Network, RequestError } from '../../../network/index.js'
-import type { KeptRange, LedgerStore } from '../../ledger/index.js'
-import type { Holes } from './holes.js'
+import { CodecError, decodeCanonical } from '../../base/codec/index.js'
+import * as pb from '../../base/codec/pb/sync.js'
+import type { PublicKey } from '../../base/model/index.js'
+import { type Network, RequestError } from '../../network/index.js'
+import type { NodeConfig } from '../config/index.js'
+import type { KeptRange, LedgerStore } from '../ledger/index.js'
 
 const SERVICE = 'holdings'
 const RANGES_MAX = 4096
@@ -18,6 +18,13 @@ const ANSWER_MS = 2000
 
 /** protocols/sync.proto explains the fields. */
 export type Holdings = pb.Holdings
+
+/** The kept ledgers whose outputs are missing, as far as they have been checked. */
+interface Holes {
+  readonly list: readonly KeptRange[]
+  readonly knownUntil: number
+  readonly areExpected: boolean
+}
 
 export function holdingsOf(ledgers: LedgerStore, { list, knownUntil, areExpected }: Holes): Holdings {
   const kept = [...ledgers.earlier(), { first: ledgers.first(), last: ledgers.tip().seq }]
@@ -100,4 +107,12 @@ export async function askForOlder(network: Network, peer: PublicKey, signal: Abo
 
 function isAscending(ranges: KeptRange[]): boolean {
   return ranges.every(({ first, last }, index) => first <= last && first > (ranges[index - 1]?.last ?? 0))
+}
+
+/** True if the node has every ledger, and will delete none. */
+export function keepsFullHistory(
+  { history }: Pick<NodeConfig, 'history'>,
+  ledgers: Pick<LedgerStore, 'first'>
+): boolean {
+  return history === 'full' && ledgers.first() <= 1
 }

@@ -12,16 +12,16 @@ import {
   decodeProposalPayload,
   HASH_BYTES,
   proposalHashOf
-} from '../../base/codec/index.js'
-import type { ConsensusConfig, Hash, Proposal } from '../../base/model/index.js'
-import { ifThere } from '../../base/util/files.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { closeLedger, tipOf } from '../../consensus/close-ledger.js'
-import { contractPaths } from '../../engine/config/index.js'
-import type { LedgerLink, RecoveredResult } from '../../engine/ledger/index.js'
-import { JournalError, type JournalRecord, parseJournal } from '../../engine/replication/driver/journal-format.js'
-import { seqOfRecord } from '../../engine/replication/driver/journaled.js'
+} from '../../../base/codec/index.js'
+import type { ConsensusConfig, Hash, Proposal } from '../../../base/model/index.js'
+import { ifThere } from '../../../base/util/files.js'
+import { NodeError } from '../../../base/util/node-error.js'
+import { shellWord } from '../../../base/util/shell-word.js'
+import { closeLedger, tipOf } from '../../../consensus/close-ledger.js'
+import { contractPaths } from '../../config/index.js'
+import type { LedgerLink, RecoveredResult } from '../../ledger/index.js'
+import { JournalError, type JournalRecord, parseJournal } from '../driver/journal-format.js'
+import { seqOfRecord } from '../driver/journaled.js'
 
 export interface LastVotes {
   /** The highest ledger that the validator has worked on; 0 without a journal. */

@@ -1,0 +1,100 @@
+/**
+ * The entry point for commands that work on a stopped node. It opens the stores of a node directory, and is their only
+ * way to the vote journal, which must stay consistent with the ledger store.
+ */
+
+import { commandLog } from '../../base/logs/command-log.js'
+import type { Hash, PublicKey } from '../../base/model/index.js'
+import { withCommandLock } from '../../base/system/directory-lock.js'
+import { exists, withOpen } from '../../base/util/files.js'
+import { SetAside } from '../../base/util/set-aside.js'
+import { ConfigError, contractPaths, readRecoveries } from '../config/index.js'
+import { LedgerStoreError } from '../ledger/errors.js'
+import { LedgerStore, type LedgerStoreOptions } from '../ledger/index.js'
+import { StateStore } from '../state/index.js'
+import { inspectJournalFile, JournalError } from './driver/journal.js'
+import { beginJournal, forgetJournal, hasLostJournal } from './driver/journal-note.js'
+import { restoreResultFromFile } from './driver/journaled-result.js'
+
+export { readVotes } from './recovery/last-votes.js'
+export { listRecoveries } from './recovery/recoveries.js'
+export { readAwaitedObservers } from './recovery/restore-gate.js'
+
+/**
+ * A recovery is an unsigned ledger that operators add after the quorum is lost. The store trusts one only if hp.cfg or
+ * `accepted` lists its hash. If hp.cfg is invalid, the store still opens, and throws that error only when it has to
+ * check a recovery that `accepted` does not list.
+ */
+export async function openLedgerStore(dir: string, accepted: readonly Hash[] = []): Promise<LedgerStore> {
+  const options: LedgerStoreOptions = { log: commandLog(), recoveries: accepted, blockingReads: true }
+  try {
+    options.recoveries = [...(await readRecoveries(dir)), ...accepted]
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error
+    options.recoveriesError = error
+  }
+  return await LedgerStore.open(contractPaths(dir).ledgers, options)
+}
+
+export function withLedgerStore<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
+  return withOpen(openLedgerStore(dir), use)
+}
+
+/** Like `withLedgerStore`, but also locks the directory. @throws DirectoryError if its node runs */
+export function withStoppedLedgers<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
+  return withCommandLock(dir, () => withLedgerStore(dir, use))
+}
+
+export function withStateStore<T>(dir: string, use: (store: StateStore) => Promise<T>): Promise<T> {
+  const { state, snapshot } = contractPaths(dir)
+  return withOpen(StateStore.open({ stateDir: state, metaDir: snapshot, log: commandLog() }), use)
+}
+
+/** Gives the store its last result back, if a power cut has left that only in the journal. */
+export function restoreLastResult(dir: string, ledgers: LedgerStore): Promise<void> {
+  return restoreResultFromFile(ledgers, contractPaths(dir).journal)
+}
+
+/** Records that a key which was made a moment ago has never voted, so that its node need not abstain. */
+export function beginVotes(dir: string, ledgers: LedgerStore, newKey: PublicKey): Promise<void> {
+  return beginJournal(ledgers, contractPaths(dir).journal, newKey)
+}
+
+/** True if the validator was restored or has lost its journal, and still abstains for that reason. */
+export function hasLostVotes(dir: string, ledgers: LedgerStore): Promise<boolean> {
+  return hasLostJournal(ledgers, contractPaths(dir).journal)
+}
+
+/** Returns the journal's size, or its damage with the remedy. Throws if the file cannot be read. */
+export async function inspectVotes(
+  dir: string,
+  networkId: Hash,
+  key: PublicKey
+): Promise<{ records: number; bytes: number } | { damage: string }> {
+  try {
+    return await inspectJournalFile(contractPaths(dir).journal, networkId, key)
+  } catch (error) {
+    if (error instanceof JournalError) return { damage: error.message }
+    throw error
+  }
+}
+
+/**
+ * Lets a validator vote again at its next start, whatever it has signed before. This is safe only when no node
+ * remembers those votes.
+ *
+ * @throws DirectoryError when its node runs; LedgerStoreError
+ */
+export async function forgetVotes(dir: string): Promise<void> {
+  await withStoppedLedgers(dir, async (ledgers) => {
+    const { journal } = contractPaths(dir)
+    // This command is also the remedy for a journal that the disk cannot read.
+    await restoreResultFromFile(ledgers, journal).catch((error: unknown) => {
+      if (error instanceof LedgerStoreError) throw error
+    })
+    // After a kill between these two steps, the journal still binds the validator.
+    await forgetJournal(ledgers)
+    if (await exists(journal))
+      await new SetAside(journal, commandLog()).move('journal', journal, 'the votes are forgotten')
+  })
+}
