@@ -56,6 +56,19 @@ module.exports = {
     ]),
     ...Object.entries(limits).flatMap(([name, limit]) => rulesOfLimit(name, limit)),
     {
+      name: 'engine-interface',
+      comment: 'higher layers know a running engine by src/engine/api, and a stopped one by stopped.ts',
+      severity: 'error',
+      from: { pathNot: '^src/engine/' },
+      to: { path: '^src/engine/replication/', pathNot: '^src/engine/replication/(open|stopped)\\.ts$' }
+    },
+    {
+      name: 'only-the-root-opens-the-engine',
+      severity: 'error',
+      from: { pathNot: '^src/node/' },
+      to: { path: '^src/engine/replication/open\\.ts$' }
+    },
+    {
       name: 'native-is-c',
       comment: 'the native programs are started, and never imported',
       severity: 'error',

@@ -100,7 +100,7 @@ const layers = {
     }
   },
   'src/engine': {
-    order: [['config', 'ledger', 'state', 'mempool'], ['compare', 'run', 'peers', 'lifecycle'], 'replication'],
+    order: [['config', 'ledger', 'state', 'mempool'], ['compare', 'run', 'peers', 'lifecycle'], 'api', 'replication'],
     jobs: {
       config: "hp.cfg, which is read before anything runs, and so imports little besides other components' limits",
       ledger: 'The chain and the execution records, in LevelDB',
@@ -110,6 +110,7 @@ const layers = {
       run: "Turns a ledger into the contract's input, and its output into a result. `replay` and `check` use it too.",
       peers: 'Requests to peers that `join` needs too; `Fetch`, which chooses the source of everything that is fetched',
       lifecycle: 'Stops the parts of a node in order, on request or after a fatal error',
+      api: 'The interface by which higher layers know a running engine',
       replication: 'Keeps the chain and the state in sync with the peers: inputs, consensus, execution and catch-up'
     }
   },
@@ -126,13 +127,16 @@ const layers = {
   },
   'src/engine/replication': {
     order: [
-      'close-times connected-users',
+      'close-times network-clock',
       'driver',
       'recovery',
       'disk migrate-last-run',
       ['forwarding', 'fetch'],
       ['inputs', 'execution'],
-      ['history', 'differences']
+      ['history', 'differences', 'leases'],
+      'assemble',
+      'verbs',
+      'open'
     ],
     jobs: {
       driver: 'Drives the core; holds the journal, proposal pool and chain',
@@ -143,6 +147,7 @@ const layers = {
       execution: 'Runs ledgers, commits or repairs the state, and answers users',
       history:
         'Fetches missed ledgers and deduplication records; scrubs and repairs stored ones; keeps checkpoints; erases old data; detects another chain',
+      leases: 'Keeps the copies of the agreed state on which reads run',
       differences: 'Compares a result that was not agreed with those of peers'
     }
   },
@@ -196,6 +201,7 @@ const limits = {
   governance: { never: 'base/compat sdk engine/mempool engine/compare' },
   'governance/programs': { only: `${FORMATS} base/compat contract engine/config engine/state adapters` },
   users: { only: `${FORMATS} base/net engine/mempool/types engine/config/user-limits` },
+  'users/open': { never: 'base/logs base/compat sdk engine/mempool' },
   'users/*/service': { never: 'base/system base/logs base/compat sdk' },
   operator: { never: 'sdk engine/mempool engine/compare adapters' },
   'operator/admin-api': {

@@ -14,8 +14,8 @@ import * as pb from '../base/codec/pb/join.js'
 import type { Ledger, PublicKey } from '../base/model/index.js'
 import { Mutex } from '../base/util/mutex.js'
 import { pause } from '../base/util/pause.js'
+import type { AgreedChain, LedgerListener } from '../engine/api/engine.js'
 import { JOIN_SERVICES } from '../engine/peers/service-names.js'
-import type { Chain, LedgerListener } from '../engine/replication/driver/chain.js'
 import type { Network } from '../network/index.js'
 import { Introductions } from './introductions.js'
 import type { Invitations } from './invitations.js'
@@ -64,7 +64,7 @@ export async function askForGuests(
 
 export interface GuestsOptions {
   lists: GuestLists
-  chain: Pick<Chain, 'isValidator'>
+  chain: Pick<AgreedChain, 'isValidator'>
   /** This node has `restrict`. An open node only hands out its own list. */
   isClosed: boolean
   signal: AbortSignal

@@ -18,9 +18,9 @@ import { BoundedMap } from '../base/util/collections/index.js'
 import { Mutex } from '../base/util/mutex.js'
 import { pause } from '../base/util/pause.js'
 import { TokenBucket } from '../base/util/rates/token-bucket.js'
+import type { AgreedChain } from '../engine/api/engine.js'
 import { readRequest } from '../engine/peers/read-request.js'
 import { JOIN_SERVICES } from '../engine/peers/service-names.js'
-import type { Chain } from '../engine/replication/driver/chain.js'
 import { type Network, RequestError } from '../network/index.js'
 import { INVITATIONS_MAX, type Invitations } from './invitations.js'
 import { decodeIntroduction, encodeIntroduction, INTRODUCTION_BYTES, openClaim } from './join/claims.js'
@@ -36,7 +36,7 @@ const NOTHING = new Uint8Array(0)
 
 export interface IntroductionsOptions {
   network: Pick<Network, 'handle' | 'request'>
-  chain: Pick<Chain, 'isValidator'>
+  chain: Pick<AgreedChain, 'isValidator'>
   networkId: Hash
   invitations: Pick<Invitations, 'unusedKeys'>
   /** Makes a node this validator's guest if its claim holds. Returns the reason for a refusal, or null. */

@@ -15,9 +15,9 @@
 
 import * as v from 'valibot'
 import type { ConfigApproval, Hash, Ledger, PublicKey } from '../base/model/index.js'
+import type { AgreedChain, LedgerListener } from '../engine/api/engine.js'
 import { type MetaStore, readStored, writeStored } from '../engine/ledger/stored-json.js'
 import { JOIN_SERVICES } from '../engine/peers/service-names.js'
-import type { Chain, LedgerListener } from '../engine/replication/driver/chain.js'
 import { type Network, RequestError } from '../network/index.js'
 import type { ApprovalSource } from './approvals.js'
 import { CLAIM_BYTES, openClaim, renewExpiry } from './join/claims.js'
@@ -51,7 +51,7 @@ interface Host {
 export interface InvitationsOptions {
   networkId: Hash
   ledgers: MetaStore
-  chain: Pick<Chain, 'isValidator'> & { dates: Pick<Chain['dates'], 'removedAt'> }
+  chain: Pick<AgreedChain, 'isValidator'> & { dates: Pick<AgreedChain['dates'], 'removedAt'> }
   network: Pick<Network, 'handle'>
 }
 

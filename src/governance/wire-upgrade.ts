@@ -10,7 +10,7 @@ import type { ConfigApproval, Ledger, PublicKey } from '../base/model/index.js'
 import { WIRE, wireOf, YOUNG_LEDGERS } from '../base/model/wire.js'
 import { abbreviate } from '../base/util/format.js'
 import { NodeError } from '../base/util/node-error.js'
-import type { Chain, LedgerListener } from '../engine/replication/driver/chain.js'
+import type { AgreedChain, Engine, LedgerListener } from '../engine/api/engine.js'
 import type { Network } from '../network/index.js'
 import type { ApprovalSource } from './approvals.js'
 
@@ -18,7 +18,7 @@ type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>
 
 /** Approves the newest wire version that every validator supports. */
 export class WireUpgrade implements LedgerListener, ApprovalSource {
-  readonly #chain: Pick<Chain, 'agreed' | 'isValidator'>
+  readonly #chain: Pick<AgreedChain, 'agreed' | 'isValidator'>
   readonly #self: PublicKey
   readonly #log: Logger
   #network: WireNetwork | null = null
@@ -28,7 +28,7 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
   /** The version that this validator approves, or 0. */
   #approved = 0
 
-  constructor(chain: Pick<Chain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger, seq = 0) {
+  constructor(chain: Pick<AgreedChain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger, seq = 0) {
     this.#seq = seq
     this.#chain = chain
     this.#self = self
@@ -62,8 +62,8 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
    * Requests a ledger immediately if an upgrade is approved. A new network with one validator then upgrades at its
    * start, however long its rounds are.
    */
-  hasten(own: readonly ConfigApproval[], driver: { inputsWaiting(): void }): void {
-    if (own.some(({ kind }) => kind === 'wire')) driver.inputsWaiting()
+  hasten(own: readonly ConfigApproval[], engine: Pick<Engine, 'requestLedger'>): void {
+    if (own.some(({ kind }) => kind === 'wire')) engine.requestLedger()
   }
 
   /** True in a new network that will soon reach `version`, because all its validators are connected and support it. */

@@ -1,7 +1,7 @@
 /**
  * The entry point through which the commands and the package's exports use a node. `startNode` runs the node of a
  * node directory and returns a small handle to it. `openOfflineLedgers` reads the ledgers of a stopped node.
- * `node.ts` builds the parts.
+ * `node.ts` opens the layers.
  */
 
 import type { Logger } from 'pino'
@@ -37,6 +37,7 @@ import { findStateRoot } from '../operator/state-diff.js'
 import { readDeliveredSeq } from '../users/webhooks/service/stored-progress.js'
 import { createDefaultLog } from './default-log.js'
 import { type HotPocketNode, openNode } from './node.js'
+import { NATIVE_PLATFORM } from './platform.js'
 
 export { NodeError } from '../base/util/node-error.js'
 export { forgetVotes } from '../engine/replication/stopped.js'
@@ -79,7 +80,7 @@ export interface RunningNode {
 export async function startNode({ config, log }: StartOptions): Promise<RunningNode> {
   const stopWaking = keepWakingThreadPool()
   try {
-    const node = handleOf(await openNode(config, log ?? createDefaultLog(config.logLevel)))
+    const node = handleOf(await openNode(config, log ?? createDefaultLog(config.logLevel), NATIVE_PLATFORM))
     void node.stopped.then(stopWaking)
     return node
   } catch (error) {
@@ -94,15 +95,16 @@ export async function startProcessNode(
   log: Logger,
   strayErrors: StrayErrors
 ): Promise<RunningNode> {
-  return handleOf(await openNode(config, log, strayErrors).catch(rethrowAsAdminError))
+  return handleOf(await openNode(config, log, NATIVE_PLATFORM, strayErrors).catch(rethrowAsAdminError))
 }
 
 function handleOf(node: HotPocketNode): RunningNode {
-  const { admin, lifecycle, ledgers, catchUp, backlog, stateRepair } = node
+  const { admin, lifecycle, ledgers, engine } = node
   const progress = (): NodeProgress => {
     const { seq } = ledgers.tip()
+    const { stateRepair, targetSeq, backlog } = engine.status
     const copy = stateRepair.copy?.running ? stateRepair.copy.progress : null
-    return { seq, target: Math.max(seq, catchUp.target), backlog: backlog.size, sync: admin.status().sync, copy }
+    return { seq, target: Math.max(seq, targetSeq), backlog, sync: admin.status().sync, copy }
   }
   const stop = (failure?: Error | null) => (failure ? lifecycle.stop(failure) : lifecycle.drainAndStop())
   return { admin, progress, stop, stopped: lifecycle.stopped }

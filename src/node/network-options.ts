@@ -3,57 +3,32 @@
  * asks the node what to tell peers about itself and which peers to admit.
  */
 
-import type { Logger } from 'pino'
 import { configuredHosts } from '../base/net/proxy-tunnel.js'
-import { durationMs } from '../base/util/duration.js'
 import { VERSION } from '../base/util/package.js'
-import { contractPaths, type NodeConfig } from '../engine/config/index.js'
-import { describeNetwork } from '../engine/peers/genesis.js'
-import { keepsFullHistory } from '../engine/peers/holdings.js'
-import type { Disk } from '../engine/replication/disk.js'
-import type { UserInputs } from '../engine/replication/inputs/user-inputs.js'
-import type { Guests } from '../governance/guests.js'
+import { contractPaths } from '../engine/config/index.js'
+import type { OpenedDisk } from '../engine/replication/open.js'
 import { invitationOf } from '../governance/join/join-services.js'
-import type { WireUpgrade } from '../governance/wire-upgrade.js'
+import type { Membership } from '../governance/open.js'
 import type { NetworkOptions } from '../network/index.js'
 import type { OwnNonVotingReasons } from '../operator/diagnosis/own-non-voting-reasons.js'
 
 export function networkOptions(
-  config: NodeConfig,
-  disk: Disk,
-  {
-    users,
-    wire,
-    nonVotingReasons,
-    guests
-  }: { users: UserInputs; wire: WireUpgrade; nonVotingReasons: OwnNonVotingReasons; guests: Guests },
-  log: Logger
+  { stores, forPeers }: OpenedDisk,
+  { wire, guests }: Membership,
+  nonVotingReasons: OwnNonVotingReasons
 ): NetworkOptions {
-  const { networkId, genesis, ledgers, chain } = disk
+  const { config, networkId, genesis, ledgers, chain, log } = stores
   const { maxConnections, maxConnectionsPerAddress, maxPendingConnections, ...reach } = config.network
   for (const address of [...reach.peers, ...reach.relays]) configuredHosts.add(address.split('/')[2] ?? '')
-  const description = describeNetwork(genesis)
   return {
     ...reach,
     keyPair: config.keys,
     networkId,
     node: {
+      ...forPeers,
       validators: () => chain.agreed.unl,
-      describe: () => ({
-        ...description,
-        name: config.network.name,
-        role: chain.isValidator(config.keys.publicKey) ? 'validator' : 'observer',
-        recoveries: disk.recoveries.listed,
-        seq: ledgers.tip().seq,
-        lcl: ledgers.tip().hash,
-        nonVotingReasons: nonVotingReasons.current,
-        fullHistory: keepsFullHistory(config, ledgers),
-        lacksWorld: disk.runner.lacksWorld,
-        historyMs: durationMs(config.history) ?? 0
-      }),
+      describe: () => ({ ...forPeers.describe(), nonVotingReasons: nonVotingReasons.current }),
       oldestWire: (peer) => wire.oldestFor(peer),
-      judgeBranch: (theirs) => disk.recoveries.judge(theirs),
-      isBusy: () => users.isBusy,
       invitation: () => invitationOf(genesis, ledgers.tip().seq),
       isGuest: (peer) => guests.has(peer),
       wasRemoved: (peer) => !chain.isValidator(peer) && chain.dates.removedAt(peer) > 0,

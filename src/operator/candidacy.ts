@@ -7,7 +7,7 @@
 
 import type { PublicKey } from '../base/model/index.js'
 import { pause } from '../base/util/pause.js'
-import { USUAL_BACKLOG } from '../engine/replication/execution/backlog.js'
+import { USUAL_BACKLOG } from '../engine/api/status.js'
 import { loadClaim, renewExpiry, saveClaim, sendClaim } from '../governance/join/claims.js'
 import type { NodeView } from './node-view.js'
 
@@ -15,7 +15,7 @@ const INTERVAL_MS = 1000
 
 /** Resolves immediately on a node without an invitation. */
 export async function seekAdmission(node: NodeView, isSynced: () => boolean): Promise<void> {
-  const { ledgers, chain, network, peers, publicKey, signal, log } = node
+  const { ledgers, chain, network, engine, publicKey, signal, log } = node
   const claim = await loadClaim(ledgers)
   if (claim === null) return
   const asking = new Set<PublicKey>()
@@ -30,7 +30,7 @@ export async function seekAdmission(node: NodeView, isSynced: () => boolean): Pr
       await saveClaim(ledgers, claim)
     }
     // A node that is behind does not know the present validators.
-    const told = isReady ? peers.validators() : hasAdvanced ? network.connected() : []
+    const told = isReady ? engine.status.connectedValidators : hasAdvanced ? network.connected() : []
     for (const peer of told.filter((key) => !asking.has(key))) {
       asking.add(peer)
       void sendClaim(network, peer, claim, isReady ? 'ready' : 'take', signal)
@@ -51,18 +51,21 @@ export async function seekAdmission(node: NodeView, isSynced: () => boolean): Pr
 }
 
 /** Changes while the node catches up, but not while it merely follows the network. */
-function describeProgress({ ledgers, catchUp, backlog, stateRepair }: NodeView): string {
+function describeProgress({ ledgers, engine }: NodeView): string {
   const { seq } = ledgers.tip()
-  const { copy } = stateRepair
+  const { copy } = engine.status.stateRepair
   return [
-    catchUp.target > seq + USUAL_BACKLOG && seq,
-    backlog.size > USUAL_BACKLOG && backlog.next,
+    engine.status.targetSeq > seq + USUAL_BACKLOG && seq,
+    engine.status.backlog > USUAL_BACKLOG && engine.status.nextToExecute,
     copy?.running === true && copy.progress?.doneBytes
   ].join()
 }
 
 /** A node whose contract fails, perhaps for lack of an interpreter, would void the executions of a small network. */
-function couldVote({ executor, backlog, programs, stateRepair }: NodeView): boolean {
-  const isBusy = backlog.size > USUAL_BACKLOG || programs.problem !== null || stateRepair.copy?.running === true
-  return !isBusy && executor.isInAgreement
+function couldVote({ engine, programs }: NodeView): boolean {
+  const isBusy =
+    engine.status.backlog > USUAL_BACKLOG ||
+    programs.problem !== null ||
+    engine.status.stateRepair.copy?.running === true
+  return !isBusy && engine.status.isInAgreement
 }

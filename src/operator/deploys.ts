@@ -50,7 +50,7 @@ export async function viewDeployments(node: NodeView): Promise<DeploymentsView> 
     wireVersion: wireOf(node.chain.agreed),
     grants: grantsOf(node.config.contract),
     lacksWorld: node.chain.agreed.unl.some((key) => {
-      if (key === node.publicKey) return node.runner.lacksWorld
+      if (key === node.publicKey) return node.engine.status.contract.lacksWorld
       const { connected, lacksWorld } = node.network.peer(key)
       return !connected || lacksWorld
     })

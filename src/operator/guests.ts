@@ -33,7 +33,8 @@ export function describeLostGuests({ config, guests }: NodeView, validator: Publ
 export async function admitGuest(node: NodeView, publicKey: PublicKey): Promise<{ publicKey: PublicKey }> {
   const fault = checkKey(publicKey)
   if (fault !== null) throw new AdminError('bad-request', `that key cannot be a node's: it ${fault}`)
-  if (!node.driver.isValidator) throw new AdminError('refused', 'this node is an observer: only validators have guests')
+  if (!node.engine.status.isValidator)
+    throw new AdminError('refused', 'this node is an observer: only validators have guests')
   if (node.chain.isValidator(publicKey)) throw new AdminError('refused', 'that node is a validator, and needs no host')
   if (!node.guests.lists.hasRoomFor(publicKey))
     throw new AdminError('refused', `this node has ${OBSERVERS_MAX} guests: \`hp-p2p peers expel\` one first`)

@@ -5,24 +5,50 @@
 
 import type { NodeLock } from '../base/system/directory-lock.js'
 import type { Lifecycle } from '../engine/lifecycle/lifecycle.js'
-import { type AdminSource, createAdminServer } from './admin-api/index.js'
+import type { Users } from '../users/open.js'
+import type { CutOff } from '../users/reads/types.js'
+import type { AdminSource, createAdminServer } from './admin-api/index.js'
 import { seekAdmission } from './candidacy.js'
 import { toConditions, toSentence } from './diagnosis/check.js'
 import { TimeWatch } from './diagnosis/clock.js'
+import { CutOffWatch } from './diagnosis/cut-off.js'
 import { cacheForUsers } from './diagnosis/for-users.js'
 import { examineRisks } from './diagnosis/risks.js'
 import { logStart } from './diagnosis/setup-warnings.js'
 import { StandstillWatch } from './diagnosis/standstill.js'
 import type { Monitoring } from './monitoring/index.js'
 import type { NodeView } from './node-view.js'
+import { checkProposalSafety } from './quorum-guard.js'
 import { createAdminSource } from './status.js'
 
 const WATCH_MS = 1000
 const RISKS_MS = 60_000
 
+type QuorumView = Omit<NodeView, keyof Users | 'lateness'>
+
+/**
+ * Starts the judgements of the quorum that lower layers act on: which approvals are safe to propose, and why this node
+ * does not vote. Returns the one that users are told, whether the node is cut off.
+ */
+export function watchQuorum(node: QuorumView): () => CutOff | null {
+  node.approvals.guardWith(
+    (approval, carried) =>
+      (approval.kind === 'program' ? node.programs.faults.checkProgram(approval.hash) : null) ??
+      checkProposalSafety(node, approval, carried)
+  )
+  node.nonVotingReasons.connect(node)
+  const cutOff = new CutOffWatch(node)
+  node.chain.follow('adopt', cutOff)
+  return cutOff.find
+}
+
 /** Opens the admin socket, and starts the watches that warn the operator in the log. */
-export async function serveOperator(node: NodeView, lock: NodeLock, lifecycle: Lifecycle): Promise<AdminSource> {
-  const { config, log, signal } = node
+export async function serveOperator(
+  node: NodeView,
+  lock: NodeLock,
+  listen: typeof createAdminServer
+): Promise<AdminSource> {
+  const { config, lifecycle, log, signal } = node
   lifecycle.directory.watch((problem) => lifecycle.fail(problem))
   const watches = [new StandstillWatch(node, log), new TimeWatch(node, log), node.nonVotingReasons]
   const timer = setInterval(() => {
@@ -37,7 +63,7 @@ export async function serveOperator(node: NodeView, lock: NodeLock, lifecycle: L
   node.gateway.conditions.find = cacheForUsers(node, () => source.status().conditions)
   source.endKeepAlive = () => node.gateway.server?.endKeepAlive()
   await offerMonitoring(node, source, lifecycle)
-  const server = await createAdminServer({ dir: config.dir, source, log: log.child({ part: 'admin' }), lock })
+  const server = await listen({ dir: config.dir, source, log: log.child({ part: 'admin' }), lock })
   lifecycle.onStop('admin server', () => server.stop())
   seekAdmission(node, () => source.status().sync === 'synced').catch((error: unknown) => lifecycle.fail(error))
   logStart(node)
@@ -51,7 +77,9 @@ function logRisks(node: NodeView): void {
   const poll = (): void => {
     // Who keeps the history is for the validators to decide, and would only puzzle somebody who has just joined.
     const risks = toConditions(examineRisks(node))
-      .filter(({ code, severity }) => code !== 'history-at-risk' || (node.driver.isValidator && severity !== 'note'))
+      .filter(
+        ({ code, severity }) => code !== 'history-at-risk' || (node.engine.status.isValidator && severity !== 'note')
+      )
       .map(toSentence)
     for (const risk of risks) if (!known.includes(risk)) node.log.warn(risk)
     known = risks

@@ -11,7 +11,7 @@ import type { PublicKey } from '../base/model/index.js'
 import { abbreviate } from '../base/util/format.js'
 import { KEPT_MIN } from '../engine/ledger/index.js'
 import { type KeptRange, subtractRanges } from '../engine/ledger/ranges.js'
-import { fetchHoldings, type Holdings, holdingsOf, holds } from '../engine/peers/holdings.js'
+import { fetchHoldings, type Holdings, holds } from '../engine/peers/holdings.js'
 import { LAST_COPY, STILL_FETCHING } from './admin-api/history-words.js'
 import type { NodeView } from './node-view.js'
 
@@ -45,12 +45,12 @@ export async function judgeLastCopies(
   node: NodeView,
   key: PublicKey
 ): Promise<{ notes: string[]; refusal: string | null }> {
-  const { ledgers, network, chain, approvals, backfill } = node
+  const { ledgers, network, chain, approvals, engine } = node
   const staying = approvals.preview({ kind: 'remove-validator', key }, chain.agreed).unl
   if (!chain.isValidator(key) || staying.includes(key)) return { notes: [], refusal: null }
   const tip = ledgers.tip().seq
   const ask = async (peer: PublicKey) =>
-    peer === node.publicKey ? holdingsOf(ledgers, backfill.holes) : await fetchHoldings(network, peer)
+    peer === node.publicKey ? engine.status.holdings : await fetchHoldings(network, peer)
   const [leaving = null, ...answers] = await Promise.all([key, ...staying].map(ask))
   const assume = (first: number): Holdings => ({
     ledgers: [{ first, last: tip }],

@@ -31,7 +31,7 @@ import { checkApprovalSafety, describeUnknownPaths } from './quorum-guard.js'
 import { reachesQuorum } from './resilience/topology.js'
 
 function roleOf(node: NodeView): 'validator' | 'observer' {
-  return node.driver.isValidator ? 'validator' : 'observer'
+  return node.engine.status.isValidator ? 'validator' : 'observer'
 }
 
 function viewChange(node: NodeView, change: PendingChange): PendingChangeView {
@@ -86,7 +86,7 @@ function viewMember(node: NodeView, key: PublicKey, pending: PendingChangeView[]
     role: node.chain.agreed.unl.includes(key) ? 'validator' : 'observer',
     self,
     connected: self || peer.connected,
-    synced: self ? !node.catchUp.active && node.executor.diverged === null : isSynced(node, key),
+    synced: self ? !node.engine.status.isCatchingUp && node.engine.status.diverged === null : isSynced(node, key),
     seq,
     change: change === undefined ? null : directionOf(change)
   }
@@ -98,7 +98,7 @@ function directionOf({ wish: approval }: PendingChangeView): 'add' | 'remove' {
 
 function isSynced(node: NodeView, key: PublicKey): boolean | null {
   const { seq } = node.network.peer(key)
-  return seq === null ? null : seq >= node.closes.oldestSynced(node.driver.tip.seq)
+  return seq === null ? null : seq >= node.engine.status.oldestSyncedSeq
 }
 
 /** Records or withdraws the operator's approval. Throws AdminError 'refused' with the reason. */
@@ -110,7 +110,7 @@ export async function approve(
   const history = wanted.kind === 'remove-validator' ? await judgeLastCopies(node, wanted.key) : null
   const notes = history?.notes ?? []
   if (!isFulfilled(wanted, node.chain.agreed)) {
-    if (!node.driver.isValidator) return { outcome: 'not-counted', change: null, notes }
+    if (!node.engine.status.isValidator) return { outcome: 'not-counted', change: null, notes }
     checkPossible(node, wanted)
     if (wanted.kind === 'set' && wanted.name === 'execTimeoutMs') notes.push(...checkExecTimeout(node, wanted.value))
     if (wanted.kind === 'program') {
@@ -136,7 +136,7 @@ export async function approve(
     const added = await node.approvals.add(wanted, node.chain.agreed, force)
     const outcome = added === 'in-force' && revoked > 0 ? 'taken-back' : added
     if (wanted.kind === 'program') await node.programs.prune()
-    if (wanted.kind === 'program' || isQuiet(node.chain.agreed)) node.driver.inputsWaiting()
+    if (wanted.kind === 'program' || isQuiet(node.chain.agreed)) node.engine.requestLedger()
     node.log.info({ wish: wanted, force }, `the operator has approved a change: ${outcome.replace('-', ' ')}`)
     const change = node.approvals.pending(node.chain.agreed, node.publicKey).find((known) => isSame(known.wish, wanted))
     return { outcome, change: change === undefined ? null : viewChange(node, change), notes }
@@ -150,7 +150,8 @@ export async function approveInvitation(
   node: NodeView,
   request: InvitationRequest
 ): Promise<{ holder: PublicKey | null }> {
-  if (!node.driver.isValidator) throw new AdminError('refused', 'this node is an observer: only validators invite')
+  if (!node.engine.status.isValidator)
+    throw new AdminError('refused', 'this node is an observer: only validators invite')
   try {
     return { holder: await node.invitations.approve(request) }
   } catch (error) {

@@ -6,7 +6,6 @@
 import type { Hash, PublicKey } from '../base/model/index.js'
 import { contractPaths } from '../engine/config/index.js'
 import type { LedgerStore } from '../engine/ledger/index.js'
-import { diffWithPeer } from '../engine/replication/fetch/state-copy.js'
 import { type DirNode, hashState, StateError } from '../engine/state/index.js'
 import { RequestError, withDeadline } from '../network/index.js'
 import { AdminError, type StateDiffRequest, type StateDiffView, type StateRootView } from './admin-api/index.js'
@@ -42,7 +41,7 @@ export async function compareStates(
   return await withDeadline(DIFF_TIMEOUT_MS, node.signal, async (signal) => {
     try {
       const local = files ? (await hashState(contractPaths(node.config.dir).state)).tree : agreedTree(node)
-      const diff = await diffWithPeer(node.network, peer, local, { maxDifferences: DIFFERENCES_MAX, signal })
+      const diff = await node.engine.diffState(peer, local, { maxDifferences: DIFFERENCES_MAX, signal })
       const { localRoot, remoteRoot, isEqual, differences, total, fetchedBytes } = diff
       return {
         peer,

@@ -71,9 +71,9 @@ export function createAdminSource(node: NodeView): AdminSource {
 }
 
 function statusOf(node: NodeView): NodeStatus {
-  const { config, driver, ledgers, network, gateway } = node
+  const { config, engine, ledgers, network, gateway } = node
   const consensus = node.chain.agreed
-  const tip = driver.tip
+  const tip = engine.status.tip
   const reach = network.reachability()
   const served = gateway.server?.status()
   const { cutOff } = node.reads
@@ -82,7 +82,7 @@ function statusOf(node: NodeView): NodeStatus {
   // The standstill is computed once, so that the sync state and the conditions cannot disagree.
   const standstill = findStandstill(node)
   // Seen from an abandoned chain, healthy validators look faulty, and every remedy for them would be wrong.
-  const { isAbandoned } = node.forks
+  const { isAbandoned } = node.engine.status
   const notVoting = isAbandoned ? [] : findAbsentees(node, standstill !== null, mayLackLedgers(node))
   const facts: NodeStatus = {
     version: VERSION,
@@ -93,7 +93,7 @@ function statusOf(node: NodeView): NodeStatus {
     fullNetworkId: node.chain.dates.fullIdOf(node.networkId),
     contractId: node.genesis.contractId,
     isClosed: node.config.network.restrict,
-    role: driver.isValidator ? 'validator' : 'observer',
+    role: engine.status.isValidator ? 'validator' : 'observer',
     lcl: ledgers.tip().hash,
     seq: ledgers.tip().seq,
     lclTimeMs: tip.seq === 0 ? null : tip.timeMs,
@@ -114,17 +114,17 @@ function statusOf(node: NodeView): NodeStatus {
     peers: network.peers().filter((peer) => peer.connected).length,
     users: served?.connections ?? 0,
     ...(served?.http && { http: served.http }),
-    pendingInputs: node.users.pending.size,
+    pendingInputs: node.engine.status.pendingInputs,
     pace: {
       roundtimeMs: consensus.roundtimeMs,
       minRoundtimeMs: consensus.minRoundtimeMs,
-      lastLedgerMs: node.closes.lastTookMs,
-      ledgersPerMinute: node.closes.within(60_000)
+      lastLedgerMs: node.engine.status.lastLedgerMs,
+      ledgersPerMinute: node.engine.status.ledgersPerMinute
     },
     lastExecution: viewExecution(node),
-    lastDifference: node.differences.last,
+    lastDifference: node.engine.status.lastDifference,
     undoneDeploy: node.trials.undone,
-    outputsAwaited: node.backfill.awaited,
+    outputsAwaited: node.engine.status.outputsAwaited,
     pendingChanges: pendingChanges(node),
     backup,
     uptimeS: Math.floor((Date.now() - node.startedAtMs) / 1000),
@@ -143,24 +143,25 @@ function statusOf(node: NodeView): NodeStatus {
   return { ...facts, conditions, warnings: toWarnings(conditions, webhooks) }
 }
 
-function viewExecution({ executor: { lastExecution }, differences }: NodeView): NodeStatus['lastExecution'] {
-  const agreement = lastExecution && differences.agreementOn(lastExecution.seq)
+function viewExecution({ engine }: NodeView): NodeStatus['lastExecution'] {
+  const { lastExecution } = engine.status
+  const agreement = lastExecution && engine.status.agreementOn(lastExecution.seq)
   return lastExecution && { ...lastExecution, ...(agreement && { agreement }) }
 }
 
 function syncState(node: NodeView, isStalled: boolean): SyncState {
-  if (node.signal.aborted || node.users.pending.isClosed) return 'stopping'
-  if (node.forks.isAbandoned) return 'forked'
-  if (node.executor.diverged !== null) return 'diverged'
-  if (node.catchUp.active || node.backlog.lagMs > LAG_MS) return 'catching-up'
+  if (node.signal.aborted || node.engine.status.isDraining) return 'stopping'
+  if (node.engine.status.isAbandoned) return 'forked'
+  if (node.engine.status.diverged !== null) return 'diverged'
+  if (node.engine.status.isCatchingUp || node.engine.status.backlogMs > LAG_MS) return 'catching-up'
   if (!reachesQuorum(node)) return 'waiting-for-quorum'
   if (isStalled) return 'stalled'
-  if (node.closes.isEmpty && node.closes.silenceMs < STALL_MS) return 'starting'
-  return node.restoreGate.awaited.length > 0 ? 'starting' : 'synced'
+  if (node.engine.status.awaitsFirstLedger && node.engine.status.silenceMs < STALL_MS) return 'starting'
+  return node.engine.status.awaitedObservers.length > 0 ? 'starting' : 'synced'
 }
 
 function peerRows(node: NodeView): PeerRow[] {
-  const oldest = node.closes.oldestSynced(node.driver.tip.seq)
+  const oldest = node.engine.status.oldestSyncedSeq
   return node.network.peers().map((peer, _, all) => ({
     publicKey: peer.publicKey,
     peerId: peer.peerId,
@@ -198,7 +199,7 @@ function peerRows(node: NodeView): PeerRow[] {
 function viewState(node: NodeView): StateView {
   const tree = node.state.scannedTree
   const size = tree === undefined ? null : measureTree(tree)
-  const { copy } = node.stateRepair
+  const { copy } = node.engine.status.stateRepair
   return {
     root: node.state.committedRoot,
     isIntact: node.state.isIntact,

@@ -1,5 +1,5 @@
 /**
- * The first step of a node's start: lock the node directory, open the ledger store, the state and the consensus
+ * The first step of a node's start: open the ledger store, the state and the consensus
  * journal, and create the genesis on a first start. It also works out whether lost or damaged data requires this
  * validator to abstain from voting. The order of the steps matters, because a crash may interrupt any of them.
  *
@@ -10,7 +10,6 @@
 import type { Logger } from 'pino'
 import { networkIdOf } from '../../base/codec/index.js'
 import type { Genesis, Hash } from '../../base/model/index.js'
-import { acquireNodeLock, type NodeLock } from '../../base/system/directory-lock.js'
 import { clearSetgid } from '../../base/system/setgid.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { SetAside } from '../../base/util/set-aside.js'
@@ -35,7 +34,6 @@ import { Recoveries } from './recovery/recoveries.js'
 
 /** The open stores of a node, and what they held at the start. */
 export interface Disk {
-  lock: NodeLock
   aside: SetAside
   ledgers: LedgerStore
   state: StateStore
@@ -57,11 +55,9 @@ export interface Disk {
   abstentionReasons: AbstentionReason[]
 }
 
-/** Locks a node directory, and opens its stores. */
+/** Opens the stores of a node directory that the caller has locked. */
 export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifecycle): Promise<Disk> {
   const paths = contractPaths(config.dir)
-  const lock = await acquireNodeLock(config.dir)
-  lifecycle.onStop('lock', () => lock.release())
   // bin/ and hist/ may have come from elsewhere. A group may rely on the bit to read log/, which no contract sees.
   await clearSetgid([paths.dir, paths.bin, paths.hist], paths.log)
   const ledgers = await LedgerStore.open(paths.ledgers, {
@@ -107,7 +103,7 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   journal.carryResults(() => ledgers.executions.unsynced)
   const { tip, knownFrom } = await readTip(ledgers, log)
   if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', mayVoteFrom: knownFrom })
-  const opened = { lock, aside, ledgers, chain, recoveries, state, runner, genesis, networkId }
+  const opened = { aside, ledgers, chain, recoveries, state, runner, genesis, networkId }
   return { ...opened, journal, journalFile: file, journalRecords: records, tip, knownFrom, abstentionReasons }
 }
 

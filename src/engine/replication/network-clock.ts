@@ -12,16 +12,11 @@
 
 import type { ConsensusConfig, PublicKey } from '../../base/model/index.js'
 import { quorumOf } from '../../consensus/quorum.js'
+import type { Clock } from '../api/data.js'
+import { TOLERATED_OFFSET_MS } from '../api/data.js'
 
-/** A smaller offset shortens a request's life only a little, and may be the delay of a slow link. */
-export const TOLERATED_OFFSET_MS = 10_000
 /** Each request asks for the time. */
 const KEPT_MS = 250
-
-/** `Date` is one. */
-export interface Clock {
-  now(): number
-}
 
 interface PeerClocks {
   peer(key: PublicKey): { clockOffsetMs: number | null }

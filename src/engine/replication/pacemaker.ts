@@ -19,8 +19,9 @@ import { BRISK_ROUNDTIME_MS, isQuiet } from '../../base/model/pace.js'
 import { TokenBucket } from '../../base/util/rates/token-bucket.js'
 import { isAbstentionCause } from '../../consensus/abstention.js'
 import type { PeerInfo } from '../../network/index.js'
+import type { LedgerListener } from '../api/engine.js'
 import type { CloseTimes } from './close-times.js'
-import type { Chain, LedgerListener } from './driver/chain.js'
+import type { Chain } from './driver/chain.js'
 import type { ConsensusDriver } from './driver/consensus-driver.js'
 
 /** Ledgers keep closing for this long after a change. A withdrawn approval counts for up to 10 s of ledger time. */

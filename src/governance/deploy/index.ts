@@ -5,9 +5,9 @@
 
 import type { Logger } from 'pino'
 import type { Hash } from '../../base/model/index.js'
+import type { AgreedChain } from '../../engine/api/engine.js'
 import type { NodeConfig } from '../../engine/config/index.js'
 import { type LedgerStore, orNull } from '../../engine/ledger/index.js'
-import type { PeerChoice } from '../../engine/replication/fetch/peer-choice.js'
 import type { StateStore } from '../../engine/state/index.js'
 import type { Network } from '../../network/index.js'
 import { serveSettings } from '../join/settings.js'
@@ -24,7 +24,7 @@ export interface DeployParts {
   ledgers: LedgerStore
   state: Pick<StateStore, 'pin'>
   network: Network
-  peers: PeerChoice
+  chain: Pick<AgreedChain, 'isValidator'>
   approvals: { readonly program: Hash | undefined }
   signal: AbortSignal
   log: Logger
@@ -32,11 +32,12 @@ export interface DeployParts {
 
 /** Opens the node's programs, and serves them to peers. */
 export async function openPrograms(parts: DeployParts): Promise<Programs> {
-  const { config, ledgers, state, network, peers, approvals, signal, log } = parts
+  const { config, ledgers, state, network, chain, approvals, signal, log } = parts
   const store = new ProgramStore(config.dir, log)
   await servePrograms(network, store)
+  const validators = () => network.connected().filter((key) => chain.isValidator(key))
   // Validators come first, in random order, so that not all nodes fetch from the same one.
-  const sources = () => [...new Set([...peers.validators().sort(() => Math.random() - 0.5), ...network.connected()])]
+  const sources = () => [...new Set([...validators().sort(() => Math.random() - 0.5), ...network.connected()])]
   const fetcher = new ProgramFetcher({ network, store, sources, log })
   const findNeeded = async () => {
     // The deployments are read last, because a ledger may deploy the approved program in the meantime.

@@ -13,10 +13,10 @@ import type { ConfigApproval, ConsensusConfig, Ledger } from '../../base/model/i
 import { statOrNull } from '../../base/util/files.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { isOnTrial } from '../../consensus/trial.js'
+import type { AgreedChain, LedgerListener } from '../../engine/api/engine.js'
 import { contractPaths, type NodeConfig } from '../../engine/config/index.js'
 import type { LedgerStore } from '../../engine/ledger/index.js'
 import { readStored, writeStored } from '../../engine/ledger/stored-json.js'
-import type { Chain, LedgerListener } from '../../engine/replication/driver/chain.js'
 import type { UndoneDeploy } from '../types.js'
 import { findLastDeploy, isUndone, readDeployments } from './history.js'
 
@@ -33,7 +33,7 @@ type Undone = Omit<UndoneDeploy, 'reason' | 'printed'>
 export interface TrialsOptions {
   config: NodeConfig
   ledgers: LedgerStore
-  chain: Pick<Chain, 'agreed'>
+  chain: Pick<AgreedChain, 'agreed'>
   approvals: { add(approval: ConfigApproval, config: ConsensusConfig): Promise<unknown> }
   log: Logger
 }

@@ -11,8 +11,8 @@
 import * as v from 'valibot'
 import type { Ledger, PublicKey } from '../../base/model/index.js'
 import { prefixOf } from '../../base/model/network-id.js'
+import type { AgreedChain, LedgerListener } from '../../engine/api/engine.js'
 import { type MetaStore, readStored, writeStored } from '../../engine/ledger/stored-json.js'
-import type { Chain, LedgerListener } from '../../engine/replication/driver/chain.js'
 
 /** The most observers that one validator may host. It equals a node's limit on connected observers. */
 export const OBSERVERS_MAX = 128
@@ -52,7 +52,9 @@ export interface GuestList {
 export interface GuestListsOptions {
   self: PublicKey
   ledgers: MetaStore & { tipLink(): { header: { seq: number; timeMs: number } } }
-  chain: Pick<Chain, 'agreed' | 'isValidator'> & { dates: Pick<Chain['dates'], 'validatorsSince' | 'removedAt'> }
+  chain: Pick<AgreedChain, 'agreed' | 'isValidator'> & {
+    dates: Pick<AgreedChain['dates'], 'validatorsSince' | 'removedAt'>
+  }
 }
 
 /**

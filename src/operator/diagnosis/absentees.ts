@@ -37,7 +37,7 @@ type Outlook = 'closes' | 'halted' | 'too-few-remember' | 'halted-until-votes-ar
  * @param mayLackLedgers true if another node may yet bring later ledgers
  */
 export function findAbsentees(
-  node: VotersView & Pick<NodeView, 'config' | 'startedAtMs' | 'catchUp'>,
+  node: VotersView & Pick<NodeView, 'config' | 'startedAtMs' | 'engine'>,
   isStalled: boolean,
   mayLackLedgers = false
 ): Absentee[] {
@@ -63,12 +63,12 @@ export function findAbsentees(
   // A node that reaches no other validator may itself be the one that is cut off.
   const hasWitness = node.network.peers().some(({ inUnl, isResponsive }) => inUnl && isResponsive)
   const isHaltSure =
-    isStuck && hasWitness && node.driver.isValidator && absent.filter((each) => !mayRun(each)).length > spare
+    isStuck && hasWitness && node.engine.status.isValidator && absent.filter((each) => !mayRun(each)).length > spare
   // A lone validator has no other to wait for, so a standstill would prove nothing more.
-  const isAlone = size.validators === 1 && node.driver.isValidator && !mayLackLedgers
+  const isAlone = size.validators === 1 && node.engine.status.isValidator && !mayLackLedgers
   const isBehind = node.network
     .peers()
-    .some(({ inUnl, connected, seq }) => inUnl && connected && (seq ?? 0) > node.driver.tip.seq + BEHIND_LEDGERS)
+    .some(({ inUnl, connected, seq }) => inUnl && connected && (seq ?? 0) > node.engine.status.tip.seq + BEHIND_LEDGERS)
   const advise = (obstacle: Obstacle): string => {
     if (isAlone && hasLostVotes(obstacle)) return adviseAlone(node.config.dir)
     const first = isBehind && OF_SLOW_LINK.includes(obstacle.cause) ? CHECK_OWN_LINK : ''

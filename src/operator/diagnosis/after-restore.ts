@@ -8,13 +8,14 @@ import { timeAheadMs } from './clock.js'
 
 const NAMED_MAX = 8
 
-type View = Pick<NodeView, 'forks' | 'restoreGate' | 'ledgers' | 'network'>
+type View = Pick<NodeView, 'engine' | 'ledgers' | 'network'>
 
 const nameSome = (keys: string[]): string =>
   keys.slice(0, NAMED_MAX).join(', ') + (keys.length > NAMED_MAX ? ` and ${keys.length - NAMED_MAX} more` : '')
 
-export function examineChain({ forks, restoreGate: { awaited }, ledgers, network }: View): DoctorCheck[] {
-  if (forks.isAbandoned) {
+export function examineChain({ engine, ledgers, network }: View): DoctorCheck[] {
+  const awaited = engine.status.awaitedObservers
+  if (engine.status.isAbandoned) {
     const found = `this node is on another chain than its validators, and serves no users: they have continued without its ledger ${ledgers.tip().seq}, as they do after a restore from older backups`
     const advice =
       'first run `hp-p2p backup`, because this node may have the only copy of some writes; then see "A node on another chain" in docs/recovery.md'
@@ -26,16 +27,17 @@ export function examineChain({ forks, restoreGate: { awaited }, ledgers, network
       'start them, and connect them with `hp-p2p peers connect`; if one is lost with its backups, see "Restore the whole network" in docs/recovery.md'
     return [raise('restore-waits', found, advice)]
   }
-  const foreign = network.connected().filter((peer) => forks.isForeign(peer))
+  const foreign = network.connected().filter((peer) => engine.status.isForeign(peer))
   if (foreign.length === 0) return []
   return [raise('peer-forked', `peers are on another chain: ${nameSome(foreign)}`, 'run `hp-p2p doctor` on them')]
 }
 
 /** True while later ledgers may still come from another node. Forgetting votes would abandon them. */
-export const mayLackLedgers = (node: NodeView): boolean => node.restoreGate.awaited.length > 0 || node.catchUp.active
+export const mayLackLedgers = (node: NodeView): boolean =>
+  node.engine.status.awaitedObservers.length > 0 || node.engine.status.isCatchingUp
 
 export function describeOwnAbstention(node: NodeView): string[] {
-  const { abstention } = node.driver
+  const { abstention } = node.engine.status
   if (abstention === null) return []
   const { length } = node.chain.agreed.unl
   if (length === 1 && mayLackLedgers(node))

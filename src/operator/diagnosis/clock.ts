@@ -9,7 +9,7 @@
 import type { Logger } from 'pino'
 import { describeSpan } from '../../base/util/duration.js'
 import { abbreviate, formatCount } from '../../base/util/format.js'
-import { TOLERATED_OFFSET_MS } from '../../engine/replication/network-clock.js'
+import { TOLERATED_OFFSET_MS } from '../../engine/api/data.js'
 import type { PeerInfo } from '../../network/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
@@ -86,14 +86,14 @@ export const examineAgreedTime = (aheadMs: number): DoctorCheck =>
     ? check('agreed time', 'ok', 'not ahead of the clocks')
     : raise('agreed-time-ahead', describeTimeAhead(aheadMs))
 
-type View = Pick<NodeView, 'driver' | 'network'>
+type View = Pick<NodeView, 'engine' | 'network'>
 
 /**
  * Returns how many ms agreed time is ahead of the clocks, or 0. This happens after fast clocks were corrected. If the
  * local clock is behind the peers' clocks, their time is used.
  */
-export function timeAheadMs({ driver, network }: View): number {
-  const { seq, timeMs } = driver.tip
+export function timeAheadMs({ engine, network }: View): number {
+  const { seq, timeMs } = engine.status.tip
   if (seq === 0 || timeMs - Date.now() <= AHEAD_MIN_MS) return 0
   const offsets = network.peers().flatMap(({ clockOffsetMs }) => (clockOffsetMs === null ? [] : [clockOffsetMs]))
   const middle = offsets.sort((a, b) => a - b)[Math.floor(offsets.length / 2)] ?? 0

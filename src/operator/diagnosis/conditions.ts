@@ -39,14 +39,14 @@ export function runChecks(node: NodeView, status: NodeStatus, standstill = findS
   const isolation = explainIsolation(peers, status.uptimeS)
   const chain = [...examineSync(status, standstill, isolation), ...examineChain(node)]
   // Seen from an abandoned chain, the other checks would blame healthy validators.
-  if (node.forks.isAbandoned) return chain
+  if (node.engine.status.isAbandoned) return chain
   const checks = [
     ...chain,
     ...examineQuorum({ ...status, whyMissing: explainMissing(peers) }, describeOwnAbstention(node)[0]),
     ...examineMembers(node),
     ...examineSetup(node),
     ...examineNetwork(node, status),
-    ...examineClock(peers, node.driver.isValidator, node.clock.correctionMs),
+    ...examineClock(peers, node.engine.status.isValidator, node.clock.correctionMs),
     examineAgreedTime(status.timeAheadMs),
     ...examineWebhooks(dir, status.webhooks),
     ...examineSharing(dir, node.webhooks.sharing()),
@@ -55,12 +55,12 @@ export function runChecks(node: NodeView, status: NodeStatus, standstill = findS
     ...(status.backup ? [examineBackups(status.backup), ...examineCopies(status.backup)] : []),
     examineState(node),
     ...examineLimits(node, status.backup),
-    ...excuseBadInputs(examineProgram(node, status), node.executor.failures.onInputsSince, status.lastDifference?.seq),
-    ...examineLost(node.scrub.lost),
+    ...excuseBadInputs(examineProgram(node, status), node.engine.status.failsOnInputsSince, status.lastDifference?.seq),
+    ...examineLost(node.engine.status.lostSeq),
     ...examineLostFiles(node),
-    ...examineOutputs(node.backfill.status),
+    ...examineOutputs(node.engine.status.history),
     ...examineGaps(node.ledgers),
-    ...examineSurroundings(node.runner),
+    ...examineSurroundings(node.engine.status.contract),
     ...examineWarnings(node.config),
     ...recheckSecret(node.config),
     ...examineFileSystem(node.state.shortcomings),

@@ -7,7 +7,7 @@
  */
 
 import type { CutOff } from '../../users/reads/types.js'
-import { type NodeView, quorumNeeded } from '../node-view.js'
+import { quorumNeeded } from '../node-view.js'
 import { reachesQuorum, type TopologyView } from '../resilience/topology.js'
 import { findStandstill } from './standstill.js'
 
@@ -35,7 +35,7 @@ export function explainCutOff(contact: Contact): string | null {
   return contact.isStandstill ? 'no ledger closes at this node' : null
 }
 
-type View = Parameters<typeof findStandstill>[0] & TopologyView & Pick<NodeView, 'forks'>
+type View = Parameters<typeof findStandstill>[0] & TopologyView
 
 export class CutOffWatch {
   readonly #node: View
@@ -59,19 +59,19 @@ export class CutOffWatch {
 
   /** The count spares most reads the profiling run. */
   #reachesQuorum(): boolean {
-    const { peers, chain, publicKey } = this.#node
-    const present = peers.validators().length + Number(chain.agreed.unl.includes(publicKey))
+    const { engine, chain, publicKey } = this.#node
+    const present = engine.status.connectedValidators.length + Number(chain.agreed.unl.includes(publicKey))
     return present >= quorumNeeded(this.#node) || reachesQuorum(this.#node)
   }
 
   #judge(): CutOff | null {
-    const { chain, catchUp, closes, driver, forks, clock = Date } = this.#node
-    const { seq, timeMs } = driver.tip
+    const { chain, engine, clock = Date } = this.#node
+    const { seq, timeMs } = engine.status.tip
     // The genesis has no time, and a ledger's time may be ahead of this machine's clock.
-    const ageMs = Math.round(Math.max(closes.silenceMs, seq === 0 ? 0 : clock.now() - timeMs))
+    const ageMs = Math.round(Math.max(engine.status.silenceMs, seq === 0 ? 0 : clock.now() - timeMs))
     const reason = explainCutOff({
-      isForked: forks.isAbandoned,
-      isFetching: catchUp.active,
+      isForked: engine.status.isAbandoned,
+      isFetching: engine.status.isCatchingUp,
       isStandstill: findStandstill(this.#node) !== null,
       reachesQuorum: this.#reachesQuorum(),
       ledgerAgeMs: ageMs,

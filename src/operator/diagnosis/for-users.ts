@@ -20,12 +20,12 @@ export function toPublic(conditions: readonly Condition[]): PublicConditions {
   return { ...pick('requests'), ...pick('reads') }
 }
 
-export function cacheForUsers({ executor, reads, log }: NodeView, list: () => Condition[]): () => PublicConditions {
+export function cacheForUsers({ engine, reads, log }: NodeView, list: () => Condition[]): () => PublicConditions {
   let kept = { found: {}, untilMs: 0, failures: '' }
   return () => {
     const startMs = performance.now()
     // The call that reveals a failure should name it too. Each change of these has cost a run of the contract.
-    const failures = `${executor.lastExecution?.status} ${executor.failures.streak === null} ${reads.failure?.isLasting}`
+    const failures = `${engine.status.lastExecution?.status} ${engine.status.failureStreak === null} ${reads.failure?.isLasting}`
     if (startMs < kept.untilMs && failures === kept.failures) return kept.found
     let found: PublicConditions = {}
     try {

@@ -2,10 +2,10 @@
 
 import { describeSpan } from '../../base/util/duration.js'
 import { formatCount } from '../../base/util/format.js'
+import type { HistoryStatus } from '../../engine/api/status.js'
 import { blockEndOf, type Hole, spanOf } from '../../engine/ledger/activity.js'
 import { describeRanges, type LedgerStore } from '../../engine/ledger/index.js'
 import { countLedgers, subtractRanges } from '../../engine/ledger/ranges.js'
-import type { HistoryStatus } from '../../engine/replication/history/backfill.js'
 import { describeAwaited, describeMissingOutputs, MISSING_OUTPUTS_ADVICE } from '../admin-api/history-words.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { raise } from './check.js'

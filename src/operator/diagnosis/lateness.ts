@@ -2,13 +2,12 @@
 
 import type { PublicKey } from '../../base/model/index.js'
 import { TERM_MAX } from '../../consensus/slow-validator-detector.js'
-import type { ConsensusDriver } from '../../engine/replication/driver/consensus-driver.js'
+import type { EngineStatus } from '../../engine/api/status.js'
 import type { Network } from '../../network/index.js'
 
 interface View {
-  driver: Pick<ConsensusDriver, 'tip' | 'slowValidators'>
+  engine: { status: Pick<EngineStatus, 'tip' | 'slowValidators' | 'isCatchingUp'> }
   network: Pick<Network, 'peer'>
-  catchUp: { readonly active: boolean }
   startedAtMs: number
 }
 
@@ -16,8 +15,8 @@ interface View {
 const SETTLING_MS = 15_000
 
 /** False while this node's own start or backlog would make healthy validators look slow or silent. */
-export const canJudgePace = ({ startedAtMs, catchUp }: Pick<View, 'startedAtMs' | 'catchUp'>): boolean =>
-  !catchUp.active && Math.abs(Date.now() - startedAtMs) > SETTLING_MS
+export const canJudgePace = ({ startedAtMs, engine }: Pick<View, 'startedAtMs' | 'engine'>): boolean =>
+  !engine.status.isCatchingUp && Math.abs(Date.now() - startedAtMs) > SETTLING_MS
 
 /** A time in which a validator counts as slow. A new connection ends it, and a short break does not. */
 interface Period {
@@ -36,7 +35,7 @@ export class Lateness {
   /** Called each second. */
   poll(node: View): void {
     const nowMs = performance.now()
-    const { tip, slowValidators } = node.driver
+    const { tip, slowValidators } = node.engine.status
     for (const key of canJudgePace(node) ? slowValidators : []) {
       const { connectedSince } = node.network.peer(key)
       const period = this.#periods.get(key)

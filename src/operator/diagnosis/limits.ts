@@ -8,6 +8,7 @@ import type { ConsensusConfig } from '../../base/model/index.js'
 import { reserveOf } from '../../base/system/disk-reserve.js'
 import { measureSizedDisk } from '../../base/system/disk-room.js'
 import { formatBytes } from '../../base/util/format.js'
+import type { ContractStatus } from '../../engine/api/status.js'
 import { estimateChangesMax } from '../../engine/peers/start-records.js'
 import { costOfCopy, DEFAULT_LIMITS, findLargestFile, measureReplicas } from '../../engine/state/index.js'
 import type { BackupStatus, DoctorCheck } from '../admin-api/index.js'
@@ -22,7 +23,7 @@ const NEAR = 0.8
 export interface LimitsView {
   config: Pick<NodeView['config'], 'contract' | 'historyStateBytes'>
   state: NodeView['state']
-  runner: Pick<NodeView['runner'], 'diskBytes' | 'sandbox'>
+  engine: { status: { contract: Pick<ContractStatus, 'diskBytes' | 'sandbox'> } }
   reads: Pick<NodeView['reads'], 'isEnabled'>
   ledgers: Pick<NodeView['ledgers'], 'diskBytes'>
   chain: { agreed: ConsensusConfig; dates: { validatorChanges: number; changes: number } }
@@ -57,10 +58,10 @@ function measureSetting(key: string, code: Code, what: string, used: number, mos
   return { name: key, ratio: used / most, code, what, limit: `\`${key}\`, which is ${formatBytes(most)}`, remedy }
 }
 
-function sizesOf({ state, runner }: LimitsView): StateSizes {
+function sizesOf({ state, engine }: LimitsView): StateSizes {
   const { entries, bytes } = state.committedSize
   // The count is infinite between an execution that left an unreadable path and its rollback.
-  const counted = Number.isFinite(runner.diskBytes) ? Number(runner.diskBytes) : bytes
+  const counted = Number.isFinite(engine.status.contract.diskBytes) ? Number(engine.status.contract.diskBytes) : bytes
   return { entries, bytes, counted, largest: findLargestFile(state.committedTree) }
 }
 
@@ -107,11 +108,11 @@ function measureWatches({ state: { watchCapacity, committedSize } }: LimitsView)
 }
 
 /** Other programs' files count neither as used nor as available, so a small node on a crowded disk gets no warning. */
-function measureOwnDisk({ state, runner, reads, ledgers }: LimitsView): LimitUse[] {
+function measureOwnDisk({ state, engine, reads, ledgers }: LimitsView): LimitUse[] {
   const disk = measureSizedDisk(state.metaDir)
   if (disk === null) return []
-  const replicas = measureReplicas(state, !runner.sandbox.active)
-  const stored = 2 * Math.min(costOfCopy(state), runner.diskBytes ?? Infinity) + ledgers.diskBytes
+  const replicas = measureReplicas(state, !engine.status.contract.sandbox.active)
+  const stored = 2 * Math.min(costOfCopy(state), engine.status.contract.diskBytes ?? Infinity) + ledgers.diskBytes
   const needed = stored + (reads.isEnabled ? replicas.freeBytesForFirst : reserveOf(disk.totalBytes))
   const available = stored + replicas.takenBytes + disk.freeBytes
   const space: LimitUse = {
@@ -183,10 +184,10 @@ export function measureChanges({ agreed, dates }: LimitsView['chain']): LimitUse
   ]
 }
 
-function examineRoomForReads({ state, runner, reads }: LimitsView): DoctorCheck[] {
+function examineRoomForReads({ state, engine, reads }: LimitsView): DoctorCheck[] {
   const disk = measureSizedDisk(state.metaDir)
   if (disk === null || !reads.isEnabled) return []
-  const { count, freeBytesForFirst } = measureReplicas(state, !runner.sandbox.active)
+  const { count, freeBytesForFirst } = measureReplicas(state, !engine.status.contract.sandbox.active)
   const needed = count > 0 ? reserveOf(disk.totalBytes) : freeBytesForFirst
   if (disk.freeBytes >= needed) return []
   const cause = `reads need ${formatBytes(needed)} of free disk space, and ${formatBytes(disk.freeBytes)} are free`

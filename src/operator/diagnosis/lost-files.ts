@@ -12,7 +12,7 @@ const RECENT_MS = 25 * 3600 * 1000
 
 export function examineLostFiles(node: NodeView): DoctorCheck[] {
   const { dir } = node.config
-  const { rescued, failures, lostTables } = node.files
+  const { rescued, failures, lostTables } = node.engine.status.files
   const checks = [...failures].map(([path, why]) => {
     const subject = relative(dir, path)
     return raise('file-lost', `${subject} cannot be checked or written again: ${why}`, null, { subject })
@@ -33,9 +33,9 @@ export function examineLostFiles(node: NodeView): DoctorCheck[] {
 }
 
 /** Other validators would supply the ledgers. If the lost ones left the state as it was, `not-voting` has the remedy. */
-function examineLostLedgers({ chain, driver, executor, ledgers }: NodeView): DoctorCheck[] {
-  const isAlone = driver.isValidator && chain.agreed.unl.length === 1
-  if (!isAlone || executor.diverged === null || !driver.abstentionCauses.includes('ledgers-lost')) return []
+function examineLostLedgers({ chain, engine, ledgers }: NodeView): DoctorCheck[] {
+  const isAlone = engine.status.isValidator && chain.agreed.unl.length === 1
+  if (!isAlone || engine.status.diverged === null || !engine.status.abstentionCauses.includes('ledgers-lost')) return []
   const cause = `hist/ledgers ends at ledger ${ledgers.tip().seq}, but this node has voted on later ones: a cleanup may have deleted or emptied the *.log file there`
   return [raise('ledgers-lost', cause)]
 }

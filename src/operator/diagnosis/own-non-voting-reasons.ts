@@ -4,9 +4,7 @@
  * not vote. No rule of consensus reads them.
  */
 
-import type { ConsensusDriver } from '../../engine/replication/driver/consensus-driver.js'
-import type { Backlog } from '../../engine/replication/execution/backlog.js'
-import type { Executor } from '../../engine/replication/execution/executor.js'
+import type { EngineStatus } from '../../engine/api/status.js'
 import type { Programs } from '../../governance/deploy/programs.js'
 import type { Network, NonVotingReason } from '../../network/index.js'
 
@@ -14,10 +12,8 @@ import type { Network, NonVotingReason } from '../../network/index.js'
 const BACKLOG_MS = 5000
 
 interface Parts {
-  driver: Pick<ConsensusDriver, 'abstentionCauses'>
-  executor: Pick<Executor, 'diverged'>
+  engine: { status: Pick<EngineStatus, 'abstentionCauses' | 'diverged' | 'backlogMs'> }
   programs: Pick<Programs, 'problem'>
-  backlog: Pick<Backlog, 'lagMs'>
   network: Pick<Network, 'updateSelf'>
 }
 
@@ -36,11 +32,11 @@ export class OwnNonVotingReasons {
 
   get current(): NonVotingReason[] {
     if (this.#parts === null) return []
-    const { driver, executor, programs, backlog } = this.#parts
-    const nonVotingReasons: NonVotingReason[] = [...driver.abstentionCauses]
-    if (executor.diverged !== null) nonVotingReasons.push('no-state')
+    const { engine, programs } = this.#parts
+    const nonVotingReasons: NonVotingReason[] = [...engine.status.abstentionCauses]
+    if (engine.status.diverged !== null) nonVotingReasons.push('no-state')
     if (programs.problem !== null) nonVotingReasons.push('no-program')
-    if (backlog.lagMs > BACKLOG_MS) nonVotingReasons.push('backlog')
+    if (engine.status.backlogMs > BACKLOG_MS) nonVotingReasons.push('backlog')
     return nonVotingReasons
   }
 

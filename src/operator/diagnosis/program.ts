@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs'
 import { shellWord } from '../../base/util/shell-word.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { findWatchObstacle } from '../../contract/run/read-room.js'
+import type { FailureStreak } from '../../engine/api/status.js'
 import { contractPaths, NETWORK_ENDS_READS } from '../../engine/config/index.js'
-import { describeFailures } from '../../engine/replication/execution/failures.js'
 import { findProgram } from '../../governance/deploy/store.js'
 import type { FaultReport } from '../../governance/programs/known-faults.js'
 import { findMissingExecutable, findOtherNodejs } from '../../governance/programs/other-nodejs.js'
@@ -39,7 +39,7 @@ export function adviseOnRemovedNodejs(): string | null {
 }
 
 function examineReads(node: NodeView): DoctorCheck[] {
-  const { config, reads, runner, gateway } = node
+  const { config, reads, engine, gateway } = node
   const { failure } = reads
   if (failure?.isLasting)
     return [
@@ -51,7 +51,8 @@ function examineReads(node: NodeView): DoctorCheck[] {
     ]
   if (reads.isEnabled || gateway.server === null) return examineCalls(node, 'reads')
   if (config.reads?.mode === 'off') return [raise('reads-off', 'this node serves no reads, because `reads` is off')]
-  if (runner.sandbox.active) return [raise('reads-unconfined', 'this node serves no reads', NETWORK_ENDS_READS)]
+  if (engine.status.contract.sandbox.active)
+    return [raise('reads-unconfined', 'this node serves no reads', NETWORK_ENDS_READS)]
   return [raise('reads-unconfined', 'this node serves no reads, because its contract has no sandbox')]
 }
 
@@ -67,17 +68,18 @@ function examineResults({ lastDifference }: NodeStatus, dir: string): DoctorChec
 }
 
 /** If the others agree without this node, it copies their results, and so still answers requests. */
-function listBrokenByFailures({ executor, driver }: NodeView, { lastExecution, lastDifference }: NodeStatus): Duty[] {
-  const sinceSeq = executor.failures.streak?.firstSeq ?? (lastExecution?.status === 'failed' ? lastExecution.seq : null)
+function listBrokenByFailures({ engine }: NodeView, { lastExecution, lastDifference }: NodeStatus): Duty[] {
+  const sinceSeq =
+    engine.status.failureStreak?.firstSeq ?? (lastExecution?.status === 'failed' ? lastExecution.seq : null)
   if (sinceSeq === null) return []
   const isOutvoted = lastDifference?.isVoid === false && lastDifference.seq >= sinceSeq
   if (!isOutvoted) return ['requests']
-  return driver.isValidator ? ['votes'] : []
+  return engine.status.isValidator ? ['votes'] : []
 }
 
 function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
   const { lastExecution } = status
-  const { executor, config, programs } = node
+  const { engine, config, programs } = node
   if (programs.problem !== null) return raise('program-missing', programs.problem)
   // A contract of the interface `hotpocket` names its command in the state.
   const isSuspect =
@@ -88,8 +90,8 @@ function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
     return raise('interpreter-missing', `the contract cannot start: ${missing}`, adviseOnRemovedNodejs(), {
       breaks: [...breaks, 'reads']
     })
-  const failures = executor.failures.streak
-  const { note, usedSeq } = executor.partyLine
+  const failures = engine.status.failureStreak
+  const { note, usedSeq } = engine.status.partyLine
   const adviseOnSilence = (seq: number) =>
     note?.kind === 'silent' && note.seq === seq
       ? `${CATALOGUE['party-line-silent'].remedy}; else read \`hp-p2p logs\``
@@ -119,7 +121,7 @@ function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
 
 export function examineProgram(node: NodeView, status: NodeStatus): DoctorCheck[] {
   const unmet = describeUnmetNeeds(node)
-  const { note } = node.executor.partyLine
+  const { note } = node.engine.status.partyLine
   return [
     examineContract(node, status),
     ...examineResults(status, node.config.dir),
@@ -172,4 +174,13 @@ export async function examineProgramFiles(node: NodeView): Promise<DoctorCheck[]
   const more = withheld.length > 1 ? ` (and ${withheld.length - 1} more)` : ''
   const found = `new nodes do not get all of bin/: ${withheld.sort()[0]}${more}`
   return [...checks, check('program', 'note', found, 'if the contract needs that, copy it to each new node')]
+}
+
+/** @param logDir where the contract's standard output and error are kept */
+export function describeFailures({ count, firstSeq, lastSeq, reason }: FailureStreak, logDir: string): string {
+  const which =
+    count === 1
+      ? `its execution for ledger ${lastSeq}`
+      : `${count} executions in a row, for ledgers ${firstSeq} to ${lastSeq},`
+  return `the contract does not work: ${which} failed (${reason}); what it wrote is in ${logDir}/contract.stderr.log and contract.stdout.log`
 }

@@ -39,7 +39,7 @@ export function examineSync(
 
 export function examineMembers(node: NodeView): DoctorCheck[] {
   // A network that has yet to meet has no upgrade to wait for.
-  const delay = node.closes.isEmpty ? null : node.wire.describeDelay(node.approvals.own)
+  const delay = node.engine.status.awaitsFirstLedger ? null : node.wire.describeDelay(node.approvals.own)
   return [
     ...recoveryWarnings(node).map((words) => raise('recovery-pending', words)),
     ...examineEvidence(node),
@@ -48,7 +48,8 @@ export function examineMembers(node: NodeView): DoctorCheck[] {
   ]
 }
 
-function examineEvidence({ driver: { evidence } }: NodeView): DoctorCheck[] {
+function examineEvidence({ engine }: NodeView): DoctorCheck[] {
+  const { evidence } = engine.status
   return [...new Set(evidence.map(({ validator }) => validator))].map((subject) => {
     const own = evidence.filter(({ validator }) => validator === subject).sort((a, b) => a.seq - b.seq)
     const pairs = own.map(

@@ -42,7 +42,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
   checks.push(...(await examineLinks(dir)), ...(await examineSetAside(dir)))
   if (quick) return { running: true, checks }
   checks.push(...(await examineProgramFiles(node)))
-  if (node.scrub.lost === null) checks.push(await examineLedgers(node.ledgers))
+  if (node.engine.status.lostSeq === null) checks.push(await examineLedgers(node.ledgers))
   checks.push(
     await examineJournal(dir, node.networkId, node.publicKey),
     await examineDiskSpeed(contractPaths(dir).hist)

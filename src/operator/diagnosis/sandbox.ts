@@ -1,13 +1,14 @@
 /** The checks on the contract's isolation: the bubblewrap sandbox and the limit on processes. */
 
-import type { ContractRunner, ProcessBound, SandboxFact } from '../../contract/index.js'
+import type { ProcessBound, SandboxFact } from '../../contract/index.js'
 import { LATE_WRITE_REMEDY, LOST_WRITE_REMEDY } from '../../contract/run/late-write-warning.js'
+import type { ContractStatus } from '../../engine/api/status.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { check, raise } from './check.js'
 
 /** Reports how the contract is isolated, which features the machine lacks, and what an adapter cannot keep safe. */
-export function examineSurroundings(runner: ContractRunner): DoctorCheck[] {
-  const { sandbox, capabilities, worldLack, lateWrite, lostWrite } = runner
+export function examineSurroundings(contract: ContractStatus): DoctorCheck[] {
+  const { sandbox, capabilities, worldLack, lateWrite, lostWrite } = contract
   const { processBound, portable, lacks } = capabilities
   return [
     ...(portable === null

@@ -69,21 +69,21 @@ function examineWeakKeys(agreed: ConsensusConfig): DoctorCheck[] {
 
 /** Logs the node's role and any setup warnings at its start. */
 export function logStart(node: NodeView): void {
-  const { driver, ledgers, log, networkId } = node
+  const { engine, ledgers, log, networkId } = node
   const { agreed } = node.chain
   const { seq, hash } = ledgers.tip()
   const count = agreed.unl.length
-  const role = driver.isValidator
+  const role = engine.status.isValidator
     ? `validator, ${count === 1 ? 'the only one of its network' : `one of ${count}`}`
     : 'observer, which follows and serves users but does not vote'
   log.info({ event: LOG_EVENT.started, networkId, seq, lcl: hash }, `the node runs as ${role}`)
-  if (driver.isValidator && driver.abstentionEndedBy === null) {
+  if (engine.status.isValidator && engine.status.abstentionEndedBy === null) {
     log.warn('the journal (hist/journal) does not belong to these ledgers: earlier votes, if any, are forgotten')
   }
   for (const words of [...toConditions(examineChain(node)).map(toSentence), ...describeOwnAbstention(node)])
     log.warn(words)
   // An established validator gets no warning about absent peers, which may be down for good reasons.
-  const isNew = seq === 0 || !driver.isValidator
+  const isNew = seq === 0 || !engine.status.isValidator
   for (const { found } of isNew ? examineSetup(node) : examineWeakKeys(agreed)) log.warn(found)
   for (const words of BLAKE3_WARNINGS) log.warn(words)
 }

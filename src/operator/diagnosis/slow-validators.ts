@@ -9,7 +9,7 @@ import type { Absentee, SlowValidator } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import { canJudgePace } from './lateness.js'
 
-type View = Pick<NodeView, 'chain' | 'driver' | 'network' | 'publicKey' | 'startedAtMs' | 'catchUp' | 'lateness'>
+type View = Pick<NodeView, 'chain' | 'engine' | 'network' | 'publicKey' | 'startedAtMs' | 'lateness'>
 
 const TAKEN_BACK = 'the others wait for it again once it keeps up'
 const SKIP_RELAY = 'forward its port for peers, so that it needs no relay'
@@ -21,7 +21,7 @@ const FARTHER = { leastMs: 10, share: 1 / 4 }
 /** Lists the slow validators, except those already reported as not voting for another reason than lag. */
 export function findSlow(node: View, notVoting: readonly Absentee[]): SlowValidator[] {
   if (!canJudgePace(node)) return []
-  return node.driver.slowValidators.flatMap((key) => {
+  return node.engine.status.slowValidators.flatMap((key) => {
     const absence = notVoting.find(({ publicKey }) => publicKey === key)
     if (absence !== undefined && absence.cause !== 'lagging') return []
     const persists = node.lateness.persists(key)
@@ -36,12 +36,12 @@ export function findSlow(node: View, notVoting: readonly Absentee[]): SlowValida
  * Returns the validator's round trip if that can explain its lateness. For this node, it is that to the nearest quorum.
  * Only a link's shortest round trip counts, because an overloaded node also answers pings late.
  */
-function findDistanceMs({ chain, driver, network, publicKey }: View, key: PublicKey): number | null {
+function findDistanceMs({ chain, engine, network, publicKey }: View, key: PublicKey): number | null {
   const trips = chain.agreed.unl.flatMap((each) => (each === publicKey ? [] : (network.peer(each).minLatencyMs ?? [])))
-  const quorumMs = Math.max(0, ...trips.sort((a, b) => a - b).slice(0, driver.quorum - 1))
+  const quorumMs = Math.max(0, ...trips.sort((a, b) => a - b).slice(0, engine.status.quorum - 1))
   const tripMs = key === publicKey ? quorumMs : (network.peer(key).minLatencyMs ?? 0)
   // Only a node that takes part in the ledgers knows the round trips among those that do.
-  const usualMs = driver.isValidator && !driver.slowValidators.includes(publicKey) ? quorumMs : 0
+  const usualMs = engine.status.isValidator && !engine.status.slowValidators.includes(publicKey) ? quorumMs : 0
   return tripMs - usualMs >= Math.max(FARTHER.leastMs, FARTHER.share * usualMs) ? Math.round(tripMs) : null
 }
 

@@ -26,25 +26,27 @@ export interface Standstill {
   silent: PublicKey[]
 }
 
-type View = Pick<NodeView, 'chain' | 'catchUp' | 'closes' | 'peers' | 'driver' | 'backlog' | 'publicKey'>
+type View = Pick<NodeView, 'chain' | 'engine' | 'publicKey'>
 
 /** @returns null while ledgers close, or may soon */
 export function findStandstill(node: View): Standstill | null {
-  const { closes, driver, backlog } = node
+  const { engine } = node
   const { agreed } = node.chain
-  const { silenceMs } = closes
-  const patienceMs = SILENCE_MS + (backlog.isExecuting ? agreed.execTimeoutMs : 0)
+  const { silenceMs } = engine.status
+  const patienceMs = SILENCE_MS + (engine.status.isExecuting ? agreed.execTimeoutMs : 0)
   // Once somebody has proposed, the ledger is due, however long the round time is.
-  const isStuck = (driver.decidingMs ?? 0) > patienceMs + Math.max(BRISK_ROUNDTIME_MS, agreed.minRoundtimeMs)
+  const isStuck = (engine.status.decidingMs ?? 0) > patienceMs + Math.max(BRISK_ROUNDTIME_MS, agreed.minRoundtimeMs)
   if (!isStuck && silenceMs <= patienceMs + agreed.roundtimeMs) return null
   // If more validators are ahead than may be faulty, the network is making progress, and only this node lags.
-  if (agreed.unl.filter((key) => node.catchUp.isBehind(key)).length > agreed.unl.length - driver.quorum) return null
-  const heard = new Set(driver.heardWithin(HEARD_MS))
-  const present = new Set(node.peers.validators())
-  const isSilent = (key: PublicKey): boolean => (key === node.publicKey ? driver.abstention !== null : !heard.has(key))
+  if (agreed.unl.filter((key) => node.engine.status.isBehind(key)).length > agreed.unl.length - engine.status.quorum)
+    return null
+  const heard = new Set(engine.status.heardWithin(HEARD_MS))
+  const present = new Set(node.engine.status.connectedValidators)
+  const isSilent = (key: PublicKey): boolean =>
+    key === node.publicKey ? engine.status.abstention !== null : !heard.has(key)
   const missing = missingValidators(node)
   const silent = agreed.unl.filter((key) => (present.has(key) || key === node.publicKey) && isSilent(key))
-  return { silenceMs, needed: driver.quorum, validators: agreed.unl.length, missing, silent }
+  return { silenceMs, needed: engine.status.quorum, validators: agreed.unl.length, missing, silent }
 }
 
 const FOR_OPERATORS = { silent: 'in touch, but not voting', noCause: 'all of them vote: read their logs' }
@@ -83,9 +85,9 @@ export class StandstillWatch {
   }
 
   poll(): void {
-    const { closes } = this.#node
+    const { engine } = this.#node
     const nowMs = performance.now()
-    const closedMs = nowMs - closes.silenceMs
+    const closedMs = nowMs - engine.status.silenceMs
     if (this.#lastWarning !== null && closedMs > this.#lastWarning.atMs) this.#reportEnd(closedMs)
     const standstill = findStandstill(this.#node)
     if (standstill === null) return
@@ -107,7 +109,7 @@ export class StandstillWatch {
     if (this.#lastWarning === null) return
     const seconds = Math.round((closedMs - this.#lastWarning.sinceMs) / 1000)
     this.#lastWarning = null
-    const { seq } = this.#node.driver.tip
+    const { seq } = this.#node.engine.status.tip
     const reason = `ledgers close again, after ${seconds} s`
     this.#log.info(`${reason}: the network is at ledger ${seq}`)
     this.#node.gateway.server?.announce({ notice: 'standstill', status: 'over', seq, reason }, false)

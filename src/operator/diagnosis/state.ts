@@ -7,16 +7,16 @@ import type { DoctorCheck } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import { check, raise } from './check.js'
 
-type StateView = Pick<NodeView, 'executor' | 'stateRepair' | 'state' | 'config'>
+type StateView = Pick<NodeView, 'engine' | 'state' | 'config'>
 
 /** True if this node's own copies cannot restore its last agreed state. The contract is not to blame for that. */
-const hasLostState = ({ stateRepair, state }: StateView): boolean => stateRepair.isDamaged || !state.isIntact
+const hasLostState = ({ engine, state }: StateView): boolean => engine.status.stateRepair.isDamaged || !state.isIntact
 
 /** Why this node lacks the agreed state and cannot copy it; null when it has the state. */
 export function describeDiverged(node: StateView): string | null {
-  const { diverged } = node.executor
+  const { diverged } = node.engine.status
   if (diverged === null) return null
-  const { copyFailure, lostFile } = node.stateRepair
+  const { copyFailure, lostFile } = node.engine.status.stateRepair
   const lack = copyFailure === null ? diverged : `${diverged}; the last copy failed: ${copyFailure.message}`
   if (!hasLostState(node)) return lack
   const what = lostFile === null ? 'the state' : `${JSON.stringify(lostFile)} of the state`
@@ -28,7 +28,7 @@ export function describeDiverged(node: StateView): string | null {
 /** Returns the remedy for a state that differs from the agreed state. */
 function adviceOnState(node: NodeView): string {
   const { agreed } = node.chain
-  const { copyFailure } = node.stateRepair
+  const { copyFailure } = node.engine.status.stateRepair
   if (copyFailure instanceof StateError && copyFailure.code === 'not-kept') return FILE_SYSTEM_ADVICE
   const isOnly = agreed.unl.length === 1 && agreed.unl[0] === node.publicKey
   if (!isOnly)
@@ -44,7 +44,7 @@ function adviceOnState(node: NodeView): string {
 
 export function examineState(node: NodeView): DoctorCheck {
   const { state } = node
-  const { copy } = node.stateRepair
+  const { copy } = node.engine.status.stateRepair
   const diverged = describeDiverged(node)
   if (diverged !== null)
     return raise(
@@ -57,7 +57,7 @@ export function examineState(node: NodeView): DoctorCheck {
     return raise('state-damaged', "the node's copy of the last agreed state is damaged")
   }
   const root = `root ${abbreviate(state.committedRoot)}`
-  const { lastPass } = node.stateRepair
+  const { lastPass } = node.engine.status.stateRepair
   if (lastPass === null) return check('state', 'note', `${root}; its files have not been checked since startup`)
   const ago = `${describeSpan(Math.max(0, Date.now() - lastPass.endMs))} ago`
   if (lastPass.isWhole) return check('state', 'ok', `${root}; its files were checked ${ago}`)

@@ -36,10 +36,7 @@ export interface UnlSize {
   quorum: number
 }
 
-export type VotersView = Pick<
-  NodeView,
-  'chain' | 'closes' | 'driver' | 'nonVotingReasons' | 'network' | 'publicKey' | 'approvals'
->
+export type VotersView = Pick<NodeView, 'chain' | 'engine' | 'nonVotingReasons' | 'network' | 'publicKey' | 'approvals'>
 
 /** A snapshot of the peers. It caches what it reads, so each evaluation needs a new instance. */
 export class Voters {
@@ -65,8 +62,8 @@ export class Voters {
     if (this.#isStalled && this.#isCutOff(peer, size)) return { cause: 'cut-off' }
     // A message about a recent ledger is newer than any status.
     if (this.#isHeard(peer)) return null
-    const tip = this.#node.driver.tip.seq
-    if (peer.seq === null || peer.seq < this.#node.closes.oldestSynced(tip))
+    const tip = this.#node.engine.status.tip.seq
+    if (peer.seq === null || peer.seq < this.#node.engine.status.oldestSyncedSeq)
       return { cause: 'lagging', seq: peer.seq, tip }
     return this.#shouldBeHeard(peer) ? { cause: 'unheard' } : null
   }
@@ -113,7 +110,7 @@ export class Voters {
   /** True if the validator lacks a quorum only because it does not reach validators that are up. */
   #isCutOff({ unreached }: PeerInfo, { quorum }: UnlSize): boolean {
     const up = this.#answering()
-    const self = this.#node.driver.isValidator ? 1 : 0
+    const self = this.#node.engine.status.isValidator ? 1 : 0
     const reached = up.filter(({ publicKey }) => !unreached.includes(publicKey))
     return up.length + self >= quorum && reached.length + self < quorum
   }
@@ -132,17 +129,17 @@ export class Voters {
    * took.
    */
   get #windowMs(): number {
-    const { closes } = this.#node
-    return this.#isStalled ? HEARD_MS : HEARD_MS + closes.silenceMs + (closes.lastTookMs ?? 0)
+    const { engine } = this.#node
+    return this.#isStalled ? HEARD_MS : HEARD_MS + engine.status.silenceMs + (engine.status.lastLedgerMs ?? 0)
   }
 
   /** Messages from before the connection do not count, because the peer may have restarted without its journal. */
   #isHeard(peer: PeerInfo): boolean {
     const { publicKey, inUnl } = peer
-    const { driver, approvals } = this.#node
+    const { engine, approvals } = this.#node
     const ms = Math.min(this.#windowMs, connectedMs(peer))
     // The driver knows only of the current ledger, which may have just begun.
-    return inUnl && (approvals.hasHeard(publicKey, ms) || driver.heardWithin(ms).includes(publicKey))
+    return inUnl && (approvals.hasHeard(publicKey, ms) || engine.status.heardWithin(ms).includes(publicKey))
   }
 
   /**
@@ -151,9 +148,10 @@ export class Voters {
    */
   #shouldBeHeard(peer: PeerInfo): boolean {
     if (!peer.inUnl) return false
-    const { closes, driver } = this.#node
+    const { engine } = this.#node
     // The messages of a slow validator come too late to be heard, but a ledger that needs them waits.
-    const hasMissed = this.#isStalled || (closes.lastTookMs !== null && !driver.slowValidators.includes(peer.publicKey))
+    const hasMissed =
+      this.#isStalled || (engine.status.lastLedgerMs !== null && !engine.status.slowValidators.includes(peer.publicKey))
     return hasMissed && connectedMs(peer) > this.#windowMs
   }
 

@@ -6,9 +6,9 @@
 import { EventEmitter } from 'node:events'
 import type { Certificate, Ledger, PublicKey } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
+import type { LedgerListener } from '../../engine/api/engine.js'
+import type { EngineObserver, LastExecution } from '../../engine/api/status.js'
 import { orNull } from '../../engine/ledger/index.js'
-import type { LedgerListener } from '../../engine/replication/driver/chain.js'
-import type { ExecutionObserver, LastExecution } from '../../engine/replication/execution/executor.js'
 import { missingValidators, type NodeView } from '../node-view.js'
 import type { LedgerRow, Participation } from '../web-console/index.js'
 
@@ -40,7 +40,7 @@ function withRow(rows: LedgerRow[], row: LedgerRow): LedgerRow[] {
 }
 
 /** Keeps the recent ledgers in memory, so that an open console reads no disk. Its events feed the metrics. */
-export class Activity extends EventEmitter<ActivityEvents> implements LedgerListener, ExecutionObserver {
+export class Activity extends EventEmitter<ActivityEvents> implements LedgerListener, EngineObserver {
   ledgers: LedgerRow[] = []
   /** The latest ledgers that had inputs, a result other than `ok`, or a different result on this node. */
   eventful: LedgerRow[] = []
@@ -108,7 +108,7 @@ export class Activity extends EventEmitter<ActivityEvents> implements LedgerList
    * of votes.
    */
   #tally({ header }: Ledger, beganMs: number): void {
-    const proposers = new Set(header.proposals.map((hash) => this.#node.pool.whole(hash)?.signed.key))
+    const proposers = new Set(header.proposals.map((hash) => this.#node.engine.status.proposerOf(hash)))
     // A fetched ledger comes without its proposals.
     if (proposers.has(undefined)) return
     const missing = new Set(missingValidators(this.#node))

@@ -68,13 +68,14 @@ export class Reviews implements DeployReviews {
 
   constructor(
     admin: AdminSource,
-    node: Pick<NodeView, 'publicKey' | 'signal' | 'runner' | 'config'>,
+    node: Pick<NodeView, 'publicKey' | 'signal' | 'engine' | 'config'>,
     command: DryRunCommand
   ) {
     this.#admin = admin
     this.#self = node.publicKey
     this.#signal = node.signal
-    this.#canConfine = () => node.runner.sandbox.active && node.config.contract.sandbox.network === 'none'
+    this.#canConfine = () =>
+      node.engine.status.contract.sandbox.active && node.config.contract.sandbox.network === 'none'
     this.#command = command
   }
 

@@ -35,9 +35,8 @@ export class Monitoring {
     const monitoring = new Monitoring(node, createConsoleSource(node, admin, activity))
     const address = node.config.admin
     const metrics = address === undefined ? null : (await import('./metrics.js')).createMetrics(node, admin, activity)
-    node.chain.addListeners(activity)
-    node.driver.observer = activity
-    node.executor.observer = activity
+    node.chain.follow('report', activity)
+    node.engine.observe(activity)
     const recentStatus = cached(PROBE_MS, async () => admin.status())
     const probe: Probe = async (path, query) => {
       if (path === '/healthz') return answerProbe(admin, path)

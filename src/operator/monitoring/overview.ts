@@ -66,7 +66,7 @@ function viewOverview(node: NodeView, admin: AdminSource, activity: Activity, ch
   return {
     ...{ version, publicKey, contractId, role, seq, sync, quorum, pace, users, pendingInputs, uptimeS },
     ...(status.resilience && { resilience: status.resilience }),
-    silenceMs: node.closes.silenceMs,
+    silenceMs: node.engine.status.silenceMs,
     state: { files, bytes },
     members: listMembers(node, admin, activity, status),
     ledgers: activity.ledgers,

@@ -104,7 +104,7 @@ function readProgress(node: NodeView, status: NodeStatus): Reading[] {
       'Errors that no part of the node has handled, and that it has survived.',
       node.strayErrors.count
     ],
-    ['sandboxed', '1 if the contract runs in a sandbox.', node.runner.sandbox.active],
+    ['sandboxed', '1 if the contract runs in a sandbox.', node.engine.status.contract.sandbox.active],
     ['ledger_sequence', 'Number of the last closed ledger.', seq],
     ['ledger_timestamp_seconds', 'Agreed time of the last closed ledger.', toSeconds(status.lclTimeMs)],
     [
@@ -126,8 +126,8 @@ function readProgress(node: NodeView, status: NodeStatus): Reading[] {
       'queued_ledgers',
       'Ledgers that this node has yet to fetch or to execute, or whose agreed outputs it waits for.',
       by('queue', {
-        fetch: Math.max(0, node.catchUp.target - seq),
-        execute: node.backlog.size,
+        fetch: Math.max(0, node.engine.status.targetSeq - seq),
+        execute: node.engine.status.backlog,
         outputs: status.outputsAwaited
       })
     ]
@@ -157,7 +157,7 @@ function readValidators(node: NodeView, { quorum, notVoting, slow }: NodeStatus)
   const others = node.chain.agreed.unl.filter((key) => key !== node.publicKey).map((key) => node.network.peer(key))
   const each = (read: (peer: (typeof others)[number]) => Value): Series[] =>
     others.map((peer) => [{ validator: peer.publicKey }, read(peer)])
-  const oldestSynced = node.closes.oldestSynced(node.driver.tip.seq)
+  const oldestSynced = node.engine.status.oldestSyncedSeq
   const offsets = others.flatMap(({ clockOffsetMs }) => clockOffsetMs ?? []).sort((a, b) => a - b)
   return [
     ['validators', 'Number of validators on the validator list (UNL).', quorum.validators],
@@ -170,7 +170,8 @@ function readValidators(node: NodeView, { quorum, notVoting, slow }: NodeStatus)
     [
       'validators_equivocating',
       'Validators that signed conflicting proposals or votes.',
-      new Set(node.driver.evidence.flatMap(({ validator, state }) => (state === 'excused' ? [] : validator))).size
+      new Set(node.engine.status.evidence.flatMap(({ validator, state }) => (state === 'excused' ? [] : validator)))
+        .size
     ],
     ['validator_connected', '1 if the validator is connected.', each(({ connected }) => connected)],
     ['validator_not_voting', '1 if the validator does not vote; `hp-p2p status` says why.', named(notVoting)],
@@ -252,7 +253,7 @@ function readPeers({ network }: NodeView): Reading[] {
   ]
 }
 
-function readUsers({ gateway: { server }, users: { pending } }: NodeView): Reading[] {
+function readUsers({ gateway: { server }, engine }: NodeView): Reading[] {
   const status = server?.status()
   if (status === undefined) return []
   const { inputsTaken: taken, inputsRefused: refused, http } = status
@@ -280,7 +281,7 @@ function readUsers({ gateway: { server }, users: { pending } }: NodeView): Readi
     ['http_connections', "HTTP connections on the users' port.", http?.connections ?? 0],
     ['http_open_requests', 'HTTP requests that are being read, served or streamed.', http?.open ?? 0],
     ['http_responses_total', "HTTP responses on the users' port.", by('status', http?.answeredByStatus ?? {})],
-    ['pending_inputs', 'Inputs that wait for a ledger.', pending.size],
-    ['pending_input_bytes', 'Bytes of the inputs that wait for a ledger.', pending.bytes]
+    ['pending_inputs', 'Inputs that wait for a ledger.', engine.status.pendingInputs],
+    ['pending_input_bytes', 'Bytes of the inputs that wait for a ledger.', engine.status.pendingBytes]
   ]
 }

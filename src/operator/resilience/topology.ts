@@ -1,7 +1,7 @@
 /** Draws the map that judge.ts needs from what a running node sees, and from what its peers have reported. */
 
 import type { PublicKey } from '../../base/model/index.js'
-import type { Clock } from '../../engine/replication/network-clock.js'
+import type { Clock } from '../../engine/api/data.js'
 import type { PeerInfo, RelayUse } from '../../network/index.js'
 import type { Resilience } from '../admin-api/index.js'
 import { HEARD_MS, Voters, type VotersView } from '../diagnosis/voters.js'
@@ -69,11 +69,11 @@ function listShutOut({ config, chain, guests }: TopologyView, validators: readon
 }
 
 /** True if the last ledger is recent, and no validator has left since. An old one that was fetched proves nothing. */
-function hasJustClosed({ closes, chain, driver, network, clock = Date }: TopologyView, isDoubted = false): boolean {
-  const { isEmpty, silenceMs } = closes
+function hasJustClosed({ engine, chain, network, clock = Date }: TopologyView, isDoubted = false): boolean {
+  const { awaitsFirstLedger, silenceMs } = engine.status
   const recentMs = isDoubted ? HEARD_MS : chain.agreed.roundtimeMs + LATE_MS
-  const ageMs = Math.max(silenceMs, clock.now() - driver.tip.timeMs)
-  return !isEmpty && ageMs < recentMs && ageMs + IN_FLIGHT_MS < network.sinceLossMs()
+  const ageMs = Math.max(silenceMs, clock.now() - engine.status.tip.timeMs)
+  return !awaitsFirstLedger && ageMs < recentMs && ageMs + IN_FLIGHT_MS < network.sinceLossMs()
 }
 
 /** @param isStalled true if no ledger has closed for a long time */
@@ -94,5 +94,5 @@ export function reachesQuorum(node: TopologyView): boolean {
 
 /** What the operator must do about a recovery. */
 export function recoveryWarnings(node: NodeView): string[] {
-  return node.recoveries.warnings(reachesQuorum(node))
+  return node.engine.status.recoveryWarnings(reachesQuorum(node))
 }

@@ -18,7 +18,8 @@ import {
   wsOpener
 } from '../../../src/client/node.js'
 import { QuorumClient } from '../../../src/client/quorum-client.js'
-import { DEFAULT_USER_LIMITS, UserServer, type UserServerOptions } from '../../../src/users/index.js'
+import { DEFAULT_USER_LIMITS, type UserServerOptions } from '../../../src/users/index.js'
+import { UserServer } from '../../../src/users/server/user-server.js'
 
 vi.setConfig({ testTimeout: 30_000 })
 

@@ -2,6 +2,7 @@
  * A stray error does not stop a node, so consensus, the journal, the ledger store and the state must do that themselves.
  * These nodes run in the test's process, where an error that goes astray instead fails the run.
  */
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -11,14 +12,23 @@ import { StrayErrors } from '../../../src/base/util/stray-errors.js'
 import { Consensus } from '../../../src/consensus/consensus.js'
 import { createContractDir, loadConfig } from '../../../src/engine/config/index.js'
 import { LedgerStoreError } from '../../../src/engine/ledger/index.js'
+import type { Parts } from '../../../src/engine/replication/assemble.js'
+import { assemble } from '../../../src/engine/replication/assemble.js'
 import { Journal, JournalError } from '../../../src/engine/replication/driver/journal.js'
+import { Executor } from '../../../src/engine/replication/execution/executor.js'
 import { StateScrub } from '../../../src/engine/replication/execution/state-scrub.js'
 import { Scrub } from '../../../src/engine/replication/history/scrub.js'
 import { StateError } from '../../../src/engine/state/index.js'
 import { type HotPocketNode, openNode } from '../../../src/node/node.js'
+import { NATIVE_PLATFORM } from '../../../src/node/platform.js'
 import { TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { quickDir } from '../../helpers/quick-dir.js'
+
+vi.mock('../../../src/engine/replication/assemble.js', { spy: true })
+
+/** The engine hands out none of its parts. */
+const builtParts = (): Promise<Parts> => vi.mocked(assemble).mock.results.at(-1)?.value
 
 const log = pino({ level: 'silent' })
 const PEER = '11'.repeat(32)
@@ -34,7 +44,7 @@ async function start(strayErrors?: StrayErrors): Promise<HotPocketNode> {
   const dir = join(parent, 'node')
   const extra = { ip: '127.0.0.1', upnp: 'off', mdns: false, sandbox: 'off', roundtime: 100 }
   await createContractDir(dir, { binary: TRUE, peerport: await findFreePort(), pubport: await findFreePort(), extra })
-  const node = await openNode(await loadConfig(dir), log, strayErrors)
+  const node = await openNode(await loadConfig(dir), log, NATIVE_PLATFORM, strayErrors)
   onTestFinished(async () => {
     await node.lifecycle.stop()
     await rm(parent, { recursive: true, force: true })
@@ -47,13 +57,15 @@ const FAULTS: Record<string, (node: HotPocketNode) => unknown> = {
   'the journal': () => vi.spyOn(Journal.prototype, 'flush').mockRejectedValue(FAULT),
   'the ledger store': ({ ledgers }) => vi.spyOn(ledgers, 'appendAll').mockRejectedValue(FAULT),
   'the state': ({ state }) => vi.spyOn(state, 'commit').mockRejectedValue(FAULT),
-  'an early answer': ({ executor }) => vi.spyOn(executor, 'resultCertain').mockImplementation(fail),
-  'the queueing of a proposal': async ({ driver, pool, approvals }) => {
+  'an early answer': () => vi.spyOn(Executor.prototype, 'resultCertain').mockImplementation(fail),
+  'the queueing of a proposal': async ({ approvals }) => {
+    const { driver, pool } = await builtParts()
     vi.spyOn(approvals, 'hear').mockImplementation(fail)
     vi.spyOn(pool, 'held').mockReturnValue([{ validator: PEER, seq: 1, approvals: [] }] as never)
     await driver.addDedupRecords([]).catch(() => {})
   },
-  'the catch-up': ({ catchUp, driver }) => {
+  'the catch-up': async () => {
+    const { catchUp, driver } = await builtParts()
     vi.spyOn(driver, 'graceMs', 'get').mockImplementation(fail)
     catchUp.hear(1_000_000, PEER)
   }

@@ -31,14 +31,14 @@ async function open() {
   const node = {
     state,
     config: { contract: { limits: { fileBytes: 1e9, stateBytes: 1e9 } }, historyStateBytes: 0 },
-    runner: { diskBytes: 1.5 * MB, sandbox: { active: true } },
+    engine: { status: { contract: { diskBytes: 1.5 * MB, sandbox: { active: true } } } },
     reads: { isEnabled: true },
     ledgers: { diskBytes: 0 },
     chain: { agreed: GENESIS.config, dates: { validatorChanges: 0, changes: 0 } }
   }
   const last = { atMs: 0, seq: 1, bytes: 1, path: '', diskRatio: 0, privateEntries: 0 }
   const find = () => examineLimits(node as LimitsView, { last, failure: null }).filter(({ code }) => code)
-  return { ...node, limits: node.config.contract.limits, last, setDisk, find }
+  return { ...node, runner: node.engine.status.contract, limits: node.config.contract.limits, last, setDisk, find }
 }
 
 type Scene = Awaited<ReturnType<typeof open>>

@@ -27,8 +27,13 @@ async function startScene(seed: number) {
       const latencyMs = 2 * (DELAY_MS + ([key, other].includes(last.key) ? handicap.distanceMs : 0))
       return { connectedSince: 0, latencyMs, minLatencyMs: latencyMs }
     }
-    const parts = { chain: { agreed: net.config }, network: { peer }, catchUp: {}, lateness: new Lateness() }
-    return { ...parts, driver, publicKey: key, startedAtMs: Date.now() - 60_000 } as unknown as NodeView
+    const parts = { chain: { agreed: net.config }, network: { peer }, lateness: new Lateness() }
+    return {
+      ...parts,
+      engine: { status: driver },
+      publicKey: key,
+      startedAtMs: Date.now() - 60_000
+    } as unknown as NodeView
   })
   const verdicts = () =>
     views.map((view) =>

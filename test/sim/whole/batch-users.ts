@@ -3,7 +3,7 @@ import type { Signer } from '../../../src/base/crypto/index.js'
 import type { Hash } from '../../../src/base/model/index.js'
 import { WIRE, wireOf } from '../../../src/base/model/wire.js'
 import type { BatchInput } from '../../../src/consensus/request-batches.js'
-import type { BatchStatus, OfferResult } from '../../../src/engine/replication/inputs/batch-intake.js'
+import type { BatchStatus, OfferResult } from '../../../src/engine/api/data.js'
 import type { Random } from '../random.js'
 import { BatchOutcomes } from './batch-outcomes.js'
 import { keyPairOf, SimSigner } from './quick-keys.js'
@@ -53,9 +53,9 @@ export class BatchUsers {
   }
 
   onUp(node: WholeNode): void {
-    const events = node.node?.users.batches.events
-    events?.on('taken', ({ id, seq }) => this.#hear(node, id, { status: 'taken', seq }))
-    events?.on('expired', ({ id }) => this.#hear(node, id, { status: 'expired' }))
+    const engine = node.node?.engine
+    engine?.onBatch('taken', ({ id, seq }) => this.#hear(node, id, { status: 'taken', seq }))
+    engine?.onBatch('expired', ({ id }) => this.#hear(node, id, { status: 'expired' }))
   }
 
   /** What a Byzantine validator adds to a proposal: batches that it has seen, and now and then one that nobody signed for here. */
@@ -111,7 +111,7 @@ export class BatchUsers {
   #signAt(to: WholeNode, lifeMs: number): BatchInput | null {
     const { node } = to
     if (!this.#isOpen(to) || node === null) return null
-    const nowMs = to.run(() => node.users.batches.nowMs)
+    const nowMs = to.run(() => node.engine.status.nextLedgerTimeMs)
     return this.#sign(this.#random.pick(this.#signers), node.networkId, nowMs + lifeMs)
   }
 
@@ -169,7 +169,7 @@ export class BatchUsers {
     const { user, content, batch } = input
     if (!this.#isOpen(to)) return undefined
     const verdict = to.run(() =>
-      to.node?.users.batches.offer({ user, content, signature: batch.signature, origin: 'origin' })
+      to.node?.engine.submitBatch({ user, content, signature: batch.signature, origin: 'origin' })
     )
     if (verdict?.status === 'taken') this.#stage.marks.add('batch sent again after it ran')
     if (verdict?.status === 'taken' || verdict?.status === 'expired') this.#hear(to, verdict.id, verdict)

@@ -119,11 +119,13 @@ export class Crowd {
       const source = to.users?.sourceOf(user)
       if (!source) return
       to.run(() =>
-        to.node?.users.signed.submit(
-          source,
-          input.content,
-          input.signed.signature,
-          { maxOffset: 0, userBytes: 0 },
+        to.node?.engine.submitHotPocketInput(
+          {
+            sender: source,
+            container: input.content,
+            signature: input.signed.signature,
+            limits: { maxOffset: 0, userBytes: 0 }
+          },
           (told) => {
             if (told.status !== 'accepted') return
             marks.add('signed input accepted')

@@ -101,7 +101,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
       {
         file: 'engine/replication/driver/chain.ts',
         from: 'await this.#ledgers.appendAll(',
-        to: 'for (const { ledger } of run) for (const early of this.#listeners) early.ledgerClosed(ledger, beganMs)\n    await this.#ledgers.appendAll('
+        to: 'for (const { ledger } of run) for (const early of this.#stages.flat()) early.ledgerClosed(ledger, beganMs)\n    await this.#ledgers.appendAll('
       }
     ],
     expected: ['not-durable', 'fatal']
@@ -289,7 +289,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'old ledgers are not looked at',
-    replacements: [{ file: 'node/node.ts', from: 'lifecycle.watch(scrub.start())', to: '' }],
+    replacements: [{ file: 'engine/replication/assemble.ts', from: 'lifecycle.watch(scrub.start())', to: '' }],
     firstSeed: 11,
     expected: ['no-progress'],
     override: DAMAGING

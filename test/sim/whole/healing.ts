@@ -89,15 +89,15 @@ export class Healing {
     if (unl.length > 1) return
     const alone = this.#honest.find(({ publicKey }) => publicKey === unl[0])
     if (alone === undefined || !alone.isUp || alone.node === null) return
-    const { driver, ledgers } = alone.node
-    if (driver.abstention !== null && ledgers.tip().seq === checks.newest) this.#faults.forgetVotes(alone)
+    const { engine, ledgers } = alone.node
+    if (engine.status.abstention !== null && ledgers.tip().seq === checks.newest) this.#faults.forgetVotes(alone)
   }
 
   #isWell(of: WholeNode, goal: number): boolean {
     const { isUp, node } = of
-    if (!isUp || node === null || node.ledgers.tip().seq < goal || node.backlog.size > 1) return false
+    if (!isUp || node === null || node.ledgers.tip().seq < goal || node.engine.status.backlog > 1) return false
     const { seq } = node.ledgers.tip()
-    if (node.executor.diverged !== null || !this.#hasNewState(seq, node.state.committedRoot)) return false
+    if (node.engine.status.diverged !== null || !this.#hasNewState(seq, node.state.committedRoot)) return false
     return this.#missingOutputs(of) === null && this.#faults.damaged(of) === null
   }
 
@@ -130,10 +130,11 @@ export class Healing {
       const missing = this.#missingOutputs(of)
       const damaged = this.#faults.damaged(of)
       const lack = `${missing === null ? '' : `, without the outputs of ledger ${missing}`}${damaged === null ? '' : `, with the damaged ${damaged}`}`
-      return `${name} at ${seq}, round ${node.driver.round}, backlog ${node.backlog.size}, ${node.executor.diverged ?? 'not diverged'}${lack}`
+      return `${name} at ${seq}, round ${node.engine.status.round}, backlog ${node.engine.status.backlog}, ${node.engine.status.diverged ?? 'not diverged'}${lack}`
     })
     const lag = this.#honest.every(
-      ({ isUp, node }) => isUp && node !== null && node.ledgers.tip().seq >= this.#goal && node.backlog.size <= 1
+      ({ isUp, node }) =>
+        isUp && node !== null && node.ledgers.tip().seq >= this.#goal && node.engine.status.backlog <= 1
     )
     const isOutputs = lag && this.#honest.some((of) => this.#missingOutputs(of) !== null)
     const words = `not all reached ledger ${this.#goal} with ${this.#crowd.unanswered} users left unanswered: ${rows.join('; ')}`

@@ -113,7 +113,7 @@ export function findOverflow({ node }: WholeNode, profile: WholeProfile, members
   const { byzantine } = profile
   // One user of batches never connects.
   const users = profile.users + Number(profile.batchEveryMs > 0) + loadKeys
-  const scale: Scale = { members, liars: byzantine, users: users + byzantine, round: node.driver.round }
+  const scale: Scale = { members, liars: byzantine, users: users + byzantine, round: node.engine.status.round }
   const sizes = collectionSizes({ debugCollections: () => node })
   if (!('ConsensusDriver.queue' in sizes)) return 'its collections where the simulator cannot count them'
   for (const [name, size] of Object.entries(sizes)) {

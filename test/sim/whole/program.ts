@@ -65,6 +65,13 @@ const OLDER_RELEASES: Replacement = {
   to: `get newest() { return runningWire() ?? ${WIRE.newest} },`
 }
 
+/** The engine hands out no part, but limits.ts counts the collections of them all. */
+const COUNTED_PARTS: Replacement = {
+  file: 'engine/replication/open.ts',
+  from: '...createEngine(parts),',
+  to: '...createEngine(parts), debugCollections: () => parts,'
+}
+
 const drawFraction = (): number => runningProcess().machine.random.fraction()
 
 let unchanged: Promise<Program> | undefined
@@ -77,7 +84,7 @@ export function loadProgram(faults: readonly Replacement[] = []): Promise<Progra
 }
 
 async function createProgram(faults: readonly Replacement[]): Promise<Program> {
-  const code = await compile(applyReplacements('src', [...faults, ...SMALL_LIMITS, OLDER_RELEASES]))
+  const code = await compile(applyReplacements('src', [...faults, ...SMALL_LIMITS, OLDER_RELEASES, COUNTED_PARTS]))
   const limitSetters: ((isSmall: boolean) => void)[] = []
   const module = { exports: {} as Exports }
   const hooks = { limitSetters, runningWire, drawFraction }

@@ -10,7 +10,7 @@ import { groupOf } from '../../../src/network/addresses/eviction.js'
 import { NetworkError, RequestError } from '../../../src/network/errors.js'
 import type { NetworkOptions } from '../../../src/network/index.js'
 import { DEFAULT_LIMITS as NETWORK_LIMITS } from '../../../src/network/limits.js'
-import { AdminError, rethrowAsAdminError } from '../../../src/operator/admin-api/errors.js'
+import type { Platform } from '../../../src/node/platform.js'
 import type { UserServerOptions } from '../../../src/users/index.js'
 import { QUICK_HASH } from './quick-hash.js'
 import { SIM_KEYS } from './quick-keys.js'
@@ -42,18 +42,21 @@ class UserServer extends SimUserServer {
   }
 }
 
-const acquireNodeLock = async (): Promise<object> => ({ release: async () => {} })
 const isDeployed = async (dir: string): Promise<boolean> =>
   runningProcess().machine.files.find(contractPaths(dir).deployedMark) !== undefined
 const findOriginalRoot = async (dir: string): Promise<string> =>
   (await isDeployed(dir)) ? contractPaths(dir).originalProgram : dir
-const createAdminServer = async (): Promise<object> => ({ stop: async () => {} })
+/** A simulated node's transports to its peers, users and operator, and the lock on its disk. */
+export const SIM_PLATFORM = {
+  lockDirectory: async () => ({ release: async () => {} }),
+  openNetwork,
+  createUserServer: (options: UserServerOptions) => new UserServer(options),
+  createAdminServer: async () => ({ stop: async () => {} })
+} as unknown as Platform
 
-/** What a simulated node has in place of libp2p, sockets, child processes and the admin API, by path below src. */
+/** The modules that need native code, threads, child processes or real files, and their replacements, by path below src. */
 export const STAND_INS: ReadonlyMap<string, object> = new Map(
   Object.entries({
-    'operator/admin-api/index': { createAdminServer, AdminError, rethrowAsAdminError },
-    'base/system/directory-lock': { acquireNodeLock },
     // The simulated LevelDB has no files.
     'base/leveldb/before-open': { undoCleanup: async () => {} },
     'base/leveldb/file-guard': {
@@ -74,7 +77,6 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
     },
     'network/addresses/addresses': { ...addresses },
     'network/index': {
-      openNetwork,
       groupOf,
       RequestError,
       NetworkError,
@@ -86,9 +88,7 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
     'operator/diagnosis/running': { examineNode: async () => ({}) },
     'operator/monitoring/index': {},
     'operator/operations': { createOperations: () => ({}) },
-    'base/util/package': { VERSION: 'simulated', PACKAGE_DIR: '/package' },
-    'users/server/listener': {},
-    'users/server/user-server': { UserServer }
+    'base/util/package': { VERSION: 'simulated', PACKAGE_DIR: '/package' }
   })
 )
 

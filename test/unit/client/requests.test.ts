@@ -4,7 +4,7 @@ import { encodeFrame, type Frame, splitFrames } from '../../../src/base/codec/fr
 import { type ClientOptions, HotPocketClient, QuorumClient, type WebSocketLike } from '../../../src/client/node.js'
 import { PendingReads } from '../../../src/client/reads.js'
 import { inputIdOf } from '../../../src/engine/mempool/input-id.js'
-import type { UserServer } from '../../../src/users/index.js'
+import type { UserServer } from '../../../src/users/server/user-server.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { startServer } from '../users/helpers.js'
 

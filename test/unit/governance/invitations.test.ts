@@ -100,7 +100,7 @@ it('is renewed by a node that catches up, and given up by one that only follows'
   const log = { debug: () => {}, warn: vi.fn() }
   const node = {
     ...{ ledgers, log, network: { connected: () => [self], request: send }, chain: { isValidator: () => false } },
-    ...{ catchUp: { target: 12 * 60_000 }, backlog: { size: 0 }, stateRepair: {}, config: { network: {} } },
+    ...{ engine: { status: { targetSeq: 12 * 60_000, backlog: 0, stateRepair: {} } }, config: { network: {} } },
     signal: new AbortController().signal
   }
   void seekAdmission(node as unknown as NodeView, () => false)

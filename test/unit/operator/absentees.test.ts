@@ -44,9 +44,9 @@ it('an observer blames the validators that are down, and not those that miss the
 })
 
 it('a long ledger makes nobody silent', async () => {
-  const { node, facts, closes } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  const { node, facts, status } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
   facts[key(3)] = { heardAgoMs: 25_000 }
-  closes.lastTookMs = 25_000
+  status.lastLedgerMs = 25_000
   expect(findAbsentees(node, false)).toEqual([])
 })
 
@@ -85,8 +85,8 @@ it('names a restore or a recovery only to a validator whose network has stood st
 })
 
 it('names slow validators, which still count as voting, but not one that has just gone', async () => {
-  const { node, driver, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2) })
-  driver.slowValidators = unlOf(4)
+  const { node, status, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2) })
+  status.slowValidators = unlOf(4)
   facts[key(1)] = { heardAgoMs: NEVER }
   facts[key(2)] = { relayed: true, latencyMs: 310.2 }
   const absentees = findAbsentees(node, false)
@@ -99,8 +99,8 @@ it('names slow validators, which still count as voting, but not one that has jus
 })
 
 it('tells distance by the shortest round trip beside that of the quorum, and only notes it', async () => {
-  const { node, driver, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
-  driver.slowValidators = [key(3)]
+  const { node, status, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  status.slowValidators = [key(3)]
   const judge = (usualMs: number, last: (typeof facts)[string]) => {
     Object.assign(facts, { [key(1)]: { minLatencyMs: usualMs }, [key(2)]: { minLatencyMs: usualMs }, [key(3)]: last })
     const [check] = examineQuorum({ notVoting: [], slow: findSlow(node, []) } as never)
@@ -114,18 +114,16 @@ it('tells distance by the shortest round trip beside that of the quorum, and onl
 
 it('a node notifies its peers when its reasons for not voting change, though no ledger closes', () => {
   const parts = {
-    driver: { abstentionCauses: [] },
-    executor: { diverged: null as string | null },
+    engine: { status: { abstentionCauses: [], diverged: null as string | null, backlogMs: 600 } },
     programs: { problem: null as string | null },
-    backlog: { lagMs: 600 },
     network: { updateSelf: vi.fn() }
   }
   const nonVotingReasons = new OwnNonVotingReasons()
   nonVotingReasons.connect(parts)
   nonVotingReasons.poll()
   expect(parts.network.updateSelf).not.toHaveBeenCalled()
-  parts.executor.diverged = parts.programs.problem = 'words'
-  parts.backlog.lagMs = 6000
+  parts.engine.status.diverged = parts.programs.problem = 'words'
+  parts.engine.status.backlogMs = 6000
   nonVotingReasons.poll()
   nonVotingReasons.poll()
   expect(nonVotingReasons.current).toEqual(['no-state', 'no-program', 'backlog'])

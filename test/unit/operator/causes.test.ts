@@ -73,12 +73,13 @@ it('a note hides no alarm, and failing calls are never called well', () => {
 })
 
 it.each(['starts', 'catches up'])('a node that %s calls nobody slow or silent', async (phase) => {
-  const { node, driver, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
-  driver.slowValidators = [key(1)]
+  const { node, status, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  status.slowValidators = [key(1)]
   facts[key(2)] = { heardAgoMs: Number.POSITIVE_INFINITY }
   const listBlamed = () => [...findSlow(node, []), ...findAbsentees(node, false)]
   expect(listBlamed()).toHaveLength(2)
-  Object.assign(node, phase === 'catches up' ? { catchUp: { active: true } } : { startedAtMs: Date.now() })
+  if (phase === 'catches up') status.isCatchingUp = true
+  else Object.assign(node, { startedAtMs: Date.now() })
   expect(listBlamed()).toEqual([])
 })
 
@@ -119,6 +120,6 @@ it.each([
   [1, /^start it/]
 ])('a node that is %i ledgers behind and misses a validator advises %s', async (behind, remedy) => {
   const { node, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2) })
-  for (const peer of [1, 2]) facts[key(peer)] = { seq: node.driver.tip.seq + behind, unreached: [key(3)] }
+  for (const peer of [1, 2]) facts[key(peer)] = { seq: node.engine.status.tip.seq + behind, unreached: [key(3)] }
   expect(findAbsentees(node, false).find(({ publicKey }) => publicKey === key(3))?.remedy).toMatch(remedy)
 })

@@ -38,7 +38,7 @@ function setUp({
   const node = {
     publicKey: SELF,
     signal: new AbortController().signal,
-    runner: { sandbox: { active: hasSandbox } },
+    engine: { status: { contract: { sandbox: { active: hasSandbox } } } },
     config: { contract: { sandbox: { network: 'none' } } }
   }
   const reviews = new Reviews(admin as unknown as AdminSource, node as unknown as NodeView, command)

@@ -46,7 +46,7 @@ it("advises a restart if the node's own Node.js has been removed", async () => {
     config: await loadConfig(dir, { checkFiles: false }),
     gateway: { recentRequests: { failures: null } },
     chain: { agreed: {} },
-    executor: { failures: {}, partyLine: { note: null } },
+    engine: { status: { partyLine: { note: null } } },
     programs: {
       problem: null,
       installedOr: () => ({ binary, args: [] }),

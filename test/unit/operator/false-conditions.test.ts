@@ -23,7 +23,7 @@ it.for(['no-such-ruby bin/app.rb', '/opt/elsewhere/no-such-ruby', 'env MODE=live
 )
 
 it("keeps a failed check out of users' logins and errors", () => {
-  const node = { executor: { failures: {} }, reads: {}, log: pino({ level: 'silent' }) } as unknown as NodeView
+  const node = { engine: { status: {} }, reads: {}, log: pino({ level: 'silent' }) } as unknown as NodeView
   const find = cacheForUsers(node, () => {
     throw new Error('EACCES: permission denied')
   })

@@ -129,8 +129,8 @@ describe('the quorum that a node shows while it stores a ledger that changes the
     { change: 'another is added', size: 1, next: { quorum: 2 } },
     { change: 'this one is removed', size: 2, next: { quorum: 1, isValidator: false } }
   ])('is still that of the validators that it shows, if $change', async ({ size, next }) => {
-    const { node, driver } = await createRig({ unl: unlOf(size), peers: synced(1) })
-    Object.assign(driver, next)
+    const { node, status } = await createRig({ unl: unlOf(size), peers: synced(1) })
+    Object.assign(status, next)
     expect(viewConfig(node).quorum).toEqual({ needed: size, present: size, validators: size, missing: [] })
   })
 })

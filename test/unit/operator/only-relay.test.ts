@@ -96,10 +96,10 @@ describe('a node with too few connections', () => {
   })
 
   it('believes a ledger that has closed since the last loss of a link, but not an old one that it has fetched', async () => {
-    const { node, network, driver } = await createRig({ unl: unlOf(4), peers: synced(1) })
+    const { node, network, status } = await createRig({ unl: unlOf(4), peers: synced(1) })
     network.sinceLossMs = () => 3_600_000
     expect([reachesQuorum(node), judgeNode(node, false).closes]).toEqual([true, true])
-    driver.tip.timeMs -= 600_000
+    status.tip.timeMs -= 600_000
     expect([reachesQuorum(node), judgeNode(node, false).closes]).toEqual([false, false])
   })
 })

@@ -3,6 +3,7 @@ import { Holdings } from '../../../src/base/codec/pb/sync.js'
 import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../../src/base/model/index.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
 import type { Hole } from '../../../src/engine/ledger/activity.js'
+import { holdingsOf } from '../../../src/engine/peers/holdings.js'
 import { Approvals } from '../../../src/governance/approvals.js'
 import { type NonVotingReason, type PeerInfo, type RelayUse, RequestError } from '../../../src/network/index.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
@@ -61,16 +62,25 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     }
   }
   const validators = () => Object.keys(peers).filter((each) => agreed.unl.includes(each))
+  const holes = { list: [] as Hole[], knownUntil: TIP, areExpected: false }
+  const status = {
+    isValidator: unl.includes(SELF),
+    quorum: quorumOf(unl.length, threshold),
+    tip: { seq: TIP, timeMs: Date.now() },
+    slowValidators: [] as PublicKey[],
+    heardWithin: (ms: number) => validators().filter((each) => (facts[each]?.heardAgoMs ?? 0) < ms),
+    ...{ isCatchingUp: false, diverged: null, oldestSyncedSeq: TIP, silenceMs: 500, lastLedgerMs: 1000 },
+    get connectedValidators() {
+      return validators()
+    },
+    get holdings(): Holdings {
+      return holdingsOf(parts.ledgers as never, holes)
+    }
+  }
   const parts = {
     chain: { agreed, isValidator: (each: PublicKey) => agreed.unl.includes(each) },
     publicKey: SELF,
-    driver: {
-      isValidator: unl.includes(SELF),
-      quorum: quorumOf(unl.length, threshold),
-      tip: { seq: TIP, timeMs: Date.now() },
-      slowValidators: [] as PublicKey[],
-      heardWithin: (ms: number) => validators().filter((each) => (facts[each]?.heardAgoMs ?? 0) < ms)
-    },
+    engine: { status },
     network: {
       connected: () => Object.keys(peers),
       peer,
@@ -85,19 +95,14 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     },
     config: { dir: '/srv/node', network: { restrict: false, observers: [] as PublicKey[] } },
     guests: { lists: { list: () => [] as { key: PublicKey; host: PublicKey }[] } },
-    peers: { validators },
     ledgers: {
       ...{ history: 'full', tip: () => ({ seq: TIP }), tipLink: () => ({ header: { timeMs: Date.now() } }) },
       ...{ first: () => 1, earlier: () => [], older: { awaited: null }, firstSince: async () => TIP }
     },
-    backfill: { holes: { list: [] as Hole[], knownUntil: TIP } },
     invitations: { revoke: async () => 0 },
     nonVotingReasons: { current: [] as NonVotingReason[] },
     lateness: { persists: (): boolean => true },
     startedAtMs: 0,
-    catchUp: { active: false },
-    executor: { diverged: null },
-    closes: { oldestSynced: (seq: number) => seq, silenceMs: 500, lastTookMs: 1000 },
     log: pino({ level: 'silent' })
   }
   const restart = async (): Promise<NodeView> => {
@@ -108,5 +113,5 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     node.approvals.guardWith((approval, carried) => checkProposalSafety(node, approval, carried))
     return node
   }
-  return { ...parts, node: await restart(), restart, agreed, peers, facts }
+  return { ...parts, status, holes, node: await restart(), restart, agreed, peers, facts }
 }

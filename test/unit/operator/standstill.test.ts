@@ -14,13 +14,18 @@ function setUp() {
   const node = {
     publicKey: SELF,
     chain: { agreed: { unl: [SELF, AWAY, MUTE, WELL], roundtimeMs: 1000, minRoundtimeMs: 0, execTimeoutMs: 30_000 } },
-    closes: { silenceMs: 0 },
-    peers: { validators: () => node.connected },
     ahead: [] as string[],
-    catchUp: { isBehind: (key: string): boolean => node.ahead.includes(key) },
     connected: [MUTE, WELL],
-    driver: { quorum: 3, abstention: null as object | null, tip: { seq: 7 }, heardWithin: () => [WELL] },
-    backlog: { isExecuting: false },
+    engine: {
+      status: {
+        ...{ silenceMs: 0, isExecuting: false, quorum: 3, abstention: null as object | null, tip: { seq: 7 } },
+        heardWithin: () => [WELL],
+        isBehind: (key: string): boolean => node.ahead.includes(key),
+        get connectedValidators(): string[] {
+          return node.connected
+        }
+      }
+    },
     gateway: { server: { announce: (notice: UserNotice, isLasting: boolean) => told.push({ ...notice, isLasting }) } }
   }
   const told: (UserNotice & { isLasting: boolean })[] = []
@@ -35,34 +40,34 @@ afterEach(() => vi.useRealTimers())
 
 it('names who is not in touch, who says nothing, and how many are needed', () => {
   const { node, view } = setUp()
-  node.closes.silenceMs = 11_000
+  node.engine.status.silenceMs = 11_000
   expect(findStandstill(view)).toBeNull()
-  node.closes.silenceMs = 11_400
+  node.engine.status.silenceMs = 11_400
   const standstill = findStandstill(view)
   expect(standstill).toMatchObject({ needed: 3, validators: 4, missing: [AWAY], silent: [MUTE] })
   expect(standstill === null ? '' : describeStandstill(standstill)).toBe(
     `no ledger has closed for 11 s: 3 of 4 validators are needed to close one; not in touch: ${AWAY}; in touch, but not voting: ${MUTE}`
   )
   // Its own abstention is one of the causes.
-  node.driver.abstention = { cause: 'journal-lost' }
+  node.engine.status.abstention = { cause: 'journal-lost' }
   expect(findStandstill(view)?.silent).toEqual([SELF, MUTE])
 })
 
 it('does not wait out a long round time once somebody has proposed', () => {
   const { node, view } = setUp()
   node.chain.agreed.roundtimeMs = 45_000
-  node.closes.silenceMs = 30_000
+  node.engine.status.silenceMs = 30_000
   expect(findStandstill(view)).toBeNull()
-  Object.assign(node.driver, { decidingMs: 11_400 })
+  Object.assign(node.engine.status, { decidingMs: 11_400 })
   expect(findStandstill(view)).not.toBeNull()
 })
 
 it('is no standstill while the contract takes its time', () => {
   const { node, view } = setUp()
-  node.backlog.isExecuting = true
-  node.closes.silenceMs = 40_000
+  node.engine.status.isExecuting = true
+  node.engine.status.silenceMs = 40_000
   expect(findStandstill(view)).toBeNull()
-  node.closes.silenceMs = 42_000
+  node.engine.status.silenceMs = 42_000
   expect(findStandstill(view)).not.toBeNull()
 })
 
@@ -70,7 +75,7 @@ it('is told once to log and users, again when others are missing, and when it is
   const { node, watch, told, lines } = setUp()
   const pass = (ms: number): void => {
     vi.advanceTimersByTime(ms)
-    node.closes.silenceMs += ms
+    node.engine.status.silenceMs += ms
     watch.poll()
   }
   pass(5000)
@@ -88,9 +93,9 @@ it('is told once to log and users, again when others are missing, and when it is
   expect(told[1]).toMatchObject({ status: 'began', missing: [AWAY, MUTE], silent: [] })
   expect(told[0]).toMatchObject({ reason: expect.stringContaining(`in touch, but silent: ${MUTE}`) })
   // The core has closed a ledger that is still being written.
-  node.driver.tip.seq = 8
+  node.engine.status.tip.seq = 8
   pass(0)
-  node.closes.silenceMs = -1000
+  node.engine.status.silenceMs = -1000
   pass(1000)
   pass(1000)
   expect(lines.slice(2)).toEqual(['ledgers close again, after 24 s: the network is at ledger 8'])
@@ -99,7 +104,7 @@ it('is told once to log and users, again when others are missing, and when it is
 
 it('is no standstill when only this node lags, but one lying validator cannot hide it', () => {
   const { node, view } = setUp()
-  node.closes.silenceMs = 20_000
+  node.engine.status.silenceMs = 20_000
   node.ahead = [MUTE]
   expect(findStandstill(view)).not.toBeNull()
   node.ahead = [MUTE, WELL]

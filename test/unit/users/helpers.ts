@@ -7,7 +7,8 @@ import { pino } from 'pino'
 import { WebSocket } from 'ws'
 import { createKeyPair, type KeyPair, Signer } from '../../../src/base/crypto/index.js'
 import type { InputSource } from '../../../src/engine/mempool/types.js'
-import { DEFAULT_USER_LIMITS, type UserLimits, UserServer, type UserServerOptions } from '../../../src/users/index.js'
+import { DEFAULT_USER_LIMITS, type UserLimits, type UserServerOptions } from '../../../src/users/index.js'
+import { UserServer } from '../../../src/users/server/user-server.js'
 
 export const NETWORK_ID = '0f'.repeat(32)
 

@@ -1,12 +1,14 @@
 /**
  * Every closed ledger enters the node through `Chain.append`, whether this node voted on it or fetched it. The ledger
  * is synced to disk first, then any config that it carries takes effect, and then the listeners run one after another.
- * `src/node/node.ts` sets their order.
+ * `LEDGER_STAGES` sets their order.
  */
 
 import type { Logger } from 'pino'
-import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../../base/model/index.js'
+import type { ConsensusConfig, PublicKey } from '../../../base/model/index.js'
 import { formatCount } from '../../../base/util/format.js'
+import type { AgreedChain, LedgerListener, LedgerStage } from '../../api/engine.js'
+import { LEDGER_STAGES } from '../../api/engine.js'
 import type { ConfigDates } from '../../ledger/config-dates.js'
 import type { ClosedLedger, LedgerStore } from '../../ledger/index.js'
 
@@ -21,19 +23,13 @@ function listChanges(before: ConsensusConfig, after: ConsensusConfig): string[] 
     })
 }
 
-/** A part that acts on each closed ledger, once the ledger is on disk and its config is in force. */
-export interface LedgerListener {
-  /** @param beganMs when the ledger was first proposed, by performance.now() */
-  ledgerClosed(ledger: Ledger, beganMs: number, certificate: Certificate): void | Promise<void>
-}
-
 /** Appends closed ledgers to the store, notifies the listeners, and knows the config in force. */
-export class Chain {
+export class Chain implements AgreedChain {
   readonly dates: ConfigDates
   readonly #ledgers: LedgerStore
   readonly #self: PublicKey
   readonly #log: Logger
-  readonly #listeners: LedgerListener[] = []
+  readonly #stages = LEDGER_STAGES.map((): LedgerListener[] => [])
   #agreed: ConsensusConfig
 
   constructor(ledgers: LedgerStore, agreed: ConsensusConfig, dates: ConfigDates, self: PublicKey, log: Logger) {
@@ -53,8 +49,8 @@ export class Chain {
     return this.#agreed.unl.includes(key)
   }
 
-  addListeners(...listeners: LedgerListener[]): void {
-    this.#listeners.push(...listeners)
+  follow(stage: LedgerStage, ...listeners: LedgerListener[]): void {
+    this.#stages[LEDGER_STAGES.indexOf(stage)]?.push(...listeners)
   }
 
   /** The ledgers share one sync. One that changes the config must come alone, so that `agreed` keeps up with the store. */
@@ -69,7 +65,8 @@ export class Chain {
       this.dates.note(ledger.header, ledger.config)
       this.#adoptConfig(ledger.config, seq)
     }
-    for (const listener of this.#listeners) await listener.ledgerClosed(ledger, beganMs, certificate)
+    for (const stage of this.#stages)
+      for (const listener of stage) await listener.ledgerClosed(ledger, beganMs, certificate)
     this.#log.debug({ seq, inputs: ledger.inputs.length, users: ledger.users.length }, `ledger ${seq} closed`)
   }
 

@@ -2,10 +2,11 @@
 
 import type { Logger } from 'pino'
 import type { Signer } from '../../../base/crypto/index.js'
-import type { ConfigApproval, ConsensusConfig, ExecutionResult, Hash, PublicKey } from '../../../base/model/index.js'
+import type { ConsensusConfig, ExecutionResult, Hash, PublicKey } from '../../../base/model/index.js'
 import type { AbstentionReason } from '../../../consensus/abstention.js'
 import type { LedgerTip } from '../../../consensus/close-ledger.js'
 import type { Timeouts } from '../../../consensus/events.js'
+import type { GovernanceLayer } from '../../api/engine.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Lifecycle } from '../../lifecycle/lifecycle.js'
 import type { Chain } from './chain.js'
@@ -33,10 +34,7 @@ export interface ConsensusDriverOptions {
     /** Gives null for a peer that is not connected, or not measured yet. */
     roundTripMs?(peer: PublicKey): number | null
   }
-  approvals: {
-    readonly own: ConfigApproval[]
-    hear(validator: PublicKey, seq: number, approvals: ConfigApproval[]): void
-  }
+  approvals: GovernanceLayer['approvals']
   lifecycle: Pick<Lifecycle, 'fail'>
   log: Logger
   timeouts?: Timeouts

@@ -23,6 +23,7 @@ import type { ConsensusConfig } from '../../../base/model/index.js'
 import { replaceFile, syncDir } from '../../../base/util/durable-file.js'
 import { errorCodeOf, messageOf } from '../../../base/util/thrown.js'
 import { quorumOf } from '../../../consensus/quorum.js'
+import type { KeptEvidence } from '../../api/status.js'
 
 /** Pairs within so many ledgers count as one incident. A gossiped pair that is further from the tip is a replay. */
 export const EVIDENCE_LEDGERS = 256
@@ -35,13 +36,6 @@ const EXCUSED_LEDGERS_MAX = 2
 const EXCUSED_FILES_MAX = 32
 const RETRY_MS = 60_000
 const FILE_NAME = /^([0-9a-f]{64})-(proposal|vote)-(\d+)(-unanimous)?\.json$/
-
-export interface KeptEvidence extends Equivocation {
-  /** Null until the file is written. */
-  path: string | null
-  /** An 'excusable' pair is reported like an 'accusing' one, until `review` has seen its ledger. */
-  state: 'accusing' | 'excusable' | 'excused'
-}
 
 interface Entry extends KeptEvidence {
   unsaved?: { text: string; dueMs: number }

@@ -8,23 +8,9 @@
  */
 
 import type { Hash, Ledger } from '../../../base/model/index.js'
+import type { Position, StateVersion } from '../../api/data.js'
 import type { Run } from '../../run/run.js'
 import { type DirNode, rootOf, type StateStore } from '../../state/index.js'
-
-/** A place in the chain. A state at this place includes the executions of all ledgers up to this number and time. */
-export interface Position {
-  seq: number
-  timeMs: number
-}
-
-/** An agreed state, with what a contract needs to run on it. */
-export interface StateVersion extends Position {
-  root: Hash
-  tree: DirNode
-  configHash: Hash
-  /** The newest ledger when this state became known as agreed. */
-  ledger: { seq: number; lcl: Hash; timeMs: number }
-}
 
 export class AgreedState {
   onChange: () => void = () => {}

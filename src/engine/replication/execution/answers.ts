@@ -13,47 +13,23 @@ import { hasSession } from '../../../base/model/inputs/index.js'
 import { usersOutputsOf } from '../../../base/model/reserved-keys.js'
 import { workOf } from '../../../base/model/retry.js'
 import type { UserNotice } from '../../../base/model/user-notice.js'
+import type { ConnectedUsers, SettledOutputs, Settlement } from '../../api/data.js'
+import type { UserLayer } from '../../api/engine.js'
 import type { Executions } from '../../ledger/index.js'
 import { RecordedAnswers } from '../../run/ledger-requests.js'
-import type { ConnectedUsers } from '../connected-users.js'
 import type { Chain } from '../driver/chain.js'
 import type { DeliveredMark } from './delivered.js'
 
-/** The agreed outcome of a ledger's execution. */
-export type Settlement =
-  | { status: 'ok'; ledger: Ledger; outputs: UserOutput[]; stateRoot: Hash }
-  | { status: 'state-only'; ledger: Ledger; stateRoot: Hash }
-  | { status: 'failed'; ledger: Ledger; reason: string }
-  | { status: 'void'; ledger: Ledger }
-  /** The execution had no effect, and a later ledger runs its inputs again. */
-  | { status: 'repeated'; ledger: Ledger }
-
 interface Users {
   readonly server: Pick<ConnectedUsers, 'deliver' | 'notify' | 'users'> | null
+  readonly layer?: Pick<UserLayer, 'settled' | 'deliverWithProofs' | 'inputsAnswered'> | null
+  readonly pending?: { costs: { originOf(user: PublicKey): string | undefined } }
   /** The users have been sent all that this ledger has for them. */
   answered?(seq: number): void
 }
 
-/** The agreed or certain result of one execution. Only an execution with the status `ok` has outputs. */
-export interface SettledOutputs {
-  seq: number
-  stateRoot: Hash
-  outputs: UserOutput[]
-}
-
 export interface AnswersOptions {
   users: Users
-  /** Serves the users on `hpport`, whose outputs wait for the validators' signatures. */
-  proofs: {
-    settled(result: SettledOutputs): void
-    deliver(result: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[]
-  }
-  /** Serves the callers who wait for signed requests. It is notified on every call of `give`, including repeats. */
-  requests?: { settled(settlement: Settlement, answers: RecordedAnswers | null): void }
-  /** Serves the event subscribers. It is also notified on every call of `give`. */
-  events?: { settled(settlement: Settlement): void }
-  /** Learns once what became of a user's inputs other than batches: why they have no output, or what that is. */
-  onInputs?(user: PublicKey, loss: string | undefined, output: Uint8Array | undefined): void
   chain: Pick<Chain, 'agreed'>
 }
 
@@ -88,11 +64,8 @@ export class Answers {
   async give(settlement: Settlement, audience: ReadonlySet<PublicKey> | null = null): Promise<void> {
     const { ledger } = settlement
     const { timeMs } = ledger.header
-    this.#options.proofs.settled(resultOf(settlement))
-    const { requests, events } = this.#options
     const recorded = settlement.status === 'ok' ? this.#openAnswers(ledger, settlement.outputs) : null
-    requests?.settled(settlement, recorded)
-    events?.settled(settlement)
+    this.#options.users.layer?.settled(settlement, recorded, resultOf(settlement))
     if (workOf(ledger).length === 0 && outputsOf(settlement).length === 0) return
     // An earlier process may have answered this ledger, even if its execution record has since been lost.
     if (timeMs <= this.#markAtStartMs) return
@@ -112,15 +85,15 @@ export class Answers {
 
   /** @returns the users who were sent anything */
   #send(settlement: Settlement, recorded: RecordedAnswers | null, mayHear: (user: PublicKey) => boolean): PublicKey[] {
-    const { users, proofs, chain } = this.#options
-    const { server } = users
+    const { users, chain } = this.#options
+    const { server, layer } = users
     users.answered?.(settlement.ledger.header.seq)
     if (server === null || settlement.status === 'repeated') return []
     const { ledger } = settlement
     // Clients take any other status than `ok` as a sign that the inputs had no effect, and may send them again.
     const status = settlement.status === 'state-only' ? 'ok' : settlement.status
     const loss = lossOf(settlement)
-    const notified = new Set(proofs.deliver(resultOf(settlement), mayHear))
+    const notified = new Set(layer?.deliverWithProofs(resultOf(settlement), mayHear))
     const contents = new Map<PublicKey, Uint8Array>()
     for (const output of outputsOf(settlement)) {
       const { user } = output
@@ -133,7 +106,7 @@ export class Answers {
     }
     for (const [user, ids] of inputIdsByUser(ledger)) {
       if (!mayHear(user)) continue
-      this.#options.onInputs?.(user, loss?.reason, contents.get(user))
+      layer?.inputsAnswered(users.pending?.costs.originOf(user), loss?.reason, contents.get(user))
       if (loss !== null && server.notify(user, loss) > 0) notified.add(user)
       // This notice comes last, because clients take it as the end of what these inputs have caused.
       if (server.notify(user, { notice: 'inputs_settled', seq: ledger.header.seq, status, ids }) > 0) notified.add(user)

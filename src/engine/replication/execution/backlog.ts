@@ -9,6 +9,7 @@
 import type { Hash, Ledger } from '../../../base/model/index.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { pause } from '../../../base/util/pause.js'
+import { USUAL_BACKLOG } from '../../api/status.js'
 import {
   afterAbortedCopy,
   afterCopy,
@@ -19,11 +20,8 @@ import {
   copyLimitOf,
   FEW_LEDGERS,
   type Moment,
-  UNMEASURED,
-  USUAL_BACKLOG
+  UNMEASURED
 } from './copy-or-replay.js'
-
-export { USUAL_BACKLOG }
 
 /** Ledgers beyond this many are read back from the store when their turn comes. */
 const LEDGERS_IN_MEMORY = 16

@@ -15,10 +15,10 @@
  *
  * For example, 500 ledgers at 20 ms each give a copy 10 s. For 50 such ledgers, no copy is tried.
  */
-import { backoffAfter } from '../../../base/util/pause.js'
 
-/** A healthy node has the ledger that it executes, and one that has closed meanwhile. */
-export const USUAL_BACKLOG = 2
+import { backoffAfter } from '../../../base/util/pause.js'
+import { USUAL_BACKLOG } from '../../api/status.js'
+
 /** A network is often this many ledgers ahead of a node. */
 export const FEW_LEDGERS = 16
 /** A replay up to this long is preferred to a copy. The second limit applies to at most `FEW_LEDGERS` ledgers. */

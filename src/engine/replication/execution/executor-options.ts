@@ -1,12 +1,9 @@
-/**
- * The dependencies and monitoring types of `Executor`. They have a file of their own because `LedgerRuns` needs them
- * too.
- */
+/** The dependencies of `Executor`. They have a file of their own because `LedgerRuns` needs them too. */
 
 import type { Logger } from 'pino'
-import type { Hash, Ledger, LedgerHeader } from '../../../base/model/index.js'
-import type { ProgramFault } from '../../../base/model/program-fault.js'
+import type { LedgerHeader } from '../../../base/model/index.js'
 import type { ContractRunner, Execution } from '../../../contract/index.js'
+import type { GovernanceLayer } from '../../api/engine.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Lifecycle } from '../../lifecycle/lifecycle.js'
@@ -22,31 +19,14 @@ import type { StateRepair } from './state-repair.js'
 
 export type Installed = Pick<Execution, 'program'>
 
-export interface LastExecution {
-  seq: number
-  status: 'ok' | 'failed'
-  reason: string | null
-  durationMs: number
-  faults?: ProgramFault[]
-  nextJobMs?: number
-}
-
-/** The hooks through which monitoring is notified of each run of the contract. */
-export interface ExecutionObserver {
-  executed(execution: LastExecution): void
-  /** The network has agreed on another result than this node's. */
-  differed(seq: number): void
-}
-
 export interface ExecutorOptions extends Pick<CoordinatedRestartOptions, 'networkId' | 'users'> {
   config: NodeConfig
   ledgers: LedgerStore
   state: StateStore
   runner: ContractRunner
-  /** Puts a program into bin/, or returns null if it cannot yet. Without this part, every ledger runs the original. */
-  programs?: { prepare(hash: Hash | undefined): Promise<Installed | null> }
-  /** Wraps each execution, to record why a newly deployed program fails in its trial ledger. */
-  trials?: { watch(ledger: Ledger, execute: () => Promise<Run | null>): Promise<Run | null> }
+  /** Without this part, every ledger runs the original program. */
+  programs?: Pick<GovernanceLayer['programs'], 'prepare'>
+  trials?: GovernanceLayer['trials']
   backlog: Backlog
   stateRepair: StateRepair
   driver: ConsensusDriver

@@ -19,21 +19,22 @@ import { workOf } from '../../../base/model/retry.js'
 import { LOG_EVENT } from '../../../base/util/log-events.js'
 import { NodeError } from '../../../base/util/node-error.js'
 import { pause } from '../../../base/util/pause.js'
+import type { LedgerListener } from '../../api/engine.js'
+import type { EngineObserver, LastExecution } from '../../api/status.js'
 import { isDamage, orNull } from '../../ledger/index.js'
 import { readToExecute } from '../../ledger/read-chain.js'
 import { CoordinatedRestart } from '../../run/coordinated-restart.js'
 import { describeResult, isConfirmed, isSame, mayCommit, type Run } from '../../run/run.js'
 import { isStateError } from '../../state/disk/errors.js'
-import type { LedgerListener } from '../driver/chain.js'
 import { AgreedState } from './agreed-state.js'
 import { lostIn, spentIn } from './costs.js'
-import type { ExecutionObserver, ExecutorOptions, LastExecution } from './executor-options.js'
+import type { ExecutorOptions } from './executor-options.js'
 import { describeRetry, Failures } from './failures.js'
 import { LedgerRuns } from './ledger-runs.js'
 import { PartyLineNotes } from './party-line-notes.js'
 import { commitIfAgreed, findFirstToExecute, findUncommittedRun } from './resume.js'
 
-export type { ExecutionObserver, ExecutorOptions, LastExecution }
+export type { ExecutorOptions }
 
 const REPAIR_RETRY_MS = 2000
 
@@ -41,7 +42,7 @@ export class Executor implements LedgerListener {
   readonly failures = new Failures()
   readonly agreedState: AgreedState
   readonly partyLine: PartyLineNotes
-  observer: ExecutionObserver | null = null
+  observer: Omit<EngineObserver, 'proposed'> | null = null
   /** True if the network has agreed with the last settled run of the contract here. */
   isInAgreement = false
   readonly #options: ExecutorOptions

@@ -7,16 +7,8 @@ import { hasWork } from '../../../base/codec/index.js'
 import type { Ledger } from '../../../base/model/index.js'
 import { standsForJobs } from '../../../base/model/jobs.js'
 import type { ExecutionOutcome } from '../../../contract/index.js'
+import type { FailureStreak } from '../../api/status.js'
 import { describeWait } from './party-line-notes.js'
-
-/** The failed and void executions since the contract last worked. */
-export interface FailureStreak {
-  count: number
-  firstSeq: number
-  lastSeq: number
-  /** Why the last execution failed. */
-  reason: string
-}
 
 /** This many failures in a row may point to a broken contract. */
 const MANY = 3
@@ -78,13 +70,4 @@ export function describeFailure({ reason, report, party }: ExecutionOutcome): st
 export function describeRetry(seq: number, next: Ledger): string {
   const why = next.header.result.status === 'void' ? 'gave different results on the nodes' : 'failed'
   return `the execution of ledger ${seq} ${why}: its requests run again, separately where necessary`
-}
-
-/** @param logDir where the contract's standard output and error are kept */
-export function describeFailures({ count, firstSeq, lastSeq, reason }: FailureStreak, logDir: string): string {
-  const which =
-    count === 1
-      ? `its execution for ledger ${lastSeq}`
-      : `${count} executions in a row, for ledgers ${firstSeq} to ${lastSeq},`
-  return `the contract does not work: ${which} failed (${reason}); what it wrote is in ${logDir}/contract.stderr.log and contract.stdout.log`
 }

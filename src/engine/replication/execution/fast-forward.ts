@@ -11,11 +11,12 @@ import type { Logger } from 'pino'
 import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
 import { backoffAfter, pause } from '../../../base/util/pause.js'
 import { Deadline } from '../../../network/wire/deadline.js'
+import type { Settlement } from '../../api/data.js'
 import { isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
 import { readToExecute } from '../../ledger/read-chain.js'
 import type { Lifecycle } from '../../lifecycle/lifecycle.js'
 import type { PeerChoice } from '../fetch/peer-choice.js'
-import type { Answers, Settlement } from './answers.js'
+import type { Answers } from './answers.js'
 
 export interface FastForwardOptions {
   ledgers: LedgerStore

@@ -11,19 +11,20 @@
 import { hasWork } from '../../../base/codec/index.js'
 import type { ConsensusConfig, Hash, Ledger, LedgerHeader } from '../../../base/model/index.js'
 import { ContractError, type ExecutionOutcome } from '../../../contract/index.js'
+import type { EngineObserver, LastExecution } from '../../api/status.js'
 import { ATTEMPTS_MAX } from '../../ledger/index.js'
 import { readConfig } from '../../ledger/read-chain.js'
 import type { CoordinatedRestart } from '../../run/coordinated-restart.js'
 import { completedRun, executionOf, failedRun, isSkipped, type Run, skippedRun, withReport } from '../../run/run.js'
 import { contractLimits } from '../../run/runner.js'
 import { isStateError } from '../../state/disk/errors.js'
-import type { ExecutionObserver, ExecutorOptions, Installed, LastExecution } from './executor-options.js'
+import type { ExecutorOptions, Installed } from './executor-options.js'
 import { describeFailure, type Failures, failedOnInput } from './failures.js'
 import { executeWithRetry } from './retry-run.js'
 
 interface Watchers {
   readonly failures: Failures
-  readonly observer: ExecutionObserver | null
+  readonly observer: Pick<EngineObserver, 'executed'> | null
 }
 
 export class LedgerRuns {

@@ -10,6 +10,7 @@ import type { Hash, Ledger } from '../../../base/model/index.js'
 import { pause, restAfter } from '../../../base/util/pause.js'
 import { isDiskFull, messageOf } from '../../../base/util/thrown.js'
 import type { Network } from '../../../network/index.js'
+import { USUAL_BACKLOG } from '../../api/status.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import { readToExecute } from '../../ledger/read-chain.js'
 import { isStateError } from '../../state/disk/errors.js'
@@ -17,7 +18,7 @@ import { dropFetched, type StateStore, type SyncProgress, type Verifier } from '
 import { copyState } from '../fetch/state-copy.js'
 import { findRoots } from '../fetch/state-sources.js'
 import type { Backlog } from './backlog.js'
-import { FEW_LEDGERS, USUAL_BACKLOG } from './copy-or-replay.js'
+import { FEW_LEDGERS } from './copy-or-replay.js'
 
 /** A copy is retried with a newer ledger when peers could not keep the state long enough. */
 const COPY_TRIES = 5

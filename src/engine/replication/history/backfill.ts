@@ -17,14 +17,15 @@ import { BackgroundTask } from '../../../base/util/background-task.js'
 import { backoffAfter, pause, restAfter } from '../../../base/util/pause.js'
 import type { Network } from '../../../network/index.js'
 import { Deadline } from '../../../network/wire/deadline.js'
-import { type Hole, outputsAgreedBy, spanOf } from '../../ledger/activity.js'
+import type { HistoryStatus } from '../../api/status.js'
+import { outputsAgreedBy, spanOf } from '../../ledger/activity.js'
 import { type KeptRange, orNull } from '../../ledger/index.js'
 import { subtractRanges } from '../../ledger/ranges.js'
 import { fetchHoldings } from '../../peers/holdings.js'
 import { FEW_LEDGERS } from '../execution/copy-or-replay.js'
 import { fetchOutputs } from '../fetch/outputs.js'
 import { backgroundRest, Holes, type HolesOptions, repeatDespiteFaults } from './holes.js'
-import { LedgerBackfill, type LedgerBackfillStatus } from './ledger-backfill.js'
+import { LedgerBackfill } from './ledger-backfill.js'
 
 const POLL_MS = 500
 const LEDGERS_RETRY_MAX_MS = 30_000
@@ -51,18 +52,6 @@ export interface BackfillOptions extends HolesOptions {
   network: Network
   peers: { validators(): PublicKey[] }
   fastForward: { readonly isFetching: boolean; readonly waiting: number }
-}
-
-export interface HistoryStatus {
-  /** Present while older ledgers are awaited. */
-  older?: LedgerBackfillStatus
-  missing: Hole | null
-  /** None of the missing outputs has arrived for a while. */
-  isStalled: boolean
-  /** Nothing is fetched until the disk has more free space. */
-  lacksRoom: boolean
-  /** The ledgers that still have to be checked, if they are more than the newest few. */
-  unchecked: number
 }
 
 class Sweep {

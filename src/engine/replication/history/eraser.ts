@@ -17,10 +17,10 @@ import { expireLogs } from '../../../base/logs/index.js'
 import { durationMs } from '../../../base/util/duration.js'
 import { restAfter } from '../../../base/util/pause.js'
 import type { SetAside } from '../../../base/util/set-aside.js'
+import type { LedgerListener, UserLayer } from '../../api/engine.js'
 import { contractPaths, expireLocalBackups, type NodeConfig, removeAbandonedScratch } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { StateStore } from '../../state/index.js'
-import type { LedgerListener } from '../driver/chain.js'
 import type { Journal } from '../driver/journal.js'
 import type { Checkpoints } from './checkpoints.js'
 
@@ -38,8 +38,8 @@ export interface EraserOptions {
   journal: Pick<Journal, 'eraseSoon'>
   state: Pick<StateStore, 'eraseEarlierStates'>
   checkpoints: Pick<Checkpoints, 'removePruned'>
-  reads: { removeStaleReplicas(): void }
-  events: { forgetPruned(): void }
+  leases: { removeStale(): void }
+  users: { readonly layer: Pick<UserLayer, 'forgetPruned'> | null }
   programs: { eraseSeedData(): Promise<void> }
   aside: Pick<SetAside, 'expire'>
   signal: AbortSignal
@@ -78,12 +78,12 @@ export class Eraser implements LedgerListener {
   }
 
   async #sweep(): Promise<void> {
-    const { config, ledgers, journal, state, checkpoints, reads, events, programs, aside, signal, log } = this.#options
+    const { config, ledgers, journal, state, checkpoints, leases, users, programs, aside, signal, log } = this.#options
     const steps: Record<string, () => unknown> = {
       'the ledgers': () => ledgers.pruneToHistory(),
-      'the event cache': () => events.forgetPruned(),
+      'the event cache': () => users.layer?.forgetPruned(),
       'the vote journal': () => journal.eraseSoon(),
-      'the read replicas': () => reads.removeStaleReplicas(),
+      'the read replicas': () => leases.removeStale(),
       'the state journal': () => state.eraseEarlierStates(),
       'what killed commands have left': () => removeAbandonedScratch(config.dir),
       'the checkpoints': () => checkpoints.removePruned(),

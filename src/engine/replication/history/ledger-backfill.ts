@@ -12,6 +12,7 @@ import type { HistoryRun } from '../../../base/codec/pb/sync.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { durationMs } from '../../../base/util/duration.js'
 import type { Network } from '../../../network/index.js'
+import type { LedgerBackfillStatus } from '../../api/status.js'
 import { type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
 import { proveRun } from '../../ledger/prepend.js'
 import { countLedgers, subtractRanges } from '../../ledger/ranges.js'
@@ -32,17 +33,6 @@ export interface LedgerBackfillOptions {
   network: Network
   peers: { validators(): PublicKey[] }
   log: Logger
-}
-
-export interface LedgerBackfillStatus {
-  /** The ledgers to come. This is an estimate if `history` is a time. */
-  left: number
-  /** Null while the pace is unknown. */
-  leftMs: number | null
-  /** Why nothing arrives, or null. */
-  obstacle: string | null
-  /** Set while a reader has pinned the store, which then takes no older ledgers. */
-  isPaused?: true
 }
 
 export class LedgerBackfill {

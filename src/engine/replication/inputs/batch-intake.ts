@@ -15,18 +15,18 @@
 
 import type { Logger } from 'pino'
 import { CodecError, openBatch, REQUEST_BATCH } from '../../../base/codec/index.js'
-import type { Hash, Input, Ledger, PublicKey } from '../../../base/model/index.js'
+import type { Hash, Input, Ledger } from '../../../base/model/index.js'
 import { isBatch } from '../../../base/model/inputs/index.js'
 import { Emitter } from '../../../base/util/collections/index.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { OriginShares } from '../../../base/util/rates/origin-shares.js'
 import { coversExpiry, type DedupLog, findTaken, knowsLiveBatches, loggedIdOf } from '../../../consensus/dedup-log.js'
 import { type BatchInput, findObstacle } from '../../../consensus/request-batches.js'
+import type { BatchEvents, BatchOffer, BatchStatus, Clock, OfferResult, RefusalCode } from '../../api/data.js'
 import { type DropCause, type InputOutcome, STOPPING } from '../../mempool/input-outcomes.js'
 import { DEFAULT_PENDING_LIMITS } from '../../mempool/limits.js'
 import { type Charge, LoadShedder } from '../../mempool/load-shedder.js'
 import type { PendingInputs } from '../../mempool/pending-inputs.js'
-import type { Clock } from '../network-clock.js'
 
 /** A batch that expires too late for this many ledgers is dropped: this node's clock is then ahead of the network's. */
 const PREMATURE_LEDGERS = 16
@@ -37,75 +37,6 @@ const NOT_UPDATED = 'signed requests must wait until all validators are updated 
 
 /** Batches leave a quarter of the node's queue to other inputs. */
 const QUEUE_SHARE = 0.75
-
-export type RefusalCode =
-  | 'malformed'
-  | 'other_network'
-  | 'bad_signature'
-  | 'expiry_too_far'
-  | 'too_large'
-  | 'not_updated'
-  | 'catching_up'
-  | 'busy'
-  | 'stopping'
-
-/** What this node knows of a batch. */
-export type BatchStatus =
-  /** Ledger `seq` took it, and is stored here unless it was pruned or skipped. */
-  | { status: 'taken'; seq: number }
-  /** No ledger took it, and none will. */
-  | { status: 'expired' }
-  /** No ledger up to the last one here took it, and a later one may. */
-  | { status: 'open' }
-  /** A ledger whose record is not here may have taken it. */
-  | { status: 'unknown' }
-
-export interface BatchOffer {
-  user: PublicKey
-  content: Uint8Array
-  signature: Uint8Array
-  /** The client's network address. */
-  origin: string
-  /**
-   * The node signed the batch with a one-time key, for an unsigned HTTP request. Such keys cost the caller nothing, so
-   * the batch counts against its address's share of a proposal.
-   */
-  isOneTime?: boolean
-  /** This node has already made or verified the signature. */
-  isVerified?: boolean
-}
-
-/** Names an offered batch. */
-interface Offered {
-  /**
-   * The batch's id in the deduplication log. For an idempotent batch, statuses and events apply to any batch with the
-   * same key.
-   */
-  id: Hash
-  /** Set for an idempotent batch. It distinguishes the batch from others with the same deduplication key. */
-  idempotent?: IdempotentBatch
-}
-
-export interface IdempotentBatch {
-  id: Hash
-  nonce: string
-}
-
-export type OfferResult =
-  /** One of the three events will follow. A batch that is offered again while it waits is not queued twice. */
-  | ({ status: 'queued' } & Offered)
-  | (Exclude<BatchStatus, { status: 'open' }> & Offered)
-  | { status: 'refused'; code: RefusalCode; reason: string; retryAfterMs?: number }
-
-/** Each queued batch ends with one of these. */
-export interface BatchEvents {
-  /** The ledger is stored, and its execution has not begun. */
-  taken: { id: Hash; seq: number }
-  /** No ledger took it, and none will. */
-  expired: { id: Hash }
-  /** This node has given the batch up. A ledger may still include it through another node. */
-  dropped: { id: Hash; reason: string }
-}
 
 export interface BatchIntakeOptions {
   clock?: Clock | undefined

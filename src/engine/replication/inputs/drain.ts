@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import { formatCount } from '../../../base/util/format.js'
+import type { UnfinishedWork } from '../../api/data.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import type { PeerChoice } from '../fetch/peer-choice.js'
 import type { UserInputs } from './user-inputs.js'
@@ -11,13 +12,10 @@ export const DRAIN_MS = 7000
 export const REPLIES_MS = 4000
 const POLL_MS = 20
 
-export interface DrainParts {
+export interface DrainParts extends UnfinishedWork {
   users: Pick<UserInputs, 'close' | 'owesAnswers' | 'dropUnproposed'>
-  /** Outputs on `hpport` wait for the validators' signatures. */
-  proofs: { readonly isSending: boolean }
   peers: Pick<PeerChoice, 'validators'>
   driver: Pick<ConsensusDriver, 'quorum' | 'isValidator'>
-  webhooks: { readonly needsIntake: boolean; stop(untilMs: number): Promise<void> }
   signal: AbortSignal
   log: Logger
 }

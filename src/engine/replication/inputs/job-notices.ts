@@ -2,9 +2,9 @@
 
 import type { PublicKey } from '../../../base/model/index.js'
 import { JOBS_RUNNING } from '../../../base/model/jobs.js'
+import type { ConnectedUsers } from '../../api/data.js'
+import type { LedgerListener } from '../../api/engine.js'
 import type { PendingInputs } from '../../mempool/pending-inputs.js'
-import type { ConnectedUsers } from '../connected-users.js'
-import type { LedgerListener } from '../driver/chain.js'
 import type { JobClock } from './job-clock.js'
 
 /** A shorter backlog is not worth a notice. */

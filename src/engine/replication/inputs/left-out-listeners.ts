@@ -10,8 +10,9 @@ import type { Logger } from 'pino'
 import type { Ledger, ProposalUser } from '../../../base/model/index.js'
 import { formatCount } from '../../../base/util/format.js'
 import { listenersPerValidator } from '../../../consensus/close-ledger.js'
-import type { ConnectedUsers } from '../connected-users.js'
-import type { Chain, LedgerListener } from '../driver/chain.js'
+import type { ConnectedUsers } from '../../api/data.js'
+import type { LedgerListener } from '../../api/engine.js'
+import type { Chain } from '../driver/chain.js'
 import { observerPlaces } from '../forwarding/composer.js'
 
 /** The shortest time between two checks. Checking thousands of users for every ledger would slow the ledgers down. */

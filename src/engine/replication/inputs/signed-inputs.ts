@@ -13,34 +13,12 @@ import type { Hash, Input, Ledger, PublicKey } from '../../../base/model/index.j
 import { isSigned } from '../../../base/model/inputs/index.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { advanceNonces, isStale, type NonceWindow } from '../../../consensus/nonces.js'
+import type { InputStatus, RejectionReason, SubmitLimits } from '../../api/data.js'
 import type { InputOutcome } from '../../mempool/input-outcomes.js'
 import type { PendingInputs } from '../../mempool/pending-inputs.js'
 import type { InputSource } from '../../mempool/types.js'
 
 const UNREPORTED_MAX = 4096
-
-/** HotPocket's clients pass these reasons on to their users. All but the last two are HotPocket's own. */
-export type RejectionReason =
-  | 'bad_msg_format'
-  | 'max_ledger_offset_exceeded'
-  | 'max_ledger_expired'
-  | 'round_inputs_overflow'
-  | 'nonce_expired'
-  | 'already_submitted'
-  | 'bad_sig'
-  | 'validators_not_updated'
-  | 'node_stopping'
-
-export type InputStatus =
-  { status: 'accepted'; seq: number; hash: Hash } | { status: 'rejected'; reason: RejectionReason }
-
-/** The contract's own limits. Zero leaves only the network's. */
-export interface SubmitLimits {
-  /** How far beyond the last ledger an input may be valid. */
-  maxOffset: number
-  /** Input bytes of one user that may wait for a ledger. */
-  userBytes: number
-}
 
 export interface ChainAtStart extends NonceWindow {
   /**

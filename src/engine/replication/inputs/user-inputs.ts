@@ -11,12 +11,12 @@ import { PROPOSAL_LIMITS } from '../../../base/codec/index.js'
 import type { Hash, Input, Ledger, LedgerInput, ProposalUser } from '../../../base/model/index.js'
 import { carriedIn, waitingIn, workOf } from '../../../base/model/retry.js'
 import { WIRE, wireOf } from '../../../base/model/wire.js'
+import type { Clock, ConnectedUsers } from '../../api/data.js'
+import type { UserLayer } from '../../api/engine.js'
 import type { NodeConfig } from '../../config/index.js'
 import { type InputOutcome, STOPPING } from '../../mempool/input-outcomes.js'
 import { PendingInputs } from '../../mempool/pending-inputs.js'
-import type { ConnectedUsers } from '../connected-users.js'
 import type { Chain } from '../driver/chain.js'
-import type { Clock } from '../network-clock.js'
 import { BatchIntake } from './batch-intake.js'
 import { type ChainAtStart, SignedInputs } from './signed-inputs.js'
 
@@ -47,8 +47,8 @@ export class UserInputs {
   readonly pending: PendingInputs
   readonly signed: SignedInputs
   readonly batches: BatchIntake
-  /** Null before the node listens, and on a node that serves no users. */
-  server: ConnectedUsers | null = null
+  /** The layer above, which is built later. */
+  layer: UserLayer | null = null
   readonly #options: UserInputsOptions
   /** The ledgers that have inputs of this node's users, and are not answered yet. */
   readonly #unanswered = new Set<number>()
@@ -83,6 +83,11 @@ export class UserInputs {
       inputBytes: () => this.inputBytes,
       onQueued: () => this.#sink?.offer()
     })
+  }
+
+  /** Null before the node listens, and on a node that serves no users. */
+  get server(): ConnectedUsers | null {
+    return this.layer?.connections() ?? null
   }
 
   /** True while users of any node wait for an answer, or did a moment ago. */

@@ -12,9 +12,10 @@ import { BoundedMap } from '../../../base/util/collections/index.js'
 import { abbreviate } from '../../../base/util/format.js'
 import { NodeError } from '../../../base/util/node-error.js'
 import type { HelloInfo, Network } from '../../../network/index.js'
+import type { LedgerListener } from '../../api/engine.js'
 import { type LedgerStore, orNull, type Recovery } from '../../ledger/index.js'
 import { describeGap, findGap } from '../../peers/gap.js'
-import type { Chain, LedgerListener } from '../driver/chain.js'
+import type { Chain } from '../driver/chain.js'
 
 type RecoveryNetwork = Pick<Network, 'peer' | 'disconnect'>
 type Greeting = Pick<HelloInfo, 'publicKey' | 'seq' | 'recoveries' | 'newestVersion'>

@@ -4,6 +4,7 @@
  * Any peer may ask, on behalf of any stranger. Signing therefore takes at most half of this node's time, or a quarter
  * while requests wait, and the gateways' origins take turns. All observers count as one gateway, because keys cost nothing.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import { type ConfirmQuery, ConfirmReply } from '../../../base/codec/pb/confirm.js'
@@ -16,7 +17,8 @@ import {
 } from '../../../base/model/confirmation.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
 import { restAfter } from '../../../base/util/pause.js'
-import type { Chain } from '../../../engine/replication/driver/chain.js'
+import type { AgreedChain } from '../../../engine/api/engine.js'
+import type { EngineStatus } from '../../../engine/api/status.js'
 import { JobLine } from '../../events/job-line.js'
 import type { Events } from '../../events/service/events.js'
 import type { ContractReads } from '../../reads/service/contract-reads.js'
@@ -33,10 +35,10 @@ type Load = typeof CONFIRM_LIMITS.signing
 export interface AnswerSignerOptions {
   networkId: Hash
   signer: Pick<Signer, 'publicKey' | 'sign'>
-  chain: Pick<Chain, 'agreed' | 'isValidator'>
+  chain: Pick<AgreedChain, 'agreed' | 'isValidator'>
   reads: Pick<ContractReads, 'readWithSeq' | 'arrived'>
   events: Pick<Events, 'hub' | 'isBehind'>
-  users: { readonly isBusy: boolean }
+  engine: { status: Pick<EngineStatus, 'isBusy'> }
   clock: { now(): number }
   signal: AbortSignal
   log: Logger
@@ -56,10 +58,10 @@ export class AnswerSigner {
   readonly #loads = new Map<string, Load>()
 
   constructor(options: AnswerSignerOptions) {
-    const { events, clock, users } = options
+    const { events, clock, engine } = options
     this.#options = options
     this.#ranges = new EventRanges(events.hub.log, events.hub.chunks, () => clock.now())
-    this.#line = new JobLine((tookMs) => sleep(restAfter(tookMs, { factor: users.isBusy ? 3 : 1 })))
+    this.#line = new JobLine((tookMs) => sleep(restAfter(tookMs, { factor: engine.status.isBusy ? 3 : 1 })))
   }
 
   /** Runs CPU work within an origin's share of time. */

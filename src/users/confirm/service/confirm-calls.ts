@@ -3,6 +3,7 @@
  * as a gateway: it passes the question to validators, and returns the answer with their signatures.
  * See protocols/verified-reads.md.
  */
+
 import {
   CONFIRM_CALL,
   CONFIRM_REFUSALS,
@@ -17,8 +18,8 @@ import { toAbortSignal } from '../../../base/util/light-signal.js'
 import { restAfter } from '../../../base/util/pause.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { quorumOf, safeFaults } from '../../../consensus/quorum.js'
+import type { EngineStatus } from '../../../engine/api/status.js'
 import type { ConfigDates } from '../../../engine/ledger/config-dates.js'
-import type { PeerChoice } from '../../../engine/replication/fetch/peer-choice.js'
 import { KeyedSemaphore } from '../../../network/requests/semaphore.js'
 import { LedgerProofs, type ProofLedgers } from '../../requests/service/ledger-proofs.js'
 import type { Call, CallService } from '../../websocket/calls.js'
@@ -34,10 +35,11 @@ const DEMOTED_MS = 10_000
 /** This much of an answer from a peer counts as one more call of its user, who may send as much in a request. */
 const CHARGED_BYTES = 1024 * 1024
 
-export interface ConfirmCallsOptions extends AnswerSignerOptions, Pick<PeerChannelsOptions, 'network'> {
+export interface ConfirmCallsOptions extends AnswerSignerOptions {
   chain: AnswerSignerOptions['chain'] & { dates: Pick<ConfigDates, 'fullIdOf'> }
   ledgers: ProofLedgers
-  peers: Pick<PeerChoice, 'validators' | 'roundTripMs'>
+  engine: { status: Pick<EngineStatus, 'isBusy' | 'connectedValidators'> }
+  network: PeerChannelsOptions['network'] & { peer(key: PublicKey): { latencyMs: number | null } }
 }
 
 /** Delays the release of a place that has been held for long. */
@@ -189,9 +191,12 @@ export class ConfirmCalls implements CallService {
   }
 
   #rankValidators(demotedUntilMs: BoundedMap<PublicKey, number>): PublicKey[] {
-    const { chain, signer, peers } = this.#options
+    const { chain, signer, engine, network } = this.#options
     const nowMs = performance.now()
-    const ranked = peers.validators().map((key) => ({ key, ms: peers.roundTripMs(key) ?? CONFIRM_LIMITS.hedgeMs }))
+    const ranked = engine.status.connectedValidators.map((key) => ({
+      key,
+      ms: network.peer(key).latencyMs ?? CONFIRM_LIMITS.hedgeMs
+    }))
     if (chain.isValidator(signer.publicKey)) ranked.unshift({ key: signer.publicKey, ms: 0 })
     for (const each of ranked) each.ms += Math.max(0, (demotedUntilMs.get(each.key) ?? 0) - nowMs)
     return ranked.sort((a, b) => a.ms - b.ms).map(({ key }) => key)

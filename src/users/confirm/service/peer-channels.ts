@@ -5,11 +5,12 @@
  * requests that consensus also needs. So two peers keep a channel: each has one request open at the other, whose
  * streamed answer holds batches of whatever the other has to say. Both streams end together, at the latest when idle.
  */
+
 import { ConfirmBatch, type ConfirmQuery, type ConfirmReply } from '../../../base/codec/pb/confirm.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { Changes } from '../../../base/util/collections/changes.js'
 import { FairQueue } from '../../../base/util/collections/fair-queue.js'
-import type { Chain } from '../../../engine/replication/driver/chain.js'
+import type { AgreedChain } from '../../../engine/api/engine.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import { CONFIRM_LIMITS } from '../limits.js'
 import { type AnswerSigner, refusalOf } from './answer-signer.js'
@@ -43,7 +44,7 @@ interface Channel {
 
 export interface PeerChannelsOptions {
   network: Pick<Network, 'handle' | 'requestStream'>
-  chain: Pick<Chain, 'isValidator'>
+  chain: Pick<AgreedChain, 'isValidator'>
 }
 
 const isQuery = (entry: Entry): entry is ConfirmQuery => 'question' in entry

@@ -9,8 +9,9 @@ import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
 import type { AgreedResult, Hash, LedgerHeader, UserOutput } from '../../../base/model/index.js'
 import { EVENTS_KEY } from '../../../base/model/reserved-keys.js'
 import { messageOf } from '../../../base/util/thrown.js'
+import type { Engine } from '../../../engine/api/engine.js'
+import type { EngineStatus } from '../../../engine/api/status.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
-import type { PeerChoice } from '../../../engine/replication/fetch/peer-choice.js'
 import type { EventArchive } from '../types.js'
 
 /** Subscribers can repeat a fault at will, and must not fill the log that way. */
@@ -18,8 +19,7 @@ const FAULT_LOG_MS = 60_000
 
 export interface StoredEventsOptions {
   ledgers: LedgerStore
-  peers: Pick<PeerChoice, 'fetchOutputs'>
-  isBackfilling?: () => boolean
+  engine: Pick<Engine, 'fetchOutputs'> & { status: Pick<EngineStatus, 'outputsAwaited'> }
   signal: AbortSignal
   log: Logger
 }
@@ -53,7 +53,7 @@ export class StoredEvents implements EventArchive {
   }
 
   awaitsOutputs(): boolean {
-    return this.#options.ledgers.older.lacksOutputs && this.#options.isBackfilling?.() === true
+    return this.#options.ledgers.older.lacksOutputs && this.#options.engine.status.outputsAwaited > 0
   }
 
   timeOf(seq: number): Promise<number | null> {
@@ -75,13 +75,13 @@ export class StoredEvents implements EventArchive {
   }
 
   async fetch(seq: number): Promise<boolean> {
-    const { ledgers, peers, signal } = this.#options
+    const { ledgers, engine, signal } = this.#options
     const isHere = await this.#unlessFaulty(seq, async () => {
       const next = await this.#headerOf(seq + 1)
       if (next === null) return false
       const root = agreedRootOf(next.result)
       if ((await ledgers.executions.outputs(seq, root)) !== null) return true
-      const outputs = await peers.fetchOutputs(seq, root, signal)
+      const outputs = await engine.fetchOutputs(seq, root, signal)
       if (outputs !== null) await ledgers.putOutputs(seq, outputs)
       return outputs !== null
     })

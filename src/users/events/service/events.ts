@@ -7,10 +7,10 @@
 
 import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
 import type { Ledger } from '../../../base/model/index.js'
+import type { Clock, Settlement } from '../../../engine/api/data.js'
+import type { AgreedChain, LedgerListener } from '../../../engine/api/engine.js'
+import type { EngineStatus } from '../../../engine/api/status.js'
 import type { NodeConfig } from '../../../engine/config/index.js'
-import type { Chain, LedgerListener } from '../../../engine/replication/driver/chain.js'
-import type { Settlement } from '../../../engine/replication/execution/answers.js'
-import type { Clock } from '../../../engine/replication/network-clock.js'
 import { DEFAULT_USER_LIMITS } from '../../index.js'
 import type { ContractReads } from '../../reads/service/contract-reads.js'
 import type { CutOff } from '../../reads/types.js'
@@ -25,8 +25,8 @@ const LAG_MS = 5000
 
 export interface EventsOptions extends StoredEventsOptions {
   config: NodeConfig
-  chain: Pick<Chain, 'agreed'>
-  users: { readonly isBusy: boolean; readonly owesAnswers: boolean }
+  chain: Pick<AgreedChain, 'agreed'>
+  engine: StoredEventsOptions['engine'] & { status: Pick<EngineStatus, 'isBusy' | 'owesAnswers'> }
   clock?: Clock
   findCutOff?: () => CutOff | null
 }
@@ -40,10 +40,11 @@ export class Events implements LedgerListener {
   #tip: { seq: number; timeMs: number }
 
   private constructor(options: EventsOptions, archive: StoredEvents, head: Head) {
-    const { config, chain, ledgers, users, log } = options
-    // This does not use `users.isBusy`, which stays true for a second after each input and would throttle that input's
+    const { config, chain, ledgers, log } = options
+    const { status } = options.engine
+    // This does not use `status.isBusy`, which stays true for a second after each input and would throttle that input's
     // own events.
-    const isBusy = (): boolean => users.owesAnswers || ledgers.tip().seq > this.#log.head.seq + 1
+    const isBusy = (): boolean => status.owesAnswers || ledgers.tip().seq > this.#log.head.seq + 1
     const findLag = ({ seq, timeMs }: Head): string | null => {
       const cutOff = options.findCutOff?.()
       if (cutOff) return cutOff.reason
@@ -55,7 +56,7 @@ export class Events implements LedgerListener {
     }
     this.isBehind = () => findLag(this.#log.head) !== null
     this.#tip = ledgers.tipLink().header
-    this.#log = new EventLog(archive, head, () => users.isBusy)
+    this.#log = new EventLog(archive, head, () => status.isBusy)
     const limits = { ...DEFAULT_USER_LIMITS, ...config.users.limits }
     this.hub = new EventHub({ eventLog: this.#log, limits, isBusy, findLag, log })
   }

@@ -5,14 +5,9 @@
  */
 
 import type { Ledger } from '../../../base/model/index.js'
+import type { AgreedChain, Engine, LedgerListener } from '../../../engine/api/engine.js'
 import type { NodeConfig } from '../../../engine/config/index.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
-import type { CloseTimes } from '../../../engine/replication/close-times.js'
-import type { Chain, LedgerListener } from '../../../engine/replication/driver/chain.js'
-import type { ConsensusDriver } from '../../../engine/replication/driver/consensus-driver.js'
-import type { Executor } from '../../../engine/replication/execution/executor.js'
-import type { PeerChoice } from '../../../engine/replication/fetch/peer-choice.js'
-import type { CatchUp } from '../../../engine/replication/history/catch-up.js'
 import type { Network } from '../../../network/index.js'
 import type { Reads } from '../../index.js'
 import type { Audience } from '../audience.js'
@@ -26,13 +21,9 @@ const DIRECT_ADDRESS = /^\/(?:ip4|ip6|dns[46]?)\/([\w.:-]+)\/tcp\/(\d+)(?!.*p2p-
 export interface NodeReportOptions {
   config: NodeConfig
   ledgers: LedgerStore
-  chain: Chain
+  chain: AgreedChain
   network: Network
-  peers: PeerChoice
-  driver: ConsensusDriver
-  executor: Executor
-  catchUp: CatchUp
-  closes: CloseTimes
+  engine: Engine
   reads: Reads
   signal: AbortSignal
 }
@@ -105,15 +96,15 @@ export class NodeReport implements LedgerListener {
   }
 
   #voteStatus(): string {
-    const { executor, catchUp, closes } = this.#node
-    if (executor.diverged !== null || catchUp.active) return 'desync'
+    const { status } = this.#node.engine
+    if (status.diverged !== null || status.isCatchingUp) return 'desync'
     if (this.#lacksQuorum()) return 'unreliable'
-    return closes.isEmpty ? 'unknown' : 'synced'
+    return status.awaitsFirstLedger ? 'unknown' : 'synced'
   }
 
   #lacksQuorum(): boolean {
-    const { peers, driver } = this.#node
-    return peers.validators().length + Number(driver.isValidator) < driver.quorum
+    const { status } = this.#node.engine
+    return status.connectedValidators.length + Number(status.isValidator) < status.quorum
   }
 
   /** A restricted node tells no stranger where its peers are, and users are strangers. */

@@ -9,10 +9,10 @@
  */
 
 import type { Ledger, PublicKey } from '../../../base/model/index.js'
+import type { SettledOutputs } from '../../../engine/api/data.js'
+import type { LedgerListener } from '../../../engine/api/engine.js'
 import { type LedgerStore, orNull } from '../../../engine/ledger/index.js'
 import type { Lifecycle } from '../../../engine/lifecycle/lifecycle.js'
-import type { LedgerListener } from '../../../engine/replication/driver/chain.js'
-import type { SettledOutputs } from '../../../engine/replication/execution/answers.js'
 import { Audience } from '../audience.js'
 import { NO_HASH } from './ledger-fields.js'
 import { OutputQueue } from './output-queue.js'

@@ -10,7 +10,7 @@ import type { Logger } from 'pino'
 import { LIMITS, splitOutput } from '../../../base/codec/index.js'
 import { type Signer, verifySignature } from '../../../base/crypto/index.js'
 import type { Hash, PublicKey, UserOutput } from '../../../base/model/index.js'
-import type { Chain } from '../../../engine/replication/driver/chain.js'
+import type { AgreedChain } from '../../../engine/api/engine.js'
 import type { Audience } from '../audience.js'
 import { Content, hashBytes, keyBytes } from '../values.js'
 import type { OutputTree } from './output-tree.js'
@@ -25,7 +25,7 @@ const WARN_EVERY_MS = 60_000
 
 export interface OutputQueueOptions {
   signer: Signer
-  chain: Pick<Chain, 'agreed'>
+  chain: Pick<AgreedChain, 'agreed'>
   audience: Pick<Audience, 'send' | 'has'>
   exchange: Pick<SignatureExchange, 'feedOf'>
   log: Logger

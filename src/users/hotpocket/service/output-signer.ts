@@ -8,16 +8,16 @@ import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
 import type { Signer } from '../../../base/crypto/index.js'
 import { usersOutputsOf } from '../../../base/model/reserved-keys.js'
 import { BoundedMap, Changes } from '../../../base/util/collections/index.js'
+import type { SettledOutputs } from '../../../engine/api/data.js'
+import type { AgreedChain } from '../../../engine/api/engine.js'
 import { type LedgerStore, orNull } from '../../../engine/ledger/index.js'
-import type { Chain } from '../../../engine/replication/driver/chain.js'
-import type { SettledOutputs } from '../../../engine/replication/execution/answers.js'
 import { OutputTree } from './output-tree.js'
 import { KEPT_LEDGERS, type SignatureSource } from './wire.js'
 
 export interface OutputSignerOptions {
   signer: Signer
   ledgers: Pick<LedgerStore, 'tip' | 'header' | 'getOutputs'>
-  chain: Pick<Chain, 'agreed'>
+  chain: Pick<AgreedChain, 'agreed'>
 }
 
 export class OutputSigner implements SignatureSource {

@@ -9,9 +9,8 @@ import { LIMITS } from '../../../base/codec/index.js'
 import type { Signer } from '../../../base/crypto/index.js'
 import type { Genesis } from '../../../base/model/index.js'
 import { patchOf } from '../../../contract/hotpocket/patch.js'
+import type { LedgerListener } from '../../../engine/api/engine.js'
 import { contractPaths } from '../../../engine/config/index.js'
-import type { LedgerListener } from '../../../engine/replication/driver/chain.js'
-import type { UserInputs } from '../../../engine/replication/inputs/user-inputs.js'
 import { type HotPocketPort, readCertificate } from '../../index.js'
 import { createHotPocketProtocol } from '../protocol.js'
 import { loadOrCreateCertificate } from '../self-signed.js'
@@ -24,7 +23,6 @@ import type { OutputProofs } from './output-proofs.js'
 export interface PortParts extends NodeReportOptions {
   genesis: Genesis
   signer: Signer
-  users: UserInputs
   proofs: OutputProofs
   log: Logger
 }
@@ -35,7 +33,7 @@ export interface PreparedPort extends HotPocketPort {
 }
 
 export async function preparePort(port: number, parts: PortParts): Promise<PreparedPort> {
-  const { config, genesis, signer, chain, users, reads, proofs, log } = parts
+  const { config, genesis, signer, chain, engine, reads, proofs, log } = parts
   const { cfg } = contractPaths(config.dir)
   const own = { certPath: join(cfg, 'tlscert.pem'), keyPath: join(cfg, 'tlskey.pem') }
   const tls = await (config.users.tls === null ? loadOrCreateCertificate(own, log) : readCertificate(config.users.tls))
@@ -51,10 +49,10 @@ export async function preparePort(port: number, parts: PortParts): Promise<Prepa
     },
     lcl: () => report.lcl(),
     stat: () => report.stat(),
-    submit(source, container, signature, onStatus) {
+    submit(sender, container, signature, onStatus) {
       const patch = patchOf(chain.agreed)
       const limits = { maxOffset: patch.max_input_ledger_offset, userBytes: patch.round_limits.user_input_bytes }
-      return users.signed.submit(source, container, signature, limits, (status) => {
+      return engine.submitHotPocketInput({ sender, container, signature, limits }, (status) => {
         noteStatus(status, chain.agreed)
         onStatus(status)
       })

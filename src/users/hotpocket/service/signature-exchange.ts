@@ -7,8 +7,8 @@
 
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../../base/model/index.js'
+import type { AgreedChain } from '../../../engine/api/engine.js'
 import { readRequest } from '../../../engine/peers/read-request.js'
-import type { Chain } from '../../../engine/replication/driver/chain.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import { SignatureFeed } from './signature-feed.js'
 import {
@@ -28,7 +28,7 @@ export interface SignatureExchangeOptions {
   self: PublicKey
   own: SignatureSource
   network: Pick<Network, 'connected' | 'handle' | 'on' | 'peer' | 'report' | 'requestStream'>
-  chain: Pick<Chain, 'agreed' | 'isValidator'>
+  chain: Pick<AgreedChain, 'agreed' | 'isValidator'>
   /** True while users of this node need proofs. */
   hasUsers(): boolean
   /** A signature has come, or a feed has ended. */

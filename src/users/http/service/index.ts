@@ -13,8 +13,7 @@ import type { Signer } from '../../../base/crypto/index.js'
 import type { Hash } from '../../../base/model/index.js'
 import { WIRE, wireOf } from '../../../base/model/wire.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
-import type { Chain, LedgerListener } from '../../../engine/replication/driver/chain.js'
-import type { UserInputs } from '../../../engine/replication/inputs/user-inputs.js'
+import type { AgreedChain, LedgerListener } from '../../../engine/api/engine.js'
 import { replicasDir, type StateStore } from '../../../engine/state/index.js'
 import type { Programs } from '../../../governance/deploy/programs.js'
 import { createEventsRoute } from '../../events/by-http.js'
@@ -45,9 +44,8 @@ const STAND_INS_MAX = 4096
 export interface HttpParts extends ProgramParts {
   networkId: Hash
   signer: Signer
-  chain: ProgramParts['chain'] & Pick<Chain, 'dates'>
+  chain: ProgramParts['chain'] & Pick<AgreedChain, 'dates'>
   programs: Pick<Programs, 'use' | 'settingsOr'>
-  users: Pick<UserInputs, 'inputBytes' | 'batches'>
   gateway: Pick<Gateway, 'requestTerms'>
   requests: Requests
   integrations: IntegrationStore
@@ -59,7 +57,7 @@ export interface HttpParts extends ProgramParts {
 }
 
 export function createHttpService(parts: HttpParts): HttpService & LedgerListener & Pick<ApiNode, 'readsFrames'> {
-  const { config, networkId, ledgers, chain, users, requests, reads, integrations } = parts
+  const { config, networkId, ledgers, chain, engine, requests, reads, integrations } = parts
   const program = new ProgramInForce(parts)
   const undatedKeys = new UndatedKeys(ledgers)
   const node: ApiNode = {
@@ -75,7 +73,7 @@ export function createHttpService(parts: HttpParts): HttpService & LedgerListene
         wireVersion,
         takesRequests: parts.gateway.requestTerms.takesRequests,
         signedOnly: chain.agreed.signedOnly === true,
-        inputBytes: users.inputBytes
+        inputBytes: engine.status.inputBytes
       }
     },
     invitesOneTimeUsers: () => parts.programs.settingsOr(config.contract.settings).includes('onetimeusers=true'),
@@ -83,7 +81,7 @@ export function createHttpService(parts: HttpParts): HttpService & LedgerListene
     answerOfRead,
     idempotentAfterMs: () => chain.dates.idempotentAfterMs,
     expiryOf: (user) => undatedKeys.expiryOf(user),
-    now: () => users.batches.nowMs,
+    now: () => engine.status.nextLedgerTimeMs,
     ownNow: () => Math.max(ledgers.tipLink().header.timeMs + 1, Date.now())
   }
   // Integrations have a memory of their own, which strangers cannot fill.

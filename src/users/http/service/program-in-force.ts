@@ -9,11 +9,10 @@ import { ADAPTER_FILE, type AdapterOptions, parseArguments, VERBATIM_ARGUMENT } 
 import type { Hash } from '../../../base/model/index.js'
 import { findTexts } from '../../../base/util/file-texts.js'
 import { NodeError } from '../../../base/util/node-error.js'
+import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
 import { contractPaths, type NodeConfig } from '../../../engine/config/index.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
 import { readConfig } from '../../../engine/ledger/read-chain.js'
-import type { Chain } from '../../../engine/replication/driver/chain.js'
-import type { AgreedState } from '../../../engine/replication/execution/agreed-state.js'
 import type { Installed, Programs } from '../../../governance/deploy/programs.js'
 import type { OrderedReads, Reads } from '../../index.js'
 import { HttpError } from '../errors.js'
@@ -22,9 +21,9 @@ import { answersInFrames, holdsLibrary } from './frames-in-program.js'
 export interface ProgramParts {
   config: NodeConfig
   ledgers: LedgerStore
-  chain: Pick<Chain, 'agreed'>
+  chain: Pick<AgreedChain, 'agreed'>
   programs: Pick<Programs, 'use'>
-  agreedState: AgreedState
+  engine: Pick<Engine, 'status'>
   reads: Reads & OrderedReads
 }
 
@@ -51,8 +50,8 @@ export class ProgramInForce {
 
   /** Runs `work` while no deploy can change bin/. It blocks deploys, so it must not wait for an HTTP client. */
   async use<T>(work: (bin: string, installed: Installed) => Promise<T>): Promise<T> {
-    const { agreedState, ledgers, programs } = this.#parts
-    const configHash = agreedState.current?.configHash
+    const { engine, ledgers, programs } = this.#parts
+    const configHash = engine.status.agreedState?.configHash
     if (configHash === undefined) throw notReady()
     if (this.#agreed?.configHash !== configHash)
       this.#agreed = { configHash, program: (await readConfig(ledgers, configHash)).program }

@@ -1,6 +1,6 @@
 /**
  * Serves reads: read-only runs of the contract on this node alone, without a ledger. A read waits in the `ReadQueue`,
- * leases a copy of the agreed state from the `ReplicaPool`, and runs there in a runner from the `RunnerPool`. Several
+ * leases a copy of the agreed state from the engine, and runs there in a runner from the `RunnerPool`. Several
  * reads may share one execution. Ledgers never wait for a read.
  * - A read sees only agreed state, and at least as new a state as any answer or read that this node has already sent.
  * - A read cannot change the state. The sandbox prevents writes. Without a sandbox, the replica is checked afterwards
@@ -23,15 +23,15 @@ import {
   type ExecutionUser
 } from '../../../contract/index.js'
 import { adapterOf } from '../../../contract/run/agreed-world.js'
+import type { Lease, Position, StateReaders, StateVersion } from '../../../engine/api/data.js'
+import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
 import { describeStaleRead } from '../../../engine/compare/stale-read.js'
 import { contractPaths, type NodeConfig } from '../../../engine/config/index.js'
 import { DEFAULT_READS } from '../../../engine/config/user-limits.js'
 import { type LedgerStore, orNull } from '../../../engine/ledger/index.js'
 import { readConfig } from '../../../engine/ledger/read-chain.js'
-import type { Chain } from '../../../engine/replication/driver/chain.js'
-import type { AgreedState, Position, StateVersion } from '../../../engine/replication/execution/agreed-state.js'
-import type { DeliveredMark } from '../../../engine/replication/execution/delivered.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../../../engine/run/runner.js'
+import { isStateError } from '../../../engine/state/disk/errors.js'
 import { listChangedBlocks, roomOfReader, type StateStore } from '../../../engine/state/index.js'
 import type { Programs } from '../../../governance/deploy/programs.js'
 import { type ReadAnswer as Answer, type OrderedReads, ReadError, type Reads } from '../../index.js'
@@ -40,9 +40,7 @@ import type { CutOff } from '../types.js'
 import { CheckedReader, type Reader } from './checked-reader.js'
 import { FirstLedgers } from './first-ledger.js'
 import { GROUP_LIMITS, GroupSize } from './group-size.js'
-import type { Lease } from './lease.js'
 import { QUEUE_LIMITS, ReadQueue, type Turn } from './read-queue.js'
-import { ReplicaPool } from './replica-pool.js'
 import { RUNNER_LIMITS, RunnerPool } from './runner-pool.js'
 
 /** Reads alternate between replicas while the state changes, and find their runners again. */
@@ -57,16 +55,10 @@ export interface ContractReadsOptions {
   config: NodeConfig
   genesis: Genesis
   ledgers: LedgerStore
-  chain: Pick<Chain, 'agreed'>
+  chain: Pick<AgreedChain, 'agreed'>
   state: StateStore
-  /** The runner of the ledgers, which knows whether the sandbox works. */
-  runner: Pick<ContractRunner, 'sandbox' | 'noteAdapterRead'>
+  engine: Pick<Engine, 'leaseState' | 'noteAdapterRead' | 'status'>
   programs: Pick<Programs, 'use'>
-  agreedState: AgreedState
-  delivered: Pick<DeliveredMark, 'timeMs'>
-  /** `source` and `backlog` show whether a ledger is under way. */
-  source: { readonly hasInputs: boolean }
-  backlog: { readonly size: number }
   findCutOff?: () => CutOff | null
   log: Logger
 }
@@ -92,12 +84,14 @@ export class ContractReads implements Reads, OrderedReads {
   /** Monitoring sets this to count and time the reads. */
   observer: ((answer: Promise<unknown>) => void) | null = null
   readonly recent = new RecentCalls(() => this.#options.chain.agreed.program)
+  /** What the engine must know of the programs that run on its replicas. */
+  readonly readers: StateReaders
   readonly #options: ContractReadsOptions
   /** Why this node serves no reads, or null. */
   readonly #whyOff: string | null
+  readonly #isConfined: boolean
   readonly #queue: ReadQueue<Job, Answer>
   readonly #groupSize = new GroupSize()
-  readonly #replicas: ReplicaPool
   readonly #runners: RunnerPool<Reader>
   readonly #firstLedgers: FirstLedgers
   readonly #stopping = new AbortController()
@@ -114,14 +108,15 @@ export class ContractReads implements Reads, OrderedReads {
   #failures = { count: 0, reason: '', atMs: 0, isOwn: false }
 
   constructor(options: ContractReadsOptions) {
-    const { config, genesis, runner, source, backlog, log } = options
+    const { config, genesis, engine, log } = options
     const { concurrency } = config.reads ?? DEFAULT_READS
-    const { active } = runner.sandbox
+    const { active } = engine.status.contract.sandbox
     // A read must never fall back to running without the sandbox, because its replica would not be checked.
     const sandbox = { ...config.contract.sandbox, mode: active ? ('on' as const) : ('off' as const) }
     const forReads = { ...config, contractId: genesis.contractId, contract: { ...config.contract, sandbox } }
     this.#options = options
     setMaxListeners(0, this.#stopping.signal)
+    this.#isConfined = isConfined(options)
     this.#whyOff = checkReadsAllowed(options)
     this.#firstLedgers = new FirstLedgers({
       headerOf: (seq) => orNull(options.ledgers.header(seq)),
@@ -129,12 +124,11 @@ export class ContractReads implements Reads, OrderedReads {
     })
     this.#queue = new ReadQueue({
       concurrency,
-      isLedgerUnderWay: () => source.hasInputs || backlog.size > 0,
+      isLedgerUnderWay: () => engine.status.hasInputs || engine.status.backlog > 0,
       checkReady: ({ after }) => this.#checkReady(after),
       groupSize: () => this.#groupSize.current,
       serve: (jobs, turn) => this.#serveGroup(jobs, turn)
     })
-    options.agreedState.onAdvance = () => this.#queue.wake()
     const { readLogs } = contractPaths(config.dir)
     // The runner of the ledgers has logged all that there is to say about this machine.
     const create = (place: RunnerPlace) => createRunner(forReads, log.child({}, { level: 'silent' }), place)
@@ -143,7 +137,7 @@ export class ContractReads implements Reads, OrderedReads {
         create({
           logDir: join(readLogs, name),
           readOnly: { stateDir, room: roomOfReader(options.state, name) },
-          onAdapterRead: (printed, execution) => runner.noteAdapterRead(printed, execution)
+          onAdapterRead: engine.noteAdapterRead
         })
       if (config.contract.checksReads !== true) return reader(`${slot}`)
       return new CheckedReader([reader(`${slot}`), reader(`${slot}-new`)], config.contract.settings, (found, { seq }) =>
@@ -155,16 +149,18 @@ export class ContractReads implements Reads, OrderedReads {
         )
       )
     })
-    this.#replicas = new ReplicaPool({
-      ...options,
+    this.readers = {
       replicasMax: concurrency,
       isWritable: !active,
       orphansEnded: active ? undefined : killOrphans(readLogs, create),
       beforeRemoval: (stateDir) => this.#runners.close(stateDir),
       startMs: () => this.#runners.startMs,
       isStarting: () => this.#runners.isStarting,
-      onSweep: () => this.#runners.closeSpare()
-    })
+      onSweep: () => this.#runners.closeSpare(),
+      onAdvance: () => this.#queue.wake(),
+      closeStale: () => this.#closeStale(),
+      stop: () => this.stop()
+    }
   }
 
   get isEnabled(): boolean {
@@ -183,9 +179,9 @@ export class ContractReads implements Reads, OrderedReads {
   }
 
   get toldSeq(): number {
-    const { ledgers, delivered } = this.#options
+    const { ledgers, engine } = this.#options
     const tip = ledgers.tipLink().header
-    return delivered.timeMs >= tip.timeMs ? tip.seq : this.#findNeeded().seq
+    return engine.status.answeredUntilMs >= tip.timeMs ? tip.seq : this.#findNeeded().seq
   }
 
   arrived(user: PublicKey, address: string): void {
@@ -241,11 +237,14 @@ export class ContractReads implements Reads, OrderedReads {
     setTimeout(release, holdMs).unref()
   }
 
-  removeStaleReplicas(): void {
-    this.#replicas.removeStale()
+  #closeStale(): void {
     const isStale = (runner: Reader): boolean => {
       const copy = this.#copies.get(runner)
-      return !!copy && copy.usedMs < this.#staleCheckMs && copy.version.root !== this.#options.agreedState.current?.root
+      return (
+        !!copy &&
+        copy.usedMs < this.#staleCheckMs &&
+        copy.version.root !== this.#options.engine.status.agreedState?.root
+      )
     }
     this.#runners.closeIdle(isStale).catch((error: unknown) => this.#options.log.warn(messageOf(error)))
     this.#staleCheckMs = performance.now()
@@ -260,9 +259,9 @@ export class ContractReads implements Reads, OrderedReads {
     work: (state: Pick<Lease, 'stateDir' | 'version'>, signal: AbortSignal) => Promise<void>
   ): Promise<void> {
     const signal = AbortSignal.any([cancelled, this.#stopping.signal])
-    const borrowing = this.#replicas
-      .lease(this.#findNeeded(), signal, true)
-      .then((lease) => work(lease, signal).finally(() => lease.release()))
+    const borrowing = this.#lease(this.#findNeeded(), signal, true).then((lease) =>
+      work(lease, signal).finally(() => lease.release())
+    )
     this.#borrowers.add(borrowing)
     await borrowing.finally(() => this.#borrowers.delete(borrowing))
   }
@@ -271,7 +270,12 @@ export class ContractReads implements Reads, OrderedReads {
     this.#stopping.abort(new ReadError('unavailable', 'the node is stopping'))
     await this.#queue.stop()
     await Promise.allSettled(this.#borrowers)
-    await this.#replicas.stop()
+  }
+
+  #lease(needed: Position, signal: AbortSignal, isLong = false): Promise<Lease> {
+    return this.#options.engine.leaseState(needed, signal, isLong).catch((error: unknown) => {
+      throw isStateError(error, 'unavailable') ? new ReadError('unavailable', error.message) : error
+    })
   }
 
   /**
@@ -280,12 +284,15 @@ export class ContractReads implements Reads, OrderedReads {
    * attestations are gone.
    */
   #findNeeded(): Position {
-    const { ledgers, agreedState, delivered } = this.#options
-    return { seq: Math.max(ledgers.tip().seq - 1, agreedState.current?.seq ?? -1), timeMs: delivered.timeMs }
+    const { ledgers, engine } = this.#options
+    return {
+      seq: Math.max(ledgers.tip().seq - 1, engine.status.agreedState?.seq ?? -1),
+      timeMs: engine.status.answeredUntilMs
+    }
   }
 
   #checkReady(after: number): string | null {
-    const reached = Math.max(0, this.#options.agreedState.current?.seq ?? 0)
+    const reached = Math.max(0, this.#options.engine.status.agreedState?.seq ?? 0)
     if (after <= reached) return null
     return `the read must include ledger ${after}, and this node has only reached ledger ${reached}: try again, or ask another node`
   }
@@ -315,7 +322,7 @@ export class ContractReads implements Reads, OrderedReads {
   }
 
   async #serve(users: ExecutionUser[], needed: Position, turn: Run): Promise<Answer[]> {
-    const lease = await this.#replicas.lease(needed, turn.signal)
+    const lease = await this.#lease(needed, turn.signal)
     const result = await this.#run(users, lease, turn).catch((error: unknown) => this.#toReadError(error))
     // The answer of a contract that believes in its own writes would mislead the user.
     if (!(await lease.release())) {
@@ -329,7 +336,8 @@ export class ContractReads implements Reads, OrderedReads {
   }
 
   /** @returns null if the program in bin/ has had no ledger on this state yet */
-  async #run(users: ExecutionUser[], { stateDir, version }: Lease, turn: Run): Promise<Answer[] | null> {
+  async #run(users: ExecutionUser[], lease: Lease, turn: Run): Promise<Answer[] | null> {
+    const { stateDir, version } = lease
     const { signal, isApart, isLate = false } = turn
     const config = await this.#configOf(version.configHash)
     const firstLedger = await this.#firstLedgers.find(version.seq, config.program)
@@ -346,7 +354,7 @@ export class ContractReads implements Reads, OrderedReads {
           if (installed.program?.hash !== config.program) return 'switched'
           const whole = Object.assign(execution, installed)
           if (adapterOf(whole.program ?? this.#options.config.contract) !== null)
-            Object.assign(whole, { changed: await this.#advanceCopy(runner, version) })
+            Object.assign(whole, { changed: await this.#advanceCopy(runner, lease) })
           turn.started()
           return await this.#execute(runner, whole, signal, startMs)
         }),
@@ -369,7 +377,7 @@ export class ContractReads implements Reads, OrderedReads {
 
   #keepSample([user]: ExecutionUser[]): void {
     // A read that is not confined may act on the world, as by calling a paid service, so none is repeated for warmth.
-    if (!isConfined(this.#options)) return
+    if (!this.#isConfined) return
     if (user?.inputs.every(({ length }) => length <= QUEUE_LIMITS.groupBytes)) this.#sample = user
   }
 
@@ -387,9 +395,9 @@ export class ContractReads implements Reads, OrderedReads {
   }
 
   /** Tells an adapter what has changed, so that it need not compare a large database with its copy. */
-  async #advanceCopy(runner: Reader, version: StateVersion): Promise<Execution['changed']> {
+  async #advanceCopy(runner: Reader, { version, oldCopiesRemoved }: Lease): Promise<Execution['changed']> {
     // The copy's room lies among them.
-    await this.#replicas.oldReplicasRemoved
+    await oldCopiesRemoved
     const last = this.#copies.get(runner)?.version ?? version
     this.#copies.set(runner, { version, usedMs: performance.now() })
     if (last.root === version.root) return undefined
@@ -459,8 +467,8 @@ async function killOrphans(readLogs: string, create: (place: RunnerPlace) => Con
   }
 }
 
-function isConfined({ config, runner }: ContractReadsOptions): boolean {
-  return runner.sandbox.active && config.contract.sandbox.network === 'none'
+function isConfined({ config, engine }: ContractReadsOptions): boolean {
+  return engine.status.contract.sandbox.active && config.contract.sandbox.network === 'none'
 }
 
 function checkReadsAllowed(options: ContractReadsOptions): string | null {

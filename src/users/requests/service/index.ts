@@ -12,9 +12,7 @@ import { VerifierThread } from '../../../base/crypto/verifier-thread.js'
 import type { Ledger } from '../../../base/model/index.js'
 import type { TimeProof } from '../../../base/model/no-effect-proof.js'
 import { messageOf } from '../../../base/util/thrown.js'
-import type { LedgerListener } from '../../../engine/replication/driver/chain.js'
-import type { AnswersOptions } from '../../../engine/replication/execution/answers.js'
-import type { UserInputs } from '../../../engine/replication/inputs/user-inputs.js'
+import type { Engine, LedgerListener, UserLayer } from '../../../engine/api/engine.js'
 import { judgeAnswer, type RecentCalls } from '../../server/recent-calls.js'
 import type { Requests } from '../types.js'
 import { LedgerProofs } from './ledger-proofs.js'
@@ -23,16 +21,15 @@ import { NextLedger, type NextLedgerOptions } from './next-ledger.js'
 import { NoEffectProofs, type NoEffectProofsOptions } from './no-effect-proofs.js'
 import { OldBatches, type SearchedLedgers } from './old-batches.js'
 import { Outcomes } from './outcomes.js'
-import { RequestService, type RequestServiceOptions } from './request-service.js'
+import { RequestService } from './request-service.js'
 import { VerifyAhead } from './verify-ahead.js'
 import { YoungNetwork, type YoungNetworkOptions } from './young-network.js'
 
 export type SignedRequestsParts = LedgerResultsOptions &
   NextLedgerOptions &
-  Pick<RequestServiceOptions, 'jobClock'> &
   Omit<NoEffectProofsOptions, 'outcomes' | 'proofs'> &
   Omit<YoungNetworkOptions, 'requests'> & {
-    users: Pick<UserInputs, 'batches' | 'pending'>
+    engine: Engine
     ledgers: SearchedLedgers
     gateway: { recentRequests: RecentCalls }
   }
@@ -42,7 +39,7 @@ export interface SignedRequests extends LedgerListener {
   /** Must be notified of each ledger's settlement. */
   readonly results: LedgerResults
   /** Adds the inputs outside of batches to the recent requests. */
-  readonly onInputs: AnswersOptions['onInputs']
+  readonly inputsAnswered: UserLayer['inputsAnswered']
   proveTime(): Promise<TimeProof | null>
   /** Starts the services for peers. */
   serve(): Promise<void>
@@ -52,9 +49,8 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
   const results = new LedgerResults(parts)
   const nextLedger = new NextLedger(parts)
   const proofs = new LedgerProofs(parts.ledgers)
-  const intake = parts.users.batches
-  const service = new RequestService({ ...parts, intake, results, proofs, nextLedger })
-  const outcomes = new Outcomes(service, intake, new OldBatches(parts))
+  const service = new RequestService({ ...parts, results, proofs, nextLedger })
+  const outcomes = new Outcomes(service, parts.engine, new OldBatches(parts))
   const requests = new NoEffectProofs({ ...parts, outcomes, proofs })
   const young = new YoungNetwork({ ...parts, requests })
   const thread = new VerifierThread((error) =>
@@ -76,8 +72,7 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
         return outcome
       }
     },
-    onInputs: (user, error, output) =>
-      recent.note(parts.users.pending.costs.originOf(user), error ? { error } : judgeAnswer(output)),
+    inputsAnswered: (origin, error, output) => recent.note(origin, error ? { error } : judgeAnswer(output)),
     results,
     proveTime: () => requests.proveTime(),
     serve: async () => void (await Promise.all([nextLedger.serve(), requests.serve()])),

@@ -9,16 +9,16 @@
  * effect.
  */
 
+import type { Logger } from 'pino'
 import type { Hash, LedgerInput, LedgerProof } from '../../../base/model/index.js'
 import { isBatch } from '../../../base/model/inputs/index.js'
 import { carriedIn, sortByOutcome } from '../../../base/model/retry.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
-import type { Chain } from '../../../engine/replication/driver/chain.js'
-import type { Settlement } from '../../../engine/replication/execution/answers.js'
-import type { Backlog } from '../../../engine/replication/execution/backlog.js'
-import { learnSettlement, type SettlementSources } from '../../../engine/replication/execution/fast-forward.js'
+import type { Settlement } from '../../../engine/api/data.js'
+import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
+import type { LedgerStore } from '../../../engine/ledger/index.js'
 import { hasBatches, RecordedAnswers } from '../../../engine/run/ledger-requests.js'
 import { Deadline } from '../../../network/wire/deadline.js'
 import type { NotExecuted, Unknown } from '../types.js'
@@ -67,9 +67,11 @@ const NONE: ReadonlySet<Hash> = new Set()
 /** @param loadedBytes what was read or fetched for this listener; only one of a ledger's listeners is told of it */
 export type ResultListener = (result: LedgerResult, loadedBytes: number) => void
 
-export interface LedgerResultsOptions extends SettlementSources {
-  chain: Pick<Chain, 'agreed'>
-  backlog: Pick<Backlog, 'next'>
+export interface LedgerResultsOptions {
+  chain: Pick<AgreedChain, 'agreed'>
+  engine: Pick<Engine, 'findSettlement' | 'status'>
+  ledgers: LedgerStore
+  log: Logger
   signal: AbortSignal
 }
 
@@ -159,12 +161,12 @@ export class LedgerResults {
   }
 
   #loadPassed(): void {
-    const { backlog, signal } = this.#options
+    const { engine, signal } = this.#options
     if (signal.aborted || this.#listeners.size === 0) return
     for (const seq of this.#listeners.keys()) {
       if (this.#loading.size >= RESULT_LIMITS.loading) break
       // The executor settles a ledger when it begins the next.
-      if (seq + 1 < (backlog.next ?? 0) && !this.#loading.has(seq)) void this.#load(seq)
+      if (seq + 1 < (engine.status.nextToExecute ?? 0) && !this.#loading.has(seq)) void this.#load(seq)
     }
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined
@@ -173,11 +175,11 @@ export class LedgerResults {
   }
 
   async #load(seq: number): Promise<void> {
-    const { chain, signal, log } = this.#options
+    const { engine, chain, signal, log } = this.#options
     this.#loading.add(seq)
     const fetching = new Deadline(RESULT_LIMITS.fetchMs, signal)
     const onBytes = (count: number) => fetching.earn(count)
-    const found = await learnSettlement(this.#options, seq, fetching.signal, onBytes).catch((error: unknown) => {
+    const found = await engine.findSettlement(seq, fetching.signal, onBytes).catch((error: unknown) => {
       if (!signal.aborted) log.warn(`the answers of ledger ${seq} cannot be read: ${messageOf(error)}`)
       return 'missing' as const
     })

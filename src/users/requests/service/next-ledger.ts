@@ -12,10 +12,8 @@ import { decodeCanonical } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { Ledger } from '../../../base/model/index.js'
 import { messageOf } from '../../../base/util/thrown.js'
+import type { Engine, LedgerListener } from '../../../engine/api/engine.js'
 import { readRequest } from '../../../engine/peers/read-request.js'
-import type { LedgerListener } from '../../../engine/replication/driver/chain.js'
-import type { ConsensusDriver } from '../../../engine/replication/driver/consensus-driver.js'
-import type { PeerChoice } from '../../../engine/replication/fetch/peer-choice.js'
 import { hasBatches } from '../../../engine/run/ledger-requests.js'
 import type { Network } from '../../../network/index.js'
 
@@ -27,9 +25,8 @@ const ASKED_VALIDATORS = 2
 const NOTHING = new Uint8Array(0)
 
 export interface NextLedgerOptions {
-  driver: Pick<ConsensusDriver, 'inputsWaiting' | 'mayVote' | 'tip'>
+  engine: Pick<Engine, 'requestLedger' | 'status'>
   network: Pick<Network, 'handle' | 'request'>
-  peers: Pick<PeerChoice, 'validators'>
   signal: AbortSignal
   log: Logger
 }
@@ -47,27 +44,27 @@ export class NextLedger implements LedgerListener {
   }
 
   async serve(): Promise<void> {
-    const { network, driver } = this.#options
+    const { network, engine } = this.#options
     const limits = { maxRequestBytes: REQUEST_BYTES, maxResponseBytes: 1, parallel: { perPeer: 2, observers: 16 } }
     await network.handle(SERVICE, 1, limits, async (request) => {
       const options = { maxBytes: REQUEST_BYTES, name: 'request for the next ledger' }
       const { seq } = readRequest(() => decodeCanonical(pb.OutputsRequest, request, options))
-      if (seq === driver.tip.seq + 1) this.#askedAhead = seq
-      if (seq === driver.tip.seq && seq === this.#withRequests && driver.mayVote) driver.inputsWaiting()
+      if (seq === engine.status.tip.seq + 1) this.#askedAhead = seq
+      if (seq === engine.status.tip.seq && seq === this.#withRequests && engine.status.mayVote) engine.requestLedger()
       return NOTHING
     })
   }
 
   /** Asks for the ledger after `seq`, unless that has closed. */
   want(seq: number): void {
-    const { driver, network, peers, signal, log } = this.#options
-    if (seq <= this.#wanted || seq < driver.tip.seq) return
+    const { engine, network, signal, log } = this.#options
+    if (seq <= this.#wanted || seq < engine.status.tip.seq) return
     this.#wanted = seq
-    if (driver.mayVote) {
-      driver.inputsWaiting()
+    if (engine.status.mayVote) {
+      engine.requestLedger()
       return
     }
-    const validators = peers.validators()
+    const validators = engine.status.connectedValidators
     const asked = validators.filter((_, index) => (index + seq) % validators.length < ASKED_VALIDATORS)
     for (const validator of asked) {
       network
@@ -81,9 +78,9 @@ export class NextLedger implements LedgerListener {
   }
 
   ledgerClosed(ledger: Ledger): void {
-    const { driver } = this.#options
+    const { engine } = this.#options
     if (!hasBatches(ledger)) return
     this.#withRequests = ledger.header.seq
-    if (this.#askedAhead === this.#withRequests && driver.mayVote) driver.inputsWaiting()
+    if (this.#askedAhead === this.#withRequests && engine.status.mayVote) engine.requestLedger()
   }
 }

@@ -25,8 +25,8 @@ import { toAbortSignal } from '../../../base/util/light-signal.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import { quorumOf, safeFaults } from '../../../consensus/quorum.js'
-import type { Chain } from '../../../engine/replication/driver/chain.js'
-import type { PeerChoice } from '../../../engine/replication/fetch/peer-choice.js'
+import type { AgreedChain } from '../../../engine/api/engine.js'
+import type { EngineStatus } from '../../../engine/api/status.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import type { NotExecuted, Outcome, Requests, Submission } from '../types.js'
 import type { LedgerProofs } from './ledger-proofs.js'
@@ -53,9 +53,9 @@ export interface NoEffectProofsOptions {
   proofs: Pick<LedgerProofs, 'proveValidators'>
   networkId: Hash
   signer: Pick<Signer, 'publicKey' | 'sign'>
-  chain: Pick<Chain, 'agreed'>
+  chain: Pick<AgreedChain, 'agreed'>
   network: Pick<Network, 'handle' | 'request'>
-  peers: Pick<PeerChoice, 'validators'>
+  engine: { status: Pick<EngineStatus, 'connectedValidators'> }
   log: Logger
 }
 
@@ -154,8 +154,8 @@ export class NoEffectProofs implements Requests {
     quorum: number,
     { origin, signal }: { origin: string; signal: AbortSignal }
   ): Promise<Map<PublicKey, string>> {
-    const { networkId, signer, network, peers } = this.#options
-    const reached = new Set([signer.publicKey, ...peers.validators()])
+    const { networkId, signer, network, engine } = this.#options
+    const reached = new Set([signer.publicKey, ...engine.status.connectedValidators])
     const timeouts = { firstByteMs: NO_EFFECT_PROOF_LIMITS.askMs, totalMs: NO_EFFECT_PROOF_LIMITS.askMs }
     const ask = (key: PublicKey): Promise<Uint8Array> =>
       key === signer.publicKey

@@ -15,8 +15,8 @@ import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { PeerTimes } from '../../../base/util/rates/peer-rates.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
+import type { BatchStatus } from '../../../engine/api/data.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
-import type { BatchStatus } from '../../../engine/replication/inputs/batch-intake.js'
 
 const SEARCH_LIMITS = {
   atOnce: 2,

@@ -9,7 +9,8 @@
 import { openBatch } from '../../../base/codec/index.js'
 import type { Hash } from '../../../base/model/index.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
-import type { BatchIntake, IdempotentBatch } from '../../../engine/replication/inputs/batch-intake.js'
+import type { IdempotentBatch } from '../../../engine/api/data.js'
+import type { Engine } from '../../../engine/api/engine.js'
 import type { Outcome, Requests, Submission } from '../types.js'
 import { NOT_FETCHED_YET } from './ledger-results.js'
 import type { OldBatches } from './old-batches.js'
@@ -24,7 +25,7 @@ const SEARCHING: Outcome = {
 export class Outcomes implements Requests {
   constructor(
     private readonly service: RequestService,
-    private readonly intake: Pick<BatchIntake, 'statusOf'>,
+    private readonly engine: Pick<Engine, 'findBatch'>,
     private readonly old: Pick<OldBatches, 'find'>
   ) {}
 
@@ -38,7 +39,7 @@ export class Outcomes implements Requests {
 
   /** Queues nothing. Resolves with null while a ledger may still take the batch. */
   async inquire(id: Hash, expiryMs: number, origin: string, signal: AbortSignal): Promise<Outcome | null> {
-    const batchStatus = this.intake.statusOf(id, expiryMs)
+    const batchStatus = this.engine.findBatch(id, expiryMs)
     if (batchStatus.status === 'open') return null
     const inquiry = { origin, signal }
     return await (batchStatus.status === 'unknown'

@@ -3,7 +3,7 @@
  * submission may be new, already queued, or executed long ago, and all three must get the same answers.
  *
  * Each submission becomes a waiter, which passes through up to three waits:
- * - for a ledger to include the batch, which `BatchIntake` reports;
+ * - for a ledger to include the batch, which the engine reports;
  * - for that ledger's result, which `LedgerResults` reports;
  * - if receipts are wanted, for the next ledger, whose certificate proves the result.
  *
@@ -26,9 +26,9 @@ import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { OriginShares } from '../../../base/util/rates/origin-shares.js'
 import { PeerTimes } from '../../../base/util/rates/peer-rates.js'
 import { messageOf } from '../../../base/util/thrown.js'
+import type { IdempotentBatch, OfferResult } from '../../../engine/api/data.js'
+import type { Engine, LedgerListener } from '../../../engine/api/engine.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
-import type { LedgerListener } from '../../../engine/replication/driver/chain.js'
-import type { BatchIntake, IdempotentBatch, OfferResult } from '../../../engine/replication/inputs/batch-intake.js'
 import type { BatchPlace, RecordedAnswers } from '../../../engine/run/ledger-requests.js'
 import type { Answered, Outcome, Requests, Submission, Unknown } from '../types.js'
 import { type LedgerProofs, NoProofError } from './ledger-proofs.js'
@@ -49,12 +49,11 @@ export const WAITER_LIMITS = {
 }
 
 export interface RequestServiceOptions {
-  intake: Pick<BatchIntake, 'offer' | 'events'>
+  engine: Pick<Engine, 'submitBatch' | 'onBatch' | 'status'>
   results: Pick<LedgerResults, 'listen' | 'forget'>
   proofs: Pick<LedgerProofs, 'prove'>
   nextLedger: Pick<NextLedger, 'want'>
   ledgers: Pick<LedgerStore, 'tip'>
-  jobClock?: { readonly hasBacklog: boolean }
   signal: AbortSignal
   log: Logger
 }
@@ -111,15 +110,15 @@ export class RequestService implements Requests, LedgerListener {
 
   constructor(options: RequestServiceOptions) {
     this.#options = options
-    const { events } = options.intake
-    events.on('taken', ({ id, seq }) => {
+    const { engine } = options
+    engine.onBatch('taken', ({ id, seq }) => {
       for (const waiter of this.#takeQueued(id)) this.#awaitResult(waiter, seq)
     })
-    events.on('expired', ({ id }) => {
-      const outcome = options.jobClock?.hasBacklog ? EXPIRED_BEHIND_JOBS : EXPIRED
+    engine.onBatch('expired', ({ id }) => {
+      const outcome = engine.status.hasJobBacklog ? EXPIRED_BEHIND_JOBS : EXPIRED
       for (const waiter of this.#takeQueued(id)) waiter.end(outcome)
     })
-    events.on('dropped', ({ id, reason }) => {
+    engine.onBatch('dropped', ({ id, reason }) => {
       for (const waiter of this.#takeQueued(id)) waiter.end({ status: 'unknown', code: 'dropped', reason })
     })
     options.signal.addEventListener('abort', () => {
@@ -131,7 +130,7 @@ export class RequestService implements Requests, LedgerListener {
   submit(submission: Submission): Promise<Outcome> {
     const origin = addressGroupOf(submission.origin)
     return this.#awaitOutcome(
-      this.#checkAdmission(origin) ?? this.#options.intake.offer(submission),
+      this.#checkAdmission(origin) ?? this.#options.engine.submitBatch(submission),
       submission,
       origin
     )
@@ -189,7 +188,7 @@ export class RequestService implements Requests, LedgerListener {
       resolve = resolver
     })
     const cancel = (): void =>
-      interrupt(waiter, 'cancelled', this.#options.jobClock?.hasBacklog ? JOBS_RUNNING : CANCELLED)
+      interrupt(waiter, 'cancelled', this.#options.engine.status.hasJobBacklog ? JOBS_RUNNING : CANCELLED)
     const waiter: Waiter = {
       id,
       idempotent,

@@ -5,16 +5,16 @@
  */
 
 import { WIRE, wireOf } from '../../../base/model/wire.js'
-import type { Chain, LedgerListener } from '../../../engine/replication/driver/chain.js'
+import type { AgreedChain, Engine, LedgerListener } from '../../../engine/api/engine.js'
 import type { Outcome, Requests, Submission } from '../types.js'
 
 export const HELD_LIMITS = { ms: 10_000, batches: 1024, bytes: 16 * 1024 * 1024 }
 
 export interface YoungNetworkOptions {
   requests: Requests
-  chain: Pick<Chain, 'agreed'>
+  chain: Pick<AgreedChain, 'agreed'>
   wire: { mayReachSoon(version: number): boolean }
-  driver: { inputsWaiting(): void }
+  engine: Pick<Engine, 'requestLedger'>
   signal: AbortSignal
 }
 
@@ -30,19 +30,19 @@ export class YoungNetwork implements Requests, LedgerListener {
   }
 
   submit(submission: Submission): Promise<Outcome> {
-    const { requests, driver } = this.#options
+    const { requests, engine } = this.#options
     const bytes = this.#bytes + submission.content.length
     const hasRoom = this.#held.length < HELD_LIMITS.batches && bytes <= HELD_LIMITS.bytes
     if (!hasRoom || (this.#held.length === 0 && !this.#isWorthWaiting)) return requests.submit(submission)
     this.#bytes = bytes
     this.#timer ??= setTimeout(() => this.#release(), HELD_LIMITS.ms)
-    driver.inputsWaiting()
+    engine.requestLedger()
     return new Promise((resolve) => this.#held.push(() => resolve(requests.submit(submission))))
   }
 
   ledgerClosed(): void {
     if (this.#held.length === 0) return
-    if (this.#isWorthWaiting) this.#options.driver.inputsWaiting()
+    if (this.#isWorthWaiting) this.#options.engine.requestLedger()
     else this.#release()
   }
 

@@ -4,11 +4,9 @@ import type { Logger } from 'pino'
 import type { Hash } from '../../../base/model/index.js'
 import { WIRE, wireOf } from '../../../base/model/wire.js'
 import { ownServiceName } from '../../../base/util/own-service.js'
+import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
 import type { NodeConfig } from '../../../engine/config/index.js'
 import { DEFAULT_USER_LIMITS } from '../../../engine/config/user-limits.js'
-import type { Chain } from '../../../engine/replication/driver/chain.js'
-import type { ProposalSource } from '../../../engine/replication/inputs/proposal-source.js'
-import type { UserInputs } from '../../../engine/replication/inputs/user-inputs.js'
 import type { HttpService } from '../../http/types.js'
 import {
   type CallService,
@@ -17,11 +15,12 @@ import {
   type HotPocketPort,
   type OrderedReads,
   type RequestTerms,
-  readCertificate,
-  UserServer
+  readCertificate
 } from '../../index.js'
 import { UserConditions } from '../conditions.js'
 import { RecentCalls } from '../recent-calls.js'
+import type { UserServerOptions } from '../types.js'
+import type { UserServer } from '../user-server.js'
 
 const SIGNED_ONLY =
   'this network takes only signed inputs, because it was founded with `unsignedinputs` off: sign your requests, or found a network with `--unsignedinputs on`'
@@ -29,9 +28,10 @@ const SIGNED_ONLY =
 export interface GatewayOptions {
   config: NodeConfig
   networkId: Hash
-  chain: Pick<Chain, 'agreed'>
+  chain: Pick<AgreedChain, 'agreed'>
   wire: { willReachSoon(version: number): boolean }
-  users: UserInputs
+  engine: Engine
+  createUserServer(options: UserServerOptions): UserServer
   log: Logger
 }
 
@@ -56,32 +56,31 @@ export class Gateway {
   }
 
   get requestTerms(): RequestTerms {
-    const { networkId, chain, config, wire, users } = this.#options
+    const { networkId, chain, config, wire, engine } = this.#options
     const {
       messageBytes = DEFAULT_USER_LIMITS.messageBytes,
       messagesPerMinute = DEFAULT_USER_LIMITS.messagesPerMinute
     } = config.users.limits ?? {}
     return {
       networkId,
-      timeMs: users.batches.nowMs,
+      timeMs: engine.status.nextLedgerTimeMs,
       // A client keeps these terms for its whole connection. A new network therefore says yes in advance, and holds the
       // requests until its wire version supports them.
       takesRequests: wireOf(chain.agreed) >= WIRE.requestBatches || wire.willReachSoon(WIRE.requestBatches),
       signedOnly: chain.agreed.signedOnly === true,
-      inputBytes: users.inputBytes,
+      inputBytes: engine.status.inputBytes,
       messageBytes,
       messagesPerMinute,
-      fits: (user) => users.pending.time.fits(user)
+      fits: engine.status.batchSizeFor
     }
   }
 
-  async listen(source: ProposalSource, { reads, hotPocket, http, calls }: UserServices): Promise<void> {
-    const { config, networkId, chain, users, log } = this.#options
+  async listen({ reads, hotPocket, http, calls }: UserServices): Promise<void> {
+    const { config, networkId, chain, engine, log } = this.#options
     const { host, port, limits, tls } = config.users
-    const { pending } = users
-    users.connect(source)
+    engine.openIntake()
     if (port === null && hotPocket === undefined) return
-    const server = new UserServer({
+    const server = this.#options.createUserServer({
       host,
       port,
       hotPocket,
@@ -98,24 +97,21 @@ export class Gateway {
       protocol: createPrototypeProtocol(reads, calls, this.conditions),
       onInput: (sender, content) => {
         if (chain.agreed.signedOnly) return { taken: false, reason: SIGNED_ONLY }
-        const added = pending.add(sender, content)
-        if (added.taken) source.offer()
-        return added
+        return engine.submitInput(sender, content)
       },
-      isCrowded: (user) => pending.isCrowded(user),
-      isEarly: (user) => source.hasProposed && pending.hasSeveral(user),
-      isBusy: () => users.isBusy,
-      onUsersChanged: () => source.usersChanged()
+      isCrowded: engine.status.isCrowded,
+      isEarly: engine.status.isEarly,
+      isBusy: () => engine.status.isBusy,
+      onUsersChanged: engine.usersChanged
     })
     this.server = server
-    users.server = server
     await server.start()
     if (tls === null) return
     this.#unfollowCertificate = followCertificate({ paths: tls, use: (files) => server.useCertificate(files), log })
   }
 
   async stop(): Promise<void> {
-    this.#options.users.stop()
+    this.#options.engine.closeIntake()
     this.#unfollowCertificate()
     await this.server?.stop()
   }

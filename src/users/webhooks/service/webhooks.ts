@@ -8,6 +8,7 @@
  * The hold is bounded, since `history` promises to erase data and to save the disk. It ends when a webhook has lagged
  * for a week, and while the disk is almost full. A sender whose events are then pruned stops at the gap.
  */
+
 import type { Logger } from 'pino'
 import type { Ledger, PublicKey } from '../../../base/model/index.js'
 import {
@@ -23,9 +24,9 @@ import { DAY_MS } from '../../../base/util/duration.js'
 import { Mutex } from '../../../base/util/mutex.js'
 import { shellWord } from '../../../base/util/shell-word.js'
 import { messageOf } from '../../../base/util/thrown.js'
+import type { EngineStatus } from '../../../engine/api/status.js'
 import type { LedgerStore } from '../../../engine/ledger/index.js'
 import type { MetaStore } from '../../../engine/ledger/stored-json.js'
-import type { ProposalPool } from '../../../engine/replication/driver/proposal-pool.js'
 import { IntegrationError } from '../../integrations/records.js'
 import type { IntegrationStore } from '../../integrations/store.js'
 import type { Integration, WebhookSettings } from '../../integrations/types.js'
@@ -56,7 +57,7 @@ export interface WebhooksOptions extends RepliesOptions, SharingOptions, Pick<Se
     Pick<LedgerStore, 'holdFrom' | 'history'>
   network: SharingOptions['network'] & FirstLedgerOptions['network']
   clock?: NonNullable<FirstLedgerOptions['clock']>
-  pool: Pick<ProposalPool, 'whole'>
+  engine: { status: Pick<EngineStatus, 'proposerOf'> }
   integrations: Pick<IntegrationStore, 'list' | 'get' | 'onChange'>
   /** The node's directory, which advice names. */
   dir: string
@@ -123,7 +124,8 @@ export class Webhooks {
     for (const sender of this.#senders.values()) {
       if (sender.progress.sinceMs === undefined) continue
       // A ledger that is fetched comes without its proposals.
-      const isSeen = header.proposals.length > 0 && header.proposals.every((hash) => this.options.pool.whole(hash))
+      const isSeen =
+        header.proposals.length > 0 && header.proposals.every((hash) => this.options.engine.status.proposerOf(hash))
       if (isSeen && !this.#firstSeen.has(sender)) this.#firstSeen.set(sender, header.seq)
       this.#noteCaughtUp(sender, header.seq)
       if (!this.#isPlacingDue) this.#later(() => this.#placeNew())

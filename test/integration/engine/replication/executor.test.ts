@@ -14,10 +14,10 @@ import type {
   UserOutput
 } from '../../../../src/base/model/index.js'
 import type { ExecutionOutcome } from '../../../../src/contract/index.js'
+import type { Settlement } from '../../../../src/engine/api/data.js'
 import { LedgerStoreError } from '../../../../src/engine/ledger/index.js'
 import { Lifecycle } from '../../../../src/engine/lifecycle/lifecycle.js'
 import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import type { Settlement } from '../../../../src/engine/replication/execution/answers.js'
 import { Backlog } from '../../../../src/engine/replication/execution/backlog.js'
 import { Executor, type ExecutorOptions } from '../../../../src/engine/replication/execution/executor.js'
 import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.js'

@@ -30,7 +30,7 @@ async function start(dir: string) {
   const options = { ...disk, signer, log, lifecycle, pool, peers, approvals, maxGossipBytes: 1024 }
   const driver = await ConsensusDriver.create(options, disk.journalRecords)
   lifecycle.onStop('consensus', () => driver.stop())
-  disk.chain.addListeners(createJournalTrust(disk, driver, log))
+  disk.chain.follow('persist', createJournalTrust(disk, driver, log))
   driver.connect(IDLE_PARTNERS)
   driver.start()
   /** Takes the others' ledgers, which are 25 s apart. Returns the first on which the validator may vote. */

@@ -116,7 +116,11 @@ describe('a flipped bit', () => {
     for (const dir of [state.stateDir, state.snapshotDir]) flip(path.join(dir, LARGE), LATE_BYTE)
     await scrub()
     expect([stateRepair.isDamaged, state.isIntact]).toEqual([true, false])
-    const node = { state, stateRepair, executor: { diverged: 'no state' }, config: { dir: '/node' } } as NodeView
+    const node = {
+      state,
+      engine: { status: { stateRepair, diverged: 'no state' } },
+      config: { dir: '/node' }
+    } as unknown as NodeView
     expect(describeDiverged(node)).toContain(`"${LARGE}" of the state is damaged on the disk of /node`)
     expect(describeDiverged(node)).toContain('`hp-p2p restore` a backup')
   })

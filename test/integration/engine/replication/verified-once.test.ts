@@ -28,7 +28,8 @@ function makeValidator() {
   const intake = new BatchIntake({ ...shared, ...options })
   intake.connect({ driver: { tip }, proofs: pool.proofs })
   const { signal } = new AbortController()
-  const service = new RequestService({ intake, signal, log } as unknown as ConstructorParameters<
+  const engine = { submitBatch: intake.offer.bind(intake), onBatch: intake.events.on.bind(intake.events) }
+  const service = new RequestService({ engine, signal, log } as unknown as ConstructorParameters<
     typeof RequestService
   >[0])
   const propose = (seq: number) =>

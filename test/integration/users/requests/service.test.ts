@@ -6,7 +6,8 @@ import { buildReceipts } from '../../../../src/base/codec/receipts/receipt.js'
 import type { Ledger, LedgerInput, UserOutput } from '../../../../src/base/model/index.js'
 import { Emitter } from '../../../../src/base/util/collections/index.js'
 import { verifyReceipt } from '../../../../src/client/receipts/verify.js'
-import type { BatchEvents, BatchOffer, OfferResult } from '../../../../src/engine/replication/inputs/batch-intake.js'
+import type { BatchEvents, BatchOffer, OfferResult } from '../../../../src/engine/api/data.js'
+import { learnSettlement } from '../../../../src/engine/replication/execution/fast-forward.js'
 import { createSignedRequests, type SignedRequestsParts } from '../../../../src/users/requests/service/index.js'
 import { RESULT_LIMITS } from '../../../../src/users/requests/service/ledger-results.js'
 import { WAITER_LIMITS } from '../../../../src/users/requests/service/request-service.js'
@@ -26,8 +27,8 @@ class Node {
   readonly stored = new Map<number, Ledger>()
   readonly ownOutputs = new Map<number, UserOutput[]>()
   readonly peersOutputs = new Map<number, UserOutput[]>()
-  readonly backlog = { next: 1 }
-  readonly driver = { mayVote: true, tip: { seq: 0 }, inputsWaiting: vi.fn() }
+  readonly status = { nextToExecute: 1, mayVote: true, tip: { seq: 0 }, connectedValidators: this.network.config.unl }
+  readonly requestLedger = vi.fn()
   readonly askPeer = vi.fn(async (_peer: string) => new Uint8Array(0))
   readonly fetchOutputs = vi.fn(async (seq: number) => this.peersOutputs.get(seq) ?? null)
   verdict: OfferResult | null = null
@@ -56,16 +57,19 @@ class Node {
     const handle = async (name: string, _version: number, _limits: unknown, handler: Node['onPeerRequest']) => {
       if (name === 'next-ledger') this.onPeerRequest = handler
     }
+    const sources = { ledgers, peers: { fetchOutputs: this.fetchOutputs }, lifecycle: stopping, log }
     return createSignedRequests({
       ledgers,
-      users: { batches: { offer, events: this.events } },
+      engine: {
+        submitBatch: offer,
+        onBatch: this.events.on.bind(this.events),
+        findSettlement: learnSettlement.bind(null, sources as never),
+        requestLedger: this.requestLedger,
+        status: this.status
+      },
       chain: { agreed: network.config },
-      backlog: this.backlog,
       gateway: { recentRequests: new RecentCalls(() => undefined) },
-      driver: this.driver,
       network: { handle, request: this.askPeer },
-      peers: { fetchOutputs: this.fetchOutputs, validators: () => network.config.unl },
-      lifecycle: stopping,
       signal: stopping.signal,
       log
     } as unknown as SignedRequestsParts)
@@ -106,13 +110,13 @@ class Node {
   fastForwardTo(batch: LedgerInput, closing?: Closing): Ran {
     const ran = this.take(batch)
     this.close(closing)
-    this.backlog.next = this.network.tip.header.seq + 1
+    this.status.nextToExecute = this.network.tip.header.seq + 1
     return ran
   }
 
   #closed(ledger: Ledger) {
     this.stored.set(ledger.header.seq, ledger)
-    this.driver.tip.seq = ledger.header.seq
+    this.status.tip.seq = ledger.header.seq
     this.service.ledgerClosed(ledger, 0, null as never)
     return ledger.header
   }
@@ -150,7 +154,7 @@ describe('a submitted batch', () => {
     node.answer(ran)
     outcomes.push(node.submit(batch))
     expect(await Promise.all(outcomes)).toEqual(Array(4).fill(answered(1, 'A', 'B')))
-    expect(node.driver.inputsWaiting).not.toHaveBeenCalled()
+    expect(node.requestLedger).not.toHaveBeenCalled()
   })
 
   it('is "not executed" only where that is certain', async () => {
@@ -199,10 +203,10 @@ describe('a resend', () => {
 
   it("waits until this node's state has passed its ledger", async () => {
     node.peersOutputs.set(1, node.fastForwardTo(batch).outputs)
-    node.backlog.next = 2
+    node.status.nextToExecute = 2
     const outcome = node.submit(batch)
     expect(await isOpen(outcome)).toBe(true)
-    node.backlog.next = 3
+    node.status.nextToExecute = 3
     expect(await isOpen(outcome)).toBe(false)
     expect(await outcome).toEqual(answered(1, 'A', 'B'))
   })
@@ -253,12 +257,12 @@ describe('a batch that waits for a retry', () => {
         }
       })
     }
-    node.backlog.next = 4
+    node.status.nextToExecute = 4
   }
 
   function fail(): void {
     node.close({ result: { status: 'failed' } })
-    node.backlog.next = 5
+    node.status.nextToExecute = 5
   }
 
   it('is not called failed before its own last turn has failed', async () => {
@@ -276,7 +280,7 @@ describe('a batch that waits for a retry', () => {
     node.network.tip = node.stored.get(2) as Ledger
     node.stored.set(3, node.network.recover(SIGNERS.slice(0, 2)))
     node.close()
-    node.backlog.next = 5
+    node.status.nextToExecute = 5
     const reason = expect.stringContaining('recovery')
     expect(await node.submit(batch)).toMatchObject({ status: 'not_executed', code: 'failed', seq: 3, reason })
   })
@@ -340,7 +344,7 @@ describe('receipts', () => {
   it('start the next ledger at once, and come when it has closed', async () => {
     const outcome = node.submit(batch, { wantsReceipts: true })
     const ran = node.take(batch)
-    expect(node.driver.inputsWaiting).toHaveBeenCalledTimes(1)
+    expect(node.requestLedger).toHaveBeenCalledTimes(1)
     node.answer(ran)
     expect(await isOpen(outcome)).toBe(true)
     node.close()
@@ -350,7 +354,7 @@ describe('receipts', () => {
     )
     expect(proven.map(({ answer }) => answer?.payload)).toEqual(['A', 'B'])
     expect(await node.submit(batch, { wantsReceipts: true })).toEqual(await outcome)
-    expect(node.driver.inputsWaiting).toHaveBeenCalledTimes(1)
+    expect(node.requestLedger).toHaveBeenCalledTimes(1)
   })
 
   it('do not cost the answer if the next ledger never comes', async () => {
@@ -362,20 +366,20 @@ describe('receipts', () => {
   })
 
   it('make an observer ask two validators, who hasten only the ledger after signed requests', async () => {
-    node.driver.mayVote = false
+    node.status.mayVote = false
     void node.submit(batch, { wantsReceipts: true })
     void node.submit(batch, { wantsReceipts: true })
     node.take(batch)
     expect(new Set(node.askPeer.mock.calls.map(([peer]) => peer)).size).toBe(2)
     expect(node.askPeer).toHaveBeenCalledTimes(2)
 
-    node.driver.mayVote = true
+    node.status.mayVote = true
     await node.service.serve()
     const startsAfter = async (seq: number, then = () => {}) => {
-      node.driver.inputsWaiting.mockClear()
+      node.requestLedger.mockClear()
       await node.onPeerRequest(pb.OutputsRequest.encode({ seq }))
       then()
-      return node.driver.inputsWaiting.mock.calls.length > 0
+      return node.requestLedger.mock.calls.length > 0
     }
     expect(await startsAfter(1)).toBe(true)
     expect(await startsAfter(2, () => node.close())).toBe(false)

@@ -83,13 +83,11 @@ describe('a restored validator', () => {
 
   it('that is alone is told of forget-votes only when no later ledger can come', () => {
     const adviceOf = (awaited: string[], active: boolean): string => {
-      const driver = { abstention: { cause: 'journal-lost' }, tip: TIP.header }
+      const status = { abstention: { cause: 'journal-lost' }, tip: TIP.header }
       const node = {
         ...createNode(),
-        driver,
         chain: { agreed: { unl: [A] } },
-        restoreGate: { awaited },
-        catchUp: { active }
+        engine: { status: { ...status, awaitedObservers: awaited, isCatchingUp: active } }
       }
       return describeOwnAbstention(node as unknown as NodeView).join()
     }

@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import type { ConsensusConfig } from '../../../../src/base/model/index.js'
-import { Answers, type Settlement } from '../../../../src/engine/replication/execution/answers.js'
+import type { Settlement } from '../../../../src/engine/api/data.js'
+import { Answers } from '../../../../src/engine/replication/execution/answers.js'
 import { DeliveredMark } from '../../../../src/engine/replication/execution/delivered.js'
 import type { UserNotice } from '../../../../src/users/index.js'
 import { asideIn } from '../../../helpers/set-aside.js'
@@ -40,12 +41,7 @@ async function start(): Promise<void> {
   }
   const mark = await DeliveredMark.open(join(rig.dir, 'delivered'), '01'.repeat(32), asideIn(rig.dir))
   onTestFinished(() => mark.close())
-  const proofs = { settled: () => {}, deliver: () => [] }
-  answers = new Answers(
-    { users: { server }, proofs, chain: { agreed: {} as ConsensusConfig } },
-    rig.ledgers.executions,
-    mark
-  )
+  answers = new Answers({ users: { server }, chain: { agreed: {} as ConsensusConfig } }, rig.ledgers.executions, mark)
 }
 
 const give = (...seqs: number[]) => Promise.all(seqs.map((seq) => answers.give(settlementOf(seq))))

@@ -1,10 +1,11 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import type { ConsensusConfig, Ledger } from '../../../../src/base/model/index.js'
+import type { UserLayer } from '../../../../src/engine/api/engine.js'
 import type { NodeConfig } from '../../../../src/engine/config/index.js'
 import { ConfigDates } from '../../../../src/engine/ledger/config-dates.js'
 import { UserInputs } from '../../../../src/engine/replication/inputs/user-inputs.js'
-import type { UserNotice, UserServer } from '../../../../src/users/index.js'
+import type { UserNotice } from '../../../../src/users/index.js'
 
 const SELF = 'aa'.repeat(32)
 const USER = 'bb'.repeat(32)
@@ -20,10 +21,11 @@ function start() {
     chain
   })
   const told: UserNotice[] = []
-  userInputs.server = {
+  const server = {
     notify: (_user: string, notice: UserNotice) => told.push(notice),
     readOn: () => {}
-  } as unknown as UserServer
+  }
+  userInputs.layer = { connections: () => server } as unknown as UserLayer
   const proof = { expiryMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
   const take = (ordinal: number, bytes: number): string => {
     const verdict = userInputs.pending.add(

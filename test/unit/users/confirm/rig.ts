@@ -70,10 +70,17 @@ export class Validator {
       ledgers: network,
       reads: this.reads,
       events: { hub, isBehind: () => this.isBehind },
-      users: { isBusy: false },
       clock: { now: () => timeOf(log.head.seq) },
-      peers: { validators: () => site.keys.filter((key) => key !== signer.publicKey), roundTripMs: () => 1 },
+      engine: {
+        status: {
+          isBusy: false,
+          get connectedValidators() {
+            return site.keys.filter((key) => key !== signer.publicKey)
+          }
+        }
+      },
       network: {
+        peer: () => ({ latencyMs: 1 }),
         handle: async (_name, _version, _options, handler) => {
           this.handler = handler
           return async () => {}

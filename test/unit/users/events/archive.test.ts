@@ -22,8 +22,9 @@ async function openStore() {
     await ledgers.append(ledger, certify(ledger), { sync: false })
     return ledger
   }
-  const peers = { fetchOutputs: async () => outputsOf('a "agreed"\n') }
-  return { ledgers, append, options: { ledgers, peers, signal: new AbortController().signal, log } }
+  const status = { isBusy: false, owesAnswers: false, outputsAwaited: 0 }
+  const engine = { status, fetchOutputs: async () => outputsOf('a "agreed"\n') }
+  return { ledgers, append, options: { ledgers, engine, signal: new AbortController().signal, log } }
 }
 
 it('stored events count only if the next ledger has agreed on them, and else come from peers', async () => {
@@ -45,8 +46,7 @@ it('subscribers get past a ledger that is not executed, but not past one whose o
   const events = await Events.open({
     ...options,
     config,
-    chain: { agreed: GENESIS.config },
-    users: { isBusy: false, owesAnswers: false }
+    chain: { agreed: GENESIS.config }
   })
   const [first, ...rest] = [await append(), await append(outputsOf('a 1\n')), await append()]
   for (const ledger of [first, ...rest]) events.ledgerClosed(ledger)

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import type { ApiDescription } from '../../../../scripts/reference/http.js'
-import type { RefusalCode } from '../../../../src/engine/replication/inputs/batch-intake.js'
+import type { RefusalCode } from '../../../../src/engine/api/data.js'
 import { errorOfRefusal } from '../../../../src/users/events/by-http.js'
 import type { Refusal } from '../../../../src/users/events/types.js'
 import { errorOfOutcome, errorOfRead } from '../../../../src/users/http/api/outcomes.js'

@@ -15,12 +15,6 @@ vi.mock('../../../../src/users/reads/service/first-ledger.js', () => ({
     find = async () => 'done'
   }
 }))
-vi.mock('../../../../src/users/reads/service/replica-pool.js', () => ({
-  ReplicaPool: class {
-    lease = async () => ({ stateDir: 'replica', version, release: async () => true })
-    stop = async () => {}
-  }
-}))
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
@@ -39,7 +33,7 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
       return { status: 'ok', outputs: [], following: following.map(() => []), durationMs: readMs }
     }
   }))
-  const agreedState = { current: version, onAdvance: () => {} }
+  const status = { agreedState: version, answeredUntilMs: 0, backlog: 0, contract: { sandbox: { active: true } } }
   const reads = new ContractReads({
     config: {
       dir: 'node',
@@ -49,12 +43,8 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
     genesis: {},
     ledgers: { tip: () => version },
     state: { metaDir: 'meta' },
-    runner: { sandbox: { active: true } },
+    engine: { status, leaseState: async () => ({ stateDir: 'replica', version, release: async () => true }) },
     programs: { use: (_: unknown, work: (installed: object) => unknown) => work({}) },
-    agreedState,
-    delivered: { timeMs: 0 },
-    source: { hasInputs: false },
-    backlog: { size: 0 },
     log
   } as unknown as ContractReadsOptions)
   onTestFinished(() => reads.stop())
@@ -64,7 +54,7 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
     await Promise.all([...Array.from({ length: count }, read), vi.advanceTimersByTimeAsync(2000)])
   }
   await readAtOnce(1)
-  return { executed, readAtOnce, reads, agreedState }
+  return { executed, readAtOnce, reads, status }
 }
 
 it('serves a few quick pages from one instance, and a crowd from several', async () => {
@@ -92,13 +82,13 @@ it('groups the reads of a crowd on a node that is so busy that any execution tak
 })
 
 it('holds a read until its ledger comes, or until its time is up', async () => {
-  const { executed, reads, agreedState } = await rig('none', 1, [])
+  const { executed, reads, status } = await rig('none', 1, [])
   const { signal } = new AbortController()
   for (const target of [2, 3])
     void reads.readWithSeq(`${target}`, new Uint8Array(1), signal, 0, undefined, { target, holdMs: 500 })
   const runAfter = (ms: number) => vi.advanceTimersByTimeAsync(ms).then(() => executed.slice(1))
   expect(await runAfter(200)).toEqual([])
-  agreedState.current = { ...version, seq: 2 }
-  agreedState.onAdvance()
+  status.agreedState = { ...version, seq: 2 }
+  reads.readers.onAdvance()
   expect([await runAfter(200), await runAfter(200)]).toEqual([['2'], ['2', '3']])
 })

@@ -1,10 +1,10 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { StateVersion } from '../../../../src/engine/replication/execution/agreed-state.js'
+import type { StateVersion } from '../../../../src/engine/api/data.js'
+import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.js'
 import { BLOCK_BYTES, type DirNode, Replica } from '../../../../src/engine/state/index.js'
 import { BlockSource } from '../../../../src/engine/state/snapshot/source.js'
-import { ReplicaPool } from '../../../../src/users/reads/service/replica-pool.js'
 import { listTree, log, makeBytes, Sandbox } from '../../engine/state/helpers.js'
 
 const { signal } = new AbortController()

@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { StateVersion } from '../../../../src/engine/replication/execution/agreed-state.js'
-import { ReplicaPool } from '../../../../src/users/reads/service/replica-pool.js'
+import type { StateVersion } from '../../../../src/engine/api/data.js'
+import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.js'
 import { log, Sandbox } from '../../engine/state/helpers.js'
 
 const { signal } = new AbortController()

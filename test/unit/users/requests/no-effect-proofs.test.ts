@@ -38,7 +38,7 @@ async function startValidators(known: (Outcome | null)[]) {
           handle: async (...args: unknown[]) => void handlers.set(signer.publicKey, args[3] as Handler),
           request: (key: string, _service: string, request: Uint8Array) => handlers.get(key)?.(request, 'peer', signal)
         },
-        peers: { validators: () => paper.config.unl },
+        engine: { status: { connectedValidators: paper.config.unl } },
         log: pino({ level: 'silent' })
       } as unknown as NoEffectProofsOptions)
   )

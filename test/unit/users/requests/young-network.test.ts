@@ -20,25 +20,25 @@ function rig(peerVersion: number | null, seq = 0) {
     passed.push(`${user} at ${wireOf(chain.agreed)}`)
     return {} as Outcome
   }
-  const [driver, stop] = [{ inputsWaiting: vi.fn() }, new AbortController()]
-  const young = new YoungNetwork({ requests: { submit }, chain, wire, driver, signal: stop.signal })
+  const [engine, stop] = [{ requestLedger: vi.fn() }, new AbortController()]
+  const young = new YoungNetwork({ requests: { submit }, chain, wire, engine, signal: stop.signal })
   const send = (user: string, bytes = 1) => void young.submit({ user, content: { length: bytes } } as Submission)
   const close = (wireVersion?: number) => {
     if (wireVersion !== undefined) chain.agreed = { ...chain.agreed, wireVersion }
     wire.ledgerClosed({ header: { seq: ++seq }, config: null } as Ledger)
     young.ledgerClosed()
   }
-  return { wire, driver, stop, passed, send, close }
+  return { wire, engine, stop, passed, send, close }
 }
 
 it.each([WIRE.newest, null])('holds requests in order until a new network takes them (peer: %s)', (version) => {
-  const { wire, driver, passed, send, close } = rig(version)
+  const { wire, engine, passed, send, close } = rig(version)
   expect(wire.willReachSoon(WIRE.requestBatches)).toBe(version !== null)
   send('a')
   close()
   send('b')
   expect(passed).toEqual([])
-  expect(driver.inputsWaiting).toHaveBeenCalled()
+  expect(engine.requestLedger).toHaveBeenCalled()
   close(WIRE.newest)
   send('c')
   expect(passed).toEqual(['a', 'b', 'c'].map((user) => `${user} at ${WIRE.newest}`))

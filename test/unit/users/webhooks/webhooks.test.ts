@@ -53,7 +53,7 @@ async function prepare(archive = new MemoryArchive(), addedAtMs = 0) {
       events: node.hub,
       network: { handle: () => {} },
       clock,
-      pool: { whole: (hash: string) => hash === 'held' },
+      engine: { status: { proposerOf: (hash: string) => (hash === 'held' ? 'validator' : undefined) } },
       isCurrent: () => true,
       freeBytes: () => disk.freeBytes,
       backOff: { firstMs: 2, mostMs: 20, jitter: 0 },

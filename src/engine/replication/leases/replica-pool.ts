@@ -11,11 +11,10 @@
 import type { Logger } from 'pino'
 import { pause } from '../../../base/util/pause.js'
 import { messageOf } from '../../../base/util/thrown.js'
-import type { AgreedState, Position, StateVersion } from '../../../engine/replication/execution/agreed-state.js'
-import { isStateError } from '../../../engine/state/disk/errors.js'
-import { costOfCopy, Replica, removeReplicas, roomForReplicas, type StateStore } from '../../../engine/state/index.js'
-import { ReadError } from '../../index.js'
-import type { Lease } from './lease.js'
+import type { Lease, Position, StateReaders, StateVersion } from '../../api/data.js'
+import { isStateError, StateError } from '../../state/disk/errors.js'
+import { costOfCopy, Replica, removeReplicas, roomForReplicas, type StateStore } from '../../state/index.js'
+import type { AgreedState } from '../execution/agreed-state.js'
 import { SnapshotLender } from './snapshot-lender.js'
 
 /** A read waits at least this long for a replica in use before another is made. */
@@ -37,21 +36,9 @@ const SWEEP_MS = 1000
 /** A smaller state is copied in less time than its program takes to start a second time. */
 const LARGE_STATE_BYTES = 16 * 1024 * 1024
 
-export interface ReplicaPoolOptions {
+export interface ReplicaPoolOptions extends Omit<StateReaders, 'onAdvance' | 'closeStale' | 'stop'> {
   state: StateStore
   agreedState: Pick<AgreedState, 'current' | 'onChange'>
-  replicasMax: number
-  /** True if nothing keeps a read from writing. A replica then serves one read at a time, and is checked after each. */
-  isWritable: boolean
-  /** Resolves once no read of an earlier process runs on its replicas. */
-  orphansEnded?: Promise<void> | undefined
-  /** Stops the processes that still use a replica's directory. */
-  beforeRemoval(stateDir: string): Promise<void>
-  /** How long a resident program takes to start, as it must on each new replica. It is 0 for other programs. */
-  startMs(): number
-  isStarting(): boolean
-  /** Stops the processes that nobody needs. It is called now and then while there are replicas. */
-  onSweep(): Promise<void>
   log: Logger
 }
 
@@ -81,27 +68,27 @@ export class ReplicaPool {
   readonly #waiters = new Set<Waiter>()
   readonly #tasks = new Set<Promise<void>>()
   readonly #stopping = new AbortController()
-  readonly oldReplicasRemoved: Promise<void>
+  readonly #oldReplicasRemoved: Promise<void>
   readonly #snapshot: SnapshotLender
   #made = 0
   #staleCheckMs = 0
   /** How long the last replica took to make. */
   #buildMs = 0
-  #failure: { error: ReadError; untilMs: number } | null = null
+  #failure: { error: StateError; untilMs: number } | null = null
   #growTimer: NodeJS.Timeout | undefined
   #sweepTimer: NodeJS.Timeout | undefined
 
   constructor(options: ReplicaPoolOptions) {
     this.#options = options
     this.#snapshot = new SnapshotLender(options.state, options.beforeRemoval, () => this.#serve())
-    this.oldReplicasRemoved = this.#track(
+    this.#oldReplicasRemoved = this.#track(
       Promise.resolve(options.orphansEnded).finally(() => removeReplicas(options.state))
     )
     options.agreedState.onChange = () => this.#serve()
   }
 
   /**
-   * Waits for a replica at `needed` or beyond. Rejects with the signal's reason, or with a ReadError.
+   * Waits for a replica at `needed` or beyond. Rejects with the signal's reason, or with a StateError.
    *
    * @param isLong the holder may take minutes and cannot start over. It never gets the snapshot, and its replica does
    *   not count against `replicasMax`, so that reads need not wait for it.
@@ -184,7 +171,7 @@ export class ReplicaPool {
     if (this.#options.isWritable) return
     for (const waiter of this.#waiters) {
       const lease = !waiter.isLong && reaches(current, waiter.needed) ? this.#snapshot.lend(current) : null
-      if (lease !== null) waiter.settle(lease)
+      if (lease !== null) waiter.settle(Object.assign(lease, { oldCopiesRemoved: this.#oldReplicasRemoved }))
     }
   }
 
@@ -238,7 +225,7 @@ export class ReplicaPool {
     entry.isUpdating = true
     entry.version = null
     try {
-      await this.oldReplicasRemoved
+      await this.#oldReplicasRemoved
       const target = agreedState.current as StateVersion
       const startMs = performance.now()
       const isComplete = await entry.replica.update(target.tree, signal)
@@ -258,7 +245,7 @@ export class ReplicaPool {
   #noteFailure(cause: unknown): void {
     this.#options.log.warn(messageOf(cause))
     const why = isStateError(cause, 'disk-full') ? 'has too little disk space' : 'could not copy its state'
-    const error = new ReadError('unavailable', `this node ${why} for reads: ask another node`)
+    const error = new StateError('unavailable', `this node ${why} for reads: ask another node`)
     this.#failure = { error, untilMs: performance.now() + RETRY_MS }
   }
 

@@ -1,0 +1,207 @@
+/**
+ * The engine's interface: all that higher layers can ask of a running replica, and all that it asks of them.
+ *
+ * The engine orders inputs into ledgers, and executes each ledger on the state. A ledger is *closed* when a quorum has
+ * signed its inputs. It is *settled* when its result is agreed, which the next ledger records, or is already certain.
+ *
+ *   A request   submitBatch -> onBatch('taken') -> the contract runs -> UserLayer.settled
+ *   A read      leaseState -> the caller runs the contract on that copy -> Lease.release
+ *   A change    GovernanceLayer.approvals -> a quorum proposes it -> AgreedChain.agreed
+ *
+ * data.ts has the values that cross this boundary, and status.ts what the engine reports about itself.
+ */
+
+import type { Logger } from 'pino'
+import type { Signer } from '../../base/crypto/index.js'
+import type {
+  Certificate,
+  ConfigApproval,
+  ConsensusConfig,
+  Genesis,
+  Hash,
+  Ledger,
+  PublicKey,
+  UserOutput
+} from '../../base/model/index.js'
+import type { Execution } from '../../contract/index.js'
+import type { Network } from '../../network/index.js'
+import type { NodeConfig } from '../config/index.js'
+import type { ConfigDates } from '../ledger/config-dates.js'
+import type { LedgerStore } from '../ledger/index.js'
+import type { Lifecycle } from '../lifecycle/lifecycle.js'
+import type { InputSource, QueueAdmission } from '../mempool/types.js'
+import type { RecordedAnswers } from '../run/ledger-requests.js'
+import type { Run } from '../run/run.js'
+import type { StateDiff, StateStore } from '../state/index.js'
+import type { DirNode } from '../state/tree/tree.js'
+import type {
+  BatchEvents,
+  BatchOffer,
+  BatchStatus,
+  ConnectedUsers,
+  HotPocketInput,
+  InputStatus,
+  Lease,
+  OfferResult,
+  Position,
+  SettledOutputs,
+  Settlement,
+  StateReaders,
+  UnfinishedWork,
+  ValidatorsClock
+} from './data.js'
+import type { EngineObserver, EngineStatus } from './status.js'
+
+export interface Engine {
+  // Submit inputs. Each waits in the mempool until a ledger takes it. An observer forwards it to a validator.
+
+  /** Queues a batch of signed requests. A batch runs at most once, however often and wherever it is submitted. */
+  submitBatch(batch: BatchOffer): OfferResult
+  /** Reports what becomes of the queued batches. */
+  onBatch<Name extends keyof BatchEvents>(name: Name, listener: (event: BatchEvents[Name]) => void): void
+  /** Queues an unsigned input of a connected user. */
+  submitInput(sender: InputSource, content: Uint8Array): QueueAdmission
+  /** Queues an input in HotPocket's signed format. Returns false if it is rejected at once. */
+  submitHotPocketInput(input: HotPocketInput, onStatus: (status: InputStatus) => void): boolean
+  /** Starts the next ledger now, even without inputs. */
+  requestLedger(): void
+
+  // Read the state. Reads need no ledger, and no ledger waits for them.
+
+  /**
+   * Lends a copy of the agreed state at `needed` or later. Rejects with StateError 'unavailable' if none can be made.
+   *
+   * @param isLong the holder may take minutes, and cannot start over
+   */
+  leaseState(needed: Position, signal: AbortSignal, isLong?: boolean): Promise<Lease>
+  /** Takes what an adapter has printed during a read, so that the status can warn of a lost write. */
+  noteAdapterRead(printed: string, execution: Execution): void
+
+  // Read the history, where `Stores.ledgers` alone cannot answer.
+
+  /** Looks a batch up in the deduplication log, which covers the last few minutes. */
+  findBatch(id: Hash, expiryMs: number): BatchStatus
+  /** Returns an earlier ledger's outcome: 'missing' if no peer has its outputs now, and null if it is not kept. */
+  findSettlement(
+    seq: number,
+    signal: AbortSignal,
+    onBytes?: (count: number) => void
+  ): Promise<Settlement | 'missing' | null>
+  /** Fetches the outputs with this root from peers. Returns null if nobody has them. */
+  fetchOutputs(seq: number, root: Hash, signal: AbortSignal): Promise<UserOutput[] | null>
+
+  // Inspect.
+
+  readonly status: EngineStatus
+  /** Reports each proposal and execution to one observer. */
+  observe(observer: EngineObserver): void
+  /** Lists the paths in which a peer's state differs from `local`. */
+  diffState(
+    peer: PublicKey,
+    local: DirNode,
+    options: { maxDifferences: number; signal: AbortSignal }
+  ): Promise<StateDiff>
+
+  // Serve users, in this order.
+
+  /** Must be called once, before the engine starts. */
+  attachUsers(users: UserLayer): void
+  /** From now on, a submitted input starts a ledger. */
+  openIntake(): void
+  /** Call this when a user has come or gone, because ledgers name the connected users. */
+  usersChanged(): void
+  /** Refuses further inputs, and waits a few seconds for the answers that this node owes. */
+  drain(work: UnfinishedWork): Promise<void>
+  closeIntake(): void
+}
+
+/** What the engine needs from the layer that serves users. */
+export interface UserLayer {
+  /** Takes a ledger's outcome, with its answers to signed requests. A ledger may come again, and out of order. */
+  settled(settlement: Settlement, answers: RecordedAnswers | null, outputs: SettledOutputs): void
+  /** The connections, to which the engine sends each output at most once. Null while no server listens. */
+  connections(): ConnectedUsers | null
+  /** Sends outputs to the users who want the validators' signatures on them, and returns those users. */
+  deliverWithProofs(outputs: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[]
+  /** Learns once what became of a user's inputs other than batches: why they have no output, or what that is. */
+  inputsAnswered(origin: string | undefined, loss: string | undefined, output: Uint8Array | undefined): void
+  /** Drops what is cached of pruned ledgers. */
+  forgetPruned(): void
+  readonly readers: StateReaders
+}
+
+/** What the engine needs from governance. */
+export interface GovernanceLayer {
+  readonly approvals: {
+    /** The changes of the config that this node's next proposal approves. */
+    readonly own: ConfigApproval[]
+    hear(validator: PublicKey, seq: number, approvals: ConfigApproval[]): void
+  }
+  readonly programs: {
+    /** Installs the agreed program before an execution. Returns null if that is not here yet. */
+    prepare(hash: Hash | undefined): Promise<Pick<Execution, 'program'> | null>
+    eraseSeedData(): Promise<void>
+  }
+  /** Wraps each execution, to record why a newly deployed program fails. */
+  readonly trials: { watch(ledger: Ledger, execute: () => Promise<Run | null>): Promise<Run | null> }
+  /** Whether the installed program runs in an adapter, and how many requests it takes in one ledger. */
+  isAdapted(): boolean
+  requestsPerLedger(): number
+  /** The observers that this node admits by name. A restored validator waits for them. */
+  namedObservers(): PublicKey[]
+}
+
+/** A node's identity and open stores, which every layer is given. Only the engine appends ledgers and commits states. */
+export interface Stores {
+  readonly config: NodeConfig
+  readonly networkId: Hash
+  readonly genesis: Genesis
+  readonly signer: Signer
+  readonly publicKey: PublicKey
+  readonly ledgers: LedgerStore
+  readonly state: StateStore
+  readonly chain: AgreedChain
+  readonly clock: ValidatorsClock
+  readonly lifecycle: Lifecycle
+  /** Aborted when the node stops. */
+  readonly signal: AbortSignal
+  readonly log: Logger
+}
+
+export interface NodeContext extends Stores {
+  readonly network: Network
+}
+
+/** Returns the context with a log that names this part. */
+export function forPart<Context extends { log: Logger }>(context: Context, part: string): Context {
+  return { ...context, log: context.log.child({ part }) }
+}
+
+export interface AgreedChain {
+  /** The config in force for the next ledger. */
+  readonly agreed: ConsensusConfig
+  readonly dates: Omit<ConfigDates, 'note'>
+  isValidator(key: PublicKey): boolean
+  /** Calls the listeners for each closed ledger, after those that this stage already has. Each is awaited. */
+  follow(stage: LedgerStage, ...listeners: LedgerListener[]): void
+}
+
+/** A closed ledger is synced to disk, and then passes these stages in order. */
+export const LEDGER_STAGES = [
+  'verify', // Is this our chain? An error stops the node before the ledger is executed or shown.
+  'adopt', // Take on its config and time. An unsupported wire version stops the node here.
+  'dequeue', // Its inputs leave the queues. They count as taken before their execution begins.
+  'execute', // Its execution starts, in the background.
+  'answer', // Receipts and events that waited for it go out, and held batches are submitted.
+  'notify', // Users learn why they still wait.
+  'persist', // Bookkeeping that may wait for the disk, and must delay no execution or answer.
+  'report' // Monitoring.
+] as const
+
+export type LedgerStage = (typeof LEDGER_STAGES)[number]
+
+/** A part that acts on each closed ledger, once the ledger is on disk and its config is in force. */
+export interface LedgerListener {
+  /** @param beganMs when the ledger was first proposed, by performance.now() */
+  ledgerClosed(ledger: Ledger, beganMs: number, certificate: Certificate): void | Promise<void>
+}

@@ -1,0 +1,32 @@
+/** Joins the pool of replicas to the programs that read them, which a higher layer builds after the engine. */
+
+import type { Logger } from 'pino'
+import type { Lease, Position, StateReaders } from '../../api/data.js'
+import type { StateStore } from '../../state/index.js'
+import type { AgreedState } from '../execution/agreed-state.js'
+import { ReplicaPool } from './replica-pool.js'
+
+export class Leases {
+  #attached: { readers: StateReaders; pool: ReplicaPool } | null = null
+
+  constructor(private readonly options: { state: StateStore; agreedState: AgreedState; log: Logger }) {}
+
+  attach(readers: StateReaders): void {
+    this.options.agreedState.onAdvance = readers.onAdvance
+    this.#attached = { readers, pool: new ReplicaPool({ ...this.options, ...readers }) }
+  }
+
+  lease(needed: Position, signal: AbortSignal, isLong?: boolean): Promise<Lease> {
+    return this.#attached?.pool.lease(needed, signal, isLong) ?? Promise.reject(new Error('no readers are attached'))
+  }
+
+  removeStale(): void {
+    this.#attached?.pool.removeStale()
+    this.#attached?.readers.closeStale()
+  }
+
+  async stop(): Promise<void> {
+    await this.#attached?.readers.stop()
+    await this.#attached?.pool.stop()
+  }
+}

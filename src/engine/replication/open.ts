@@ -1,0 +1,101 @@
+/**
+ * How the composition root opens the engine. That takes two steps, because the network lies between them: it needs the
+ * stores to greet peers, and the engine needs the network.
+ */
+
+import type { Logger } from 'pino'
+import { Signer } from '../../base/crypto/index.js'
+import { durationMs } from '../../base/util/duration.js'
+import { causesOf } from '../../base/util/thrown.js'
+import { InvariantError } from '../../consensus/invariants.js'
+import type { Network, NetworkOptions } from '../../network/index.js'
+import type { Engine, GovernanceLayer, Stores } from '../api/engine.js'
+import type { NodeConfig } from '../config/index.js'
+import { contractPaths } from '../config/index.js'
+import { LedgerStoreError } from '../ledger/errors.js'
+import type { Lifecycle } from '../lifecycle/lifecycle.js'
+import { describeNetwork } from '../peers/genesis.js'
+import { keepsFullHistory } from '../peers/holdings.js'
+import { StateError } from '../state/disk/errors.js'
+import { assemble, servePeers, startParts } from './assemble.js'
+import { openDisk } from './disk.js'
+import { JournalError } from './driver/journal.js'
+import { DeliveredMark } from './execution/delivered.js'
+import { PeerChoice } from './fetch/peer-choice.js'
+import { FileWatch } from './file-watch.js'
+import { withHistoryInForce } from './history/full-history.js'
+import { UserInputs } from './inputs/user-inputs.js'
+import { NetworkClock } from './network-clock.js'
+import { createEngine } from './verbs.js'
+
+export interface OpenedDisk {
+  readonly stores: Stores
+  /** What the network layer asks about the replica. */
+  readonly forPeers: Required<Pick<NetworkOptions['node'], 'describe' | 'judgeBranch' | 'isBusy'>>
+  /** @param integrations reports rewrites of their file, which the engine guards against deletion like its own files */
+  openEngine(
+    network: Network,
+    governance: GovernanceLayer,
+    integrations: { onChange(listener: () => void): unknown }
+  ): Promise<Engine & EngineStart>
+}
+
+interface EngineStart {
+  /** Registers the handlers of peers' messages. Call this before the network starts. */
+  servePeers(): Promise<void>
+  /** Begins to execute, vote and repair. `Lifecycle` stops the engine. */
+  start(): void
+}
+
+/** The caller must have locked the node directory. */
+export async function openStores(configured: NodeConfig, log: Logger, lifecycle: Lifecycle): Promise<OpenedDisk> {
+  const disk = await openDisk(configured, log, lifecycle)
+  const { networkId, genesis, ledgers, state, chain, recoveries, knownFrom } = disk
+  const config = withHistoryInForce(configured, ledgers, log)
+  const delivered = await DeliveredMark.open(contractPaths(config.dir).delivered, networkId, disk.aside)
+  lifecycle.onStop('mark of the answers', () => delivered.close())
+
+  const { signal } = lifecycle
+  const signer = new Signer(config.keys)
+  const { publicKey } = signer
+  const clock = new NetworkClock(chain, publicKey)
+  const stores = { config, networkId, genesis, signer, publicKey, ledgers, state, chain, clock, lifecycle, signal, log }
+  const users = new UserInputs({ ...stores, tip: { ...disk.tip, knownFrom } })
+  const description = describeNetwork(genesis)
+  return {
+    stores,
+    forPeers: {
+      describe: () => ({
+        ...description,
+        name: config.network.name,
+        role: chain.isValidator(publicKey) ? 'validator' : 'observer',
+        recoveries: recoveries.listed,
+        seq: ledgers.tip().seq,
+        lcl: ledgers.tip().hash,
+        fullHistory: keepsFullHistory(config, ledgers),
+        lacksWorld: disk.runner.lacksWorld,
+        historyMs: durationMs(config.history) ?? 0
+      }),
+      judgeBranch: (theirs) => recoveries.judge(theirs),
+      isBusy: () => users.isBusy
+    },
+    async openEngine(network, governance, integrations) {
+      clock.connect(network)
+      recoveries.connect(network)
+      const files = new FileWatch({ config, disk, delivered, network, integrations, lifecycle, log })
+      const peers = new PeerChoice(network, chain, log, signal)
+      const parts = await assemble({ ...disk, ...stores, network, users, delivered, files, peers }, governance)
+      return { ...createEngine(parts), servePeers: () => servePeers(parts), start: () => startParts(parts) }
+    }
+  }
+}
+
+const VITAL = [InvariantError, JournalError, LedgerStoreError, StateError]
+
+/**
+ * Whether the error comes from consensus, the journal, the ledger store or the state. These parts report the errors of
+ * their own work to `Lifecycle.fail`. This catches those that another part has received from them, and has dropped.
+ */
+export function isVitalError(error: Error): boolean {
+  return causesOf(error).some((cause) => VITAL.some((type) => cause instanceof type))
+}

@@ -1,0 +1,141 @@
+/** Implements the engine's interface. Look a verb or a field of the status up here, to find the part that is behind it. */
+
+import type { Engine } from '../api/engine.js'
+import { forPart } from '../api/engine.js'
+import type { ContractStatus, EngineFacts, EngineQueries, StateRepairStatus } from '../api/status.js'
+import { holdingsOf } from '../peers/holdings.js'
+import type { Parts } from './assemble.js'
+import { learnSettlement } from './execution/fast-forward.js'
+import { diffWithPeer } from './fetch/state-copy.js'
+import { drainInputs } from './inputs/drain.js'
+
+export function createEngine(parts: Parts): Engine {
+  const { users, source, driver, executor, leases } = parts
+  const settlements = forPart(parts, 'requests')
+  return {
+    submitBatch: (batch) => users.batches.offer(batch),
+    onBatch: (name, listener) => users.batches.events.on(name, listener),
+    submitInput(sender, content) {
+      const added = users.pending.add(sender, content)
+      if (added.taken) source.offer()
+      return added
+    },
+    submitHotPocketInput: ({ sender, container, signature, limits }, onStatus) =>
+      users.signed.submit(sender, container, signature, limits, onStatus),
+    requestLedger: () => driver.inputsWaiting(),
+
+    leaseState: (needed, signal, isLong) => leases.lease(needed, signal, isLong),
+    noteAdapterRead: (printed, execution) => parts.runner.noteAdapterRead(printed, execution),
+
+    findBatch: (id, expiryMs) => users.batches.statusOf(id, expiryMs),
+    findSettlement: (seq, signal, onBytes) => learnSettlement(settlements, seq, signal, onBytes),
+    fetchOutputs: (seq, root, signal) => parts.peers.fetchOutputs(seq, root, signal),
+
+    status: Object.assign(createFacts(parts), createQueries(parts)),
+    observe(observer) {
+      driver.observer = observer
+      executor.observer = observer
+    },
+    diffState: (peer, local, options) => diffWithPeer(parts.network, peer, local, options),
+
+    attachUsers(layer) {
+      users.layer = layer
+      leases.attach(layer.readers)
+    },
+    openIntake: () => users.connect(source),
+    usersChanged: () => source.usersChanged(),
+    drain: (work) => drainInputs({ ...forPart(parts, 'users'), ...work }),
+    closeIntake: () => users.stop()
+  }
+}
+
+function createFacts(parts: Parts): EngineFacts {
+  const { driver, closes, peers, users, source, jobClock, backlog, executor, differences, runner } = parts
+  const { delivered, stateRepair, catchUp, forks, restoreGate, ledgers, backfill, scrub, files } = parts
+  return withGetters<EngineFacts>({
+    tip: () => driver.tip,
+    round: () => driver.round,
+    isValidator: () => driver.isValidator,
+    mayVote: () => driver.mayVote,
+    quorum: () => driver.quorum,
+    abstention: () => driver.abstention,
+    abstentionCauses: () => driver.abstentionCauses,
+    abstentionEndedBy: () => driver.abstentionEndedBy,
+    decidingMs: () => driver.decidingMs,
+    silenceMs: () => closes.silenceMs,
+    awaitsFirstLedger: () => closes.isEmpty,
+    lastLedgerMs: () => closes.lastTookMs,
+    ledgersPerMinute: () => closes.within(60_000),
+
+    connectedValidators: () => peers.validators(),
+    slowValidators: () => driver.slowValidators,
+    evidence: () => driver.evidence,
+    oldestSyncedSeq: () => closes.oldestSynced(driver.tip.seq),
+
+    pendingInputs: () => users.pending.size,
+    pendingBytes: () => users.pending.bytes,
+    hasInputs: () => source.hasInputs,
+    isBusy: () => users.isBusy,
+    owesAnswers: () => users.owesAnswers,
+    isDraining: () => users.pending.isClosed,
+    hasJobBacklog: () => jobClock.hasBacklog,
+    inputBytes: () => users.inputBytes,
+    nextLedgerTimeMs: () => users.batches.nowMs,
+
+    nextToExecute: () => backlog.next,
+    backlog: () => backlog.size,
+    backlogMs: () => backlog.lagMs,
+    isExecuting: () => backlog.isExecuting,
+    lastExecution: () => executor.lastExecution,
+    isInAgreement: () => executor.isInAgreement,
+    lastDifference: () => differences.last,
+    failureStreak: () => executor.failures.streak,
+    failsOnInputsSince: () => executor.failures.onInputsSince,
+    partyLine: () => ({ note: executor.partyLine.note, usedSeq: executor.partyLine.usedSeq }),
+    contract: () => describeContract(runner),
+
+    agreedState: () => executor.agreedState.current,
+    answeredUntilMs: () => delivered.timeMs,
+    diverged: () => executor.diverged,
+    stateRepair: () => describeRepair(stateRepair),
+
+    isCatchingUp: () => catchUp.active,
+    targetSeq: () => catchUp.target,
+    isAbandoned: () => forks.isAbandoned,
+    awaitedObservers: () => restoreGate.awaited,
+    holdings: () => holdingsOf(ledgers, backfill.holes),
+    history: () => backfill.status,
+    outputsAwaited: () => backfill.awaited,
+    lostSeq: () => scrub.lost,
+    files: () => ({ rescued: files.rescued, failures: files.failures, lostTables: files.lostTables })
+  })
+}
+
+function createQueries({ users: { pending }, ...parts }: Parts): EngineQueries {
+  return {
+    isCrowded: (user) => pending.isCrowded(user),
+    isEarly: (user) => parts.source.hasProposed && pending.hasSeveral(user),
+    batchSizeFor: (user) => pending.time.fits(user),
+    heardWithin: (ms) => parts.driver.heardWithin(ms),
+    isBehind: (peer) => parts.catchUp.isBehind(peer),
+    isForeign: (peer) => parts.forks.isForeign(peer),
+    proposerOf: (proposal) => parts.pool.whole(proposal)?.signed.key,
+    agreementOn: (seq) => parts.differences.agreementOn(seq),
+    recoveryWarnings: (hasQuorum) => parts.recoveries.warnings(hasQuorum)
+  }
+}
+
+function describeContract(runner: ContractStatus): ContractStatus {
+  const { sandbox, capabilities, diskBytes, lacksWorld, worldLack, lateWrite, lostWrite } = runner
+  return { sandbox, capabilities, diskBytes, lacksWorld, worldLack, lateWrite, lostWrite }
+}
+
+function describeRepair({ copy, copyFailure, isDamaged, lostFile, lastPass }: StateRepairStatus): StateRepairStatus {
+  return { copy, copyFailure, isDamaged, lostFile, lastPass }
+}
+
+function withGetters<Values>(getters: { [Name in keyof Values]: () => Values[Name] }): Values {
+  const values = {} as Values
+  for (const name in getters) Object.defineProperty(values, name, { get: getters[name] })
+  return values
+}

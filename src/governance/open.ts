@@ -1,0 +1,67 @@
+/** Assembles governance. Membership comes first, because the network asks it which peers to admit. */
+
+import { adapterOf } from '../contract/run/agreed-world.js'
+import type { GovernanceLayer, NodeContext, Stores } from '../engine/api/engine.js'
+import { forPart } from '../engine/api/engine.js'
+import { Approvals } from './approvals.js'
+import { openPrograms } from './deploy/index.js'
+import type { Programs } from './deploy/programs.js'
+import { Trials } from './deploy/trials.js'
+import { Guests } from './guests.js'
+import { Invitations } from './invitations.js'
+import { GuestLists } from './join/guest-lists.js'
+import { serveJoining } from './join/join-services.js'
+import { JoinedId } from './join/named-validators.js'
+import { requestsPerLedger } from './programs/budget.js'
+import { WireUpgrade } from './wire-upgrade.js'
+
+export interface Membership {
+  readonly joinedId: JoinedId
+  readonly approvals: Approvals
+  readonly wire: WireUpgrade
+  readonly guests: Guests
+}
+
+export interface Governance extends Membership {
+  readonly programs: Programs
+  readonly trials: Trials
+  readonly invitations: Invitations
+}
+
+export async function openMembership({ config, publicKey, ledgers, chain, signal, log }: Stores): Promise<Membership> {
+  const joinedId = await JoinedId.open(ledgers, log)
+  const approvals = await Approvals.load(ledgers, chain.agreed, log)
+  const wire = new WireUpgrade(chain, publicKey, log, ledgers.tip().seq)
+  const lists = await GuestLists.open({ self: publicKey, ledgers, chain })
+  const guests = new Guests({ lists, chain, isClosed: config.network.restrict, signal, log })
+  return { joinedId, approvals, wire, guests }
+}
+
+export async function openGovernance(
+  context: NodeContext,
+  membership: Membership
+): Promise<Governance & GovernanceLayer> {
+  const { config, ledgers, chain, network, log } = context
+  const { joinedId, approvals, wire, guests } = membership
+  wire.connect(network)
+  const deploy = { ...forPart(context, 'deploy'), approvals }
+  const programs = await openPrograms(deploy)
+  const trials = await Trials.open(deploy)
+  const invitations = await Invitations.open(context)
+  await guests.connect(network, invitations)
+  approvals.addSources(invitations, wire)
+  await serveJoining(network, config, ledgers, log)
+
+  chain.follow('verify', joinedId)
+  chain.follow('adopt', wire, trials)
+  chain.follow('persist', approvals, invitations, guests)
+  return {
+    ...membership,
+    programs,
+    trials,
+    invitations,
+    isAdapted: () => adapterOf(programs.installedOr(config.contract)) !== null,
+    requestsPerLedger: () => requestsPerLedger(programs.installedOr(config.contract)),
+    namedObservers: () => [...config.network.observers, ...guests.lists.permanent()]
+  }
+}

@@ -1,0 +1,113 @@
+/** Assembles the services for users, and attaches them to the engine. */
+
+import { spareBytes } from '../base/system/disk-reserve.js'
+import { measureSizedDisk } from '../base/system/disk-room.js'
+import type { Engine, NodeContext } from '../engine/api/engine.js'
+import { forPart } from '../engine/api/engine.js'
+import { contractPaths } from '../engine/config/index.js'
+import type { Governance } from '../governance/open.js'
+import { ConfirmCalls } from './confirm/service/confirm-calls.js'
+import { createSubscribeCalls } from './events/by-web-socket.js'
+import { Events } from './events/service/events.js'
+import { prepareHpPort } from './hotpocket/service/index.js'
+import { OutputProofs } from './hotpocket/service/output-proofs.js'
+import { createHttpService } from './http/service/index.js'
+import { RequestCalls, TimeCalls } from './index.js'
+import type { IntegrationStore } from './integrations/store.js'
+import { ContractReads } from './reads/service/contract-reads.js'
+import type { CutOff } from './reads/types.js'
+import { createSignedRequests } from './requests/service/index.js'
+import type { Requests } from './requests/types.js'
+import type { GatewayOptions } from './server/service/gateway.js'
+import { Gateway } from './server/service/gateway.js'
+import { Webhooks } from './webhooks/service/webhooks.js'
+
+/** Just after its start, a node may be far behind and not know it yet. Its last ledger is then older than a round and this. */
+const STALE_MS = 3_600_000
+
+export interface UsersOptions extends NodeContext, Governance, Pick<GatewayOptions, 'createUserServer'> {
+  engine: Engine
+  integrations: IntegrationStore
+  findCutOff(): CutOff | null
+}
+
+export interface Users {
+  readonly gateway: Gateway
+  readonly requests: Requests
+  readonly reads: ContractReads
+  readonly webhooks: Webhooks
+  /** Registers the handlers through which peers get this node's signatures for their users. */
+  servePeers(): Promise<void>
+  /** Opens the ports. A node that has just joined does so only once its ledgers are proven. */
+  listen(): Promise<void>
+}
+
+export async function openUsers(options: UsersOptions): Promise<Users> {
+  const { config, chain, clock, engine, lifecycle, findCutOff } = options
+  const gateway = new Gateway(options)
+  const proofs = new OutputProofs(forPart(options, 'proofs'))
+  const events = await Events.open(forPart(options, 'events'))
+  const signed = createSignedRequests({ ...forPart(options, 'requests'), gateway })
+  const { requests, results } = signed
+  const reads = new ContractReads(forPart(options, 'reads'))
+  engine.attachUsers({
+    settled(settlement, answers, outputs) {
+      proofs.settled(outputs)
+      results.settled(settlement, answers)
+      events.settled(settlement)
+    },
+    connections: () => gateway.server,
+    deliverWithProofs: (outputs, mayHear) => proofs.deliver(outputs, mayHear),
+    inputsAnswered: signed.inputsAnswered,
+    forgetPruned: () => events.forgetPruned(),
+    readers: reads.readers
+  })
+
+  const hotPocket = await prepareHpPort({ ...forPart(options, 'users'), proofs, reads })
+  const subscriptions = events.serve(reads)
+  const confirmCalls = new ConfirmCalls({ ...forPart(options, 'reads'), reads, events })
+  const { hist } = contractPaths(config.dir)
+  const spool = { folder: hist, spareBytes: () => spareBytes(hist, config.dir) }
+  const http = createHttpService({ ...forPart(options, 'users'), gateway, requests, reads, subscriptions, spool })
+  const webhooks = await Webhooks.open({
+    ...forPart(options, 'webhooks'),
+    dir: config.dir,
+    events: subscriptions,
+    requests,
+    results,
+    readsFrames: http.readsFrames,
+    isCurrent: () =>
+      findCutOff() === null && clock.now() - engine.status.tip.timeMs < chain.agreed.roundtimeMs + STALE_MS,
+    freeBytes: () => measureSizedDisk(hist)?.freeBytes ?? Number.POSITIVE_INFINITY
+  })
+  lifecycle.onStop('webhooks', () => webhooks.stop())
+  const calls = [
+    new RequestCalls(requests, () => gateway.requestTerms),
+    createSubscribeCalls(subscriptions),
+    new TimeCalls(signed.proveTime),
+    confirmCalls
+  ]
+
+  chain.follow('dequeue', proofs)
+  chain.follow('answer', signed, events, webhooks, http)
+  if (hotPocket !== undefined) chain.follow('report', hotPocket.events)
+
+  async function servePeers(): Promise<void> {
+    await proofs.start()
+    await signed.serve()
+    await confirmCalls.channels.serve()
+  }
+
+  async function listen(): Promise<void> {
+    await options.joinedId.whenProven(async () => {
+      if (lifecycle.signal.aborted || lifecycle.isDraining || engine.status.isAbandoned) return
+      webhooks.start()
+      await gateway.listen({ reads, hotPocket, http, calls })
+    })
+    lifecycle.onStop('user server', () => gateway.stop())
+    lifecycle.onStop('subscriptions', () => events.hub.stop())
+    lifecycle.onDrain(() => engine.drain({ proofs, webhooks }))
+  }
+
+  return { gateway, requests, reads, webhooks, servePeers, listen }
+}
