@@ -107,6 +107,7 @@ const BACKGROUND_WORK: Record<string, string[]> = {
     '`push` reports to `fail`',
     'a failed fetch is repeated',
     '`save` logs its errors',
+    '`review` never rejects',
     'reports to `fail`'
   ],
   'engine/replication/driver/evidence-store.ts': ['`save` logs its errors'],
