@@ -278,7 +278,7 @@ export class ContractRunner {
       for (const message of this.#earlyMessages.begin(execution.seq, execution.lcl)) partyLine.receive(message)
     }
     const hasUsedPartyLine = this.#hasUsedPartyLine
-    const clock = budget && new RequestClock(execution, budget, () => partyLine.sentMessages > 0)
+    const clock = budget && new RequestClock(execution, budget, partyLine)
     const tools = this.#tools
     const context = { options, tools, spec, execution, supervisor, partyLine, clock, hasUsedPartyLine, onStarted }
     const hasLine = options.readOnly === undefined && adapterOf(program ?? options) === null

@@ -11,7 +11,7 @@ import { createDevnet } from '../rival/hp.js'
 import { ask, awaitAllSigners, type Devnet, measureHealthy, measurePauses, measureStalls, NODES } from './scenes.js'
 
 const USAGE = `usage: npm run bench multisig -- [--scene healthy,pause,stalls] [--contract collect,example]
-  [--count REQUESTS] [--pauses 2] [--networks N] [--burst N] [--build DIR]`
+  [--count REQUESTS] [--pauses 2] [--networks 2] [--burst 10] [--build DIR]`
 const DELAY_MS = 25
 const START_MAX_MS = 120_000
 
@@ -22,8 +22,8 @@ const { values } = parseOptions(USAGE, {
     contract: { type: 'string' },
     count: { type: 'string' },
     pauses: { type: 'string', default: '2' },
-    networks: { type: 'string' },
-    burst: { type: 'string' },
+    networks: { type: 'string', default: '2' },
+    burst: { type: 'string', default: '10' },
     build: { type: 'string', default: fileURLToPath(new URL('../../..', import.meta.url)) }
   }
 })
@@ -37,15 +37,9 @@ const scenes = choose(values.scene, ['healthy', 'pause', 'stalls'])
 const contracts = choose(values.contract, ['collect', 'example'])
 const count = values.count === undefined ? null : readCount(values.count, 'count', 1)
 const pauses = readCount(values.pauses, 'pauses', 1)
-/**
- * Under stalls a ledger takes over a second, so several networks share the requests. The example signs a whole ledger
- * at once. The other contract calls `collect` for each request, and a node would refuse part of a burst as overload.
- */
-const loads = contracts.map((name) => ({
-  name,
-  size: readCount(values.networks ?? (name === 'collect' ? '4' : '2'), 'networks', 1),
-  burst: readCount(values.burst ?? (name === 'collect' ? '1' : '10'), 'burst', 1)
-}))
+/** Under stalls a ledger takes over a second, so several networks share the requests. */
+const size = readCount(values.networks, 'networks', 1)
+const burst = readCount(values.burst, 'burst', 1)
 const dir = await mkdtemp(join(tmpdir(), 'hp-p2p-bench-'))
 const ending = new AbortController()
 const fail = (error: Error): void => ending.abort(error)
@@ -78,9 +72,9 @@ async function measure(): Promise<void> {
       )
     )
   if (!scenes.includes('stalls')) return
-  for (const { name, size } of loads) for (let started = 1; started < size; started++) await start(name)
+  for (const name of contracts) for (let started = 1; started < size; started++) await start(name)
   await Promise.all(
-    loads.map(async ({ name, burst }) => {
+    contracts.map(async (name) => {
       const own = networks.flatMap(([contract, network]) => (contract === name ? [network] : []))
       console.log(`| One is down, and one stalls | ${name} | ${await measureStalls(own, count ?? 500, burst)} |`)
     })

@@ -101,6 +101,12 @@ export class PartyLine implements MessageEvents {
     return others.length > 0 && others.every(({ isComplete }) => isComplete)
   }
 
+  /** True if some validators have sent no data, but so few that an agreement can go on without them. */
+  get lacksMinority(): boolean {
+    const { length } = this.findSilent().silent
+    return length > 0 && 3 * length < this.#options.members.length
+  }
+
   /** False on the only validator. */
   get hasOthers(): boolean {
     return this.#senders.size > 1

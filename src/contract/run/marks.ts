@@ -26,6 +26,7 @@ import { WIRE, wireOf } from '../../base/model/wire.js'
 import type { Execution } from '../types.js'
 import { JobMeter } from './job-meter.js'
 import { suspectAmongJobs } from './job-suspect.js'
+import { type LineActivity, SharedPause } from './shared-pause.js'
 
 /** Release 0.4 stops every program's request after this time, and release 0.5 none. All nodes must do the same. */
 const DEFAULT_MS = 2000
@@ -95,7 +96,8 @@ export class RequestClock {
   #keys: PublicKey[] | undefined
   #fd: number | null = null
   #last: Mark | null = null
-  readonly #usesPartyLine: () => boolean
+  readonly #line: LineActivity
+  readonly #pause: SharedPause
   /** The marks that were read, and the requests that they have begun. */
   #count = 0
   #begun = 0
@@ -117,9 +119,9 @@ export class RequestClock {
   /** The mark at which a budget ran out. */
   #overdue: Mark | null = null
 
-  /** @param usesPartyLine whether the program has written to the party line in this execution */
-  constructor(execution: Execution, budget: Budget, usesPartyLine = (): boolean => false) {
-    this.#usesPartyLine = usesPartyLine
+  constructor(execution: Execution, budget: Budget, line: LineActivity = { sentMessages: 0, lacksMinority: false }) {
+    this.#line = line
+    this.#pause = new SharedPause(line)
     this.#execution = execution
     this.#budget = budget
   }
@@ -158,10 +160,11 @@ export class RequestClock {
     else if (isRunning && before.kind === mark.kind) this.#requestMs += passedMs
     if (!isSame) this.#beforeRequestMs = this.#elapsedMs
     // Each request of this kind will wait for the party line again. A wait for a server's start does not recur.
-    const isCost = mark.kind === KINDS.request || (mark.kind === KINDS.wait && this.#usesPartyLine())
+    const isCost = mark.kind === KINDS.request || (mark.kind === KINDS.wait && this.#line.sentMessages > 0)
     if (isCost && mark.user !== undefined && !standsForJobs(mark)) {
       this.#totalMs += passedMs
       this.costs.set(mark.user, (this.costs.get(mark.user) ?? 0) + passedMs)
+      if (mark.kind === KINDS.wait) this.#pause.sample(mark.user, passedMs)
     }
     if (isCost && standsForJobs(mark)) {
       this.#jobsMs += passedMs
@@ -187,6 +190,7 @@ export class RequestClock {
   finish(): void {
     this.#read()
     this.#fd = null
+    this.#pause.refund(this.costs)
   }
 
   /**

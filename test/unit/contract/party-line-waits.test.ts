@@ -108,3 +108,16 @@ it('data that may all come from Byzantine validators does not excuse a contract 
   // Three validators tolerate no Byzantine one.
   expect(openNode()({ sends: false, runMs: 100 })?.isLate).toBe(true)
 })
+
+it.each([
+  ['a validator', SELF],
+  ['an observer', keyOf(8)]
+])('the line of %s lacks a minority only while three of four have spoken', (_, self) => {
+  const scene = { seq: 1, lcl: keyOf(9), members: [SELF, HEARD, SILENT, keyOf(4)] }
+  const line = new PartyLine({ ...scene, self, limits, connected: () => [], send: () => {}, onLimit: () => {} })
+  const seen = scene.members.map((sender) => {
+    line.receive({ ...scene, sender, ordinal: 0, data: Buffer.from('x') })
+    return line.lacksMinority
+  })
+  expect(seen).toEqual([false, false, true, false])
+})

@@ -26,10 +26,12 @@ function start(isSet = true, usesPartyLine = false, execTimeoutMs = 30_000) {
     unl: [],
     users: [{ key: USER, inputs: [] }]
   }
-  const clock = new RequestClock(execution, { ms: 1000, isSet }, () => usesPartyLine)
+  const line = { sentMessages: Number(usesPartyLine), lacksMinority: false }
+  const clock = new RequestClock(execution, { ms: 1000, isSet }, line)
   clock.follow(fd)
   return {
     clock,
+    line,
     mark(kind: number, index: number, { place = 0, budgetMs = 0 } = {}): void {
       const bytes = Buffer.alloc(12)
       bytes.writeUInt16BE(kind)
@@ -115,6 +117,29 @@ describe('the clock of requests', () => {
       pass(50)
     }
     expect([clock.costs.get(USER), clock.report(null)?.fits]).toEqual([ms, fits])
+  })
+
+  it.each([
+    ['not the pause for a validator that is down', { waits: [50, 500, 50, 50] }, 150],
+    ['not a pause that the last poll saw', { waits: [500] }, 0],
+    ['each further pause', { waits: [500, 500, 500] }, 1000],
+    ['the rest of a long wait', { waits: [5000] }, 4250],
+    ['a timeout after which the contract gives up', { waits: [500], goesOn: false }, 500],
+    ['a wait on a healthy network', { waits: [500], lacksMinority: false }, 500],
+    ['work', { waits: [500], kind: REQUEST }, 500]
+  ])('charges a user %s', (_, changes, ms) => {
+    const { waits, goesOn, lacksMinority, kind } = { goesOn: true, lacksMinority: true, kind: WAIT, ...changes }
+    const { clock, line, mark, pass } = start(true, true)
+    line.lacksMinority = lacksMinority
+    mark(REQUEST, 0)
+    pass(50)
+    for (const waitMs of waits) {
+      mark(kind, 0)
+      pass(waitMs)
+      if (goesOn) line.sentMessages++
+    }
+    clock.finish()
+    expect(clock.costs.get(USER)).toBe(ms)
   })
 
   it.each([
