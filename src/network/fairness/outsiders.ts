@@ -7,6 +7,7 @@
 
 import type { Socket } from 'node:net'
 import { TimeShare } from '../../base/util/rates/time-share.js'
+import { startWorkTimer } from '../../base/util/rates/work-timer.js'
 import type { Context } from '../context.js'
 
 /** The time that outsiders may take in one turn of the event loop. */
@@ -23,7 +24,7 @@ export class Outsiders {
   readonly time: TimeShare
   readonly #options: Context['options']
   readonly #sockets = new Set<Socket>()
-  #turnMs: number | null = null
+  #turnMs: (() => number) | null = null
   /** The timer is null until the length of the pause is known. */
   #pause: { timer: NodeJS.Timeout | null; paused: Socket[] } | null = null
   #isOver = false
@@ -64,17 +65,16 @@ export class Outsiders {
    * That includes unrelated work: the busier the node, the less is left for outsiders.
    */
   readonly #onData = (): void => {
-    const nowMs = performance.now()
     if (this.#turnMs === null) {
-      this.#turnMs = nowMs
+      this.#turnMs = startWorkTimer()
       setImmediate(() => this.#endTurn())
-    } else if (nowMs - this.#turnMs > TURN_MS && this.#pause === null && this.#options.node.isBusy?.()) {
+    } else if (this.#turnMs() > TURN_MS && this.#pause === null && this.#options.node.isBusy?.()) {
       this.#pause = { timer: null, paused: this.#pauseAll([]) }
     }
   }
 
   #endTurn(): void {
-    const tookMs = performance.now() - (this.#turnMs as number)
+    const tookMs = this.#turnMs?.() ?? 0
     this.#turnMs = null
     const restMs = !this.#isOver && this.#options.node.isBusy?.() ? this.time.spend(tookMs) : 0
     // Sockets that have passed `NEWCOMER_BYTES` are paused too.

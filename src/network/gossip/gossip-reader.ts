@@ -6,6 +6,7 @@
 
 import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
+import { startWorkTimer } from '../../base/util/rates/work-timer.js'
 import { messageOf, toError } from '../../base/util/thrown.js'
 import type { Context } from '../context.js'
 import { RequestError } from '../errors.js'
@@ -81,9 +82,9 @@ export class GossipReader {
       this.#reportUnread()
       // Other peers may have spent a shared budget while the frame arrived.
       if (this.#mustWaitAfter(0)) await this.#wait()
-      const startMs = performance.now()
+      const workMs = startWorkTimer()
       const parts = this.#split(frame)
-      let costMs = performance.now() - startMs
+      let costMs = workMs()
       for (const part of parts) {
         if (part !== parts[0]) {
           if (this.#mustWaitAfter(costMs)) await this.#wait()

@@ -12,6 +12,7 @@ import type { PeerId } from '@libp2p/interface'
 import type { PublicKey } from '../../base/model/index.js'
 import { PeerTimes } from '../../base/util/rates/peer-rates.js'
 import { TimeShare } from '../../base/util/rates/time-share.js'
+import { startWorkTimer } from '../../base/util/rates/work-timer.js'
 import type { Context } from '../context.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
@@ -104,9 +105,9 @@ export class Intake {
     if (part.kind === 'tip') events.emit('peer:tip', { publicKey: from, tip: part.tip })
     if (part.kind === 'tip' || part.kind === 'unknown') return baseMs
     if (part.kind !== 'message') {
-      const startMs = performance.now()
+      const workMs = startWorkTimer()
       await receive(peerId, part.rpc)
-      return baseMs + performance.now() - startMs
+      return baseMs + workMs()
     }
     const problem = checkMessage(part.message, topics, limits.maxGossipBytes)
     if (problem === null) await receive(peerId, part.rpc)
@@ -124,9 +125,9 @@ export class Intake {
    */
   validate(from: PublicKey, { topic: name, data }: Message): TopicValidatorResult | Promise<TopicValidatorResult> {
     const topic = name === this.#parts.topics.npl ? 'npl' : 'consensus'
-    const startMs = performance.now()
+    const workMs = startWorkTimer()
     const validation = this.#handle(from, topic, data)
-    const costMs = validation === 'uncharged' ? -costOf(data) : performance.now() - startMs
+    const costMs = validation === 'uncharged' ? -costOf(data) : workMs()
     this.#handlerMs.set(from, (this.#handlerMs.get(from) ?? 0) + costMs)
     if (validation === 'ignore') return new Promise(() => {})
     if (validation === 'reject') {

@@ -5,6 +5,7 @@
 
 import type { Stream } from '@libp2p/interface'
 import type { PublicKey } from '../../base/model/index.js'
+import { startWorkTimer } from '../../base/util/rates/work-timer.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import type { TimeSharing } from '../fairness/time-sharing.js'
@@ -39,10 +40,10 @@ export async function sendFrame(
 ): Promise<void> {
   const deadline = new Deadline(parts.limits.stallTimeoutMs, signal).allowing(() => slackOf(parts.peers.get(peer)))
   try {
-    const startMs = performance.now()
+    const workMs = startWorkTimer()
     const writing = writeFrame(stream, kind, body, deadline)
     // The synchronous part of the write covers encryption and the system call.
-    parts.time.answerTime(peer)?.spend(performance.now() - startMs)
+    parts.time.answerTime(peer)?.spend(workMs())
     await writing
     parts.peers.count(peer, 'out', body.byteLength)
   } finally {

@@ -39,8 +39,13 @@ function listen({ network }: TestNode): string[] {
 describe('the cost of a message', () => {
   const HANDLER_MS = 40
 
-  async function costOf(validation: GossipValidation): Promise<number> {
-    let nowMs = 0
+  let nowMs = 0
+  let cpuMs = 0
+
+  /** @param pauseMs for so long the process does not run, in the middle of the handler */
+  async function costOf(validation: GossipValidation, pauseMs = 0): Promise<number> {
+    const cpu = vi.spyOn(process, 'cpuUsage').mockImplementation(() => ({ user: 1000 * cpuMs, system: 0 }))
+    onTestFinished(() => cpu.mockRestore())
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
     onTestFinished(() => clock.mockRestore())
     const from = 'aa'.repeat(32)
@@ -52,10 +57,12 @@ describe('the cost of a message', () => {
         void intake.validate(from, { type: 'unsigned', topic: TOPIC, data: gossipData('consensus', 'vote') })
         // What the node does next.
         nowMs += 1000
+        cpuMs += 1000
       }
     })
     intake.on('consensus', () => {
-      nowMs += HANDLER_MS
+      nowMs += HANDLER_MS + pauseMs
+      cpuMs += HANDLER_MS
       return validation
     })
     return await intake.take(from, splitFrame(encodeRpc('vote'))[0]!)
@@ -65,6 +72,10 @@ describe('the cost of a message', () => {
     const costMs = await costOf('ignore')
     expect(costMs).toBeGreaterThan(HANDLER_MS)
     expect(costMs).toBeLessThan(HANDLER_MS + 1)
+  })
+
+  it('leaves out a pause of this node, for which the sender would be ignored for seconds', async () => {
+    expect(await costOf('ignore', 600)).toBeCloseTo(HANDLER_MS, 0)
   })
 
   it('is next to nothing if the peer had to send it', async () => {

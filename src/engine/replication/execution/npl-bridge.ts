@@ -23,6 +23,7 @@ import type { Signer } from '../../../base/crypto/index.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
+import { startWorkTimer } from '../../../base/util/rates/work-timer.js'
 import type { NplMessage, ReceivedNplMessage } from '../../../contract/index.js'
 import { type GossipValidation, PeerTimes } from '../../../network/index.js'
 
@@ -140,7 +141,7 @@ export class NplBridge {
 
   receive(bytes: Uint8Array, from: PublicKey): GossipValidation {
     const { networkId, signer, isValidator, tipSeq, deliver, log } = this.#options
-    const startMs = performance.now()
+    const workMs = startWorkTimer()
     try {
       const signed = decodeSignedNpl(bytes)
       if (signed.key === signer.publicKey || !isValidator(signed.key)) return 'ignore'
@@ -155,7 +156,7 @@ export class NplBridge {
       const sender = signed.key
       deliver(data === null ? { sender, seq, lcl, ordinal, end: true } : { sender, seq, lcl, ordinal, data })
       // The author is charged only after the signature check, because anybody can forge a name.
-      time?.spend(performance.now() - startMs)
+      time?.spend(workMs())
       // Only the author's own peers wait for the end of a contract that has sent nothing.
       if (data === null && ordinal === 0 && sender === from) return 'ignore'
       return time === null ? 'accept' : 'uncharged'
