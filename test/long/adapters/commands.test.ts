@@ -92,6 +92,20 @@ describe('check', TRACED, () => {
     ])
   })
 
+  const checkScript = async (script: string) =>
+    await check(join(writeTree(await makeTempDir(), { tool: `#!/bin/sh\n${script}\n` }), 'tool'))
+
+  it('proposes arguments for a silent command, unless it saves its standard input', async () => {
+    const { settings } = await checkScript('test $# = 0 || echo "$1" >> list')
+    expect(settings).toEqual({ adapteroptions: { input: 'arguments' } })
+    expect((await checkScript('cat >> list')).settings).toEqual({})
+  })
+
+  it.for([0, 2])('quotes a command that does nothing and exits with %i', async (code) => {
+    const { notes } = await checkScript(`echo no rc file >&2; exit ${code}`)
+    expect(notes.join()).toMatch(/has printed: no rc file.*state\//)
+  })
+
   it('names NSS, which cannot get agreed bytes', installed('certutil'), async () => {
     const { notes } = await check('certutil', '--binargs', '-N -d . --empty-password')
     expect(notes.join()).toContain("entropy from the machine's memory and files in NSS")

@@ -98,6 +98,8 @@ describe('the settings that check proposes', () => {
         refused: 1,
         failed: 1,
         isMisdirected: false,
+        printed: '',
+        hasWritten: false,
         said: '',
         ...before
       }
@@ -114,7 +116,17 @@ describe('the settings that check proposes', () => {
   it('include hidden folders for a program in trouble, and a hidden file only if it is named', () => {
     const hidden = ['bin/.build/', 'bin/.htpasswd', 'bin/.idea/', 'bin/.next/', 'bin/.sequelizerc']
     const triedFor = (said: string, failed = 1) => {
-      const before = { survey: null, answers: [], statuses: [], refused: failed, failed, isMisdirected: false, said }
+      const before = {
+        survey: null,
+        answers: [],
+        statuses: [],
+        refused: failed,
+        failed,
+        isMisdirected: false,
+        printed: '',
+        hasWritten: false,
+        said
+      }
       const command = { name: 'http' as const, options: {}, words: ['bin/app'] }
       return listGuesses({ command, settings: {}, emptyFolders: [], hidden, before }).flatMap(
         ({ needs }) => needs[0]?.value as string[]
@@ -140,6 +152,8 @@ describe('the settings that check proposes', () => {
       refused: 0,
       failed: 0,
       isMisdirected: false,
+      printed: '',
+      hasWritten: false,
       said: ''
     }
     const command = { name: 'http' as const, options: {}, words: ['bin/app'] }

@@ -12,6 +12,7 @@ import { encodeLine } from '../../../client/frames.js'
 import { readsCanRemember } from '../../../users/reads/service/checked-reader.js'
 import { checkServer } from './check-server.js'
 import { compareWorlds } from './compare-worlds.js'
+import { isAllRefused } from './coverage.js'
 import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './lab.js'
 import type { Progress } from './progress.js'
 import type { CheckReport } from './report.js'
@@ -56,7 +57,8 @@ export async function checkContract(
     progress.enter(allSteps - rounds + round + 1, allSteps)
     progress.begin('comparing two machines', steps.length)
     const { report } = await compareWorlds(lab, { worlds: [FIRST_WORLD, SECOND_WORLD], plan: () => steps, isFramed })
-    if (!report.ok) return report
+    // A command that fails on every input needs other inputs or files, and no further rounds.
+    if (!report.ok || (isAdapted && isAllRefused(report))) return report
     if (round + 1 < rounds) continue
     if (!readsCanRemember(settingsOf(subject))) return report
     progress.begin('looking for outdated reads')

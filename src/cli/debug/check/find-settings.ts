@@ -15,7 +15,14 @@
 import { type AdaptedCommand, BUSY_START_FACTOR, budgetMsOf, DEFAULT_OPTIONS } from '../../../adapters/options.js'
 import { CONFIG_RANGES } from '../../../base/codec/limits.js'
 import { type CheckRun, checkContract, countSteps } from './check.js'
-import { mayIgnoreInput, NEEDS_ARGUMENTS, takesArguments } from './commands.js'
+import {
+  describeInaction,
+  isIdle,
+  mayIgnoreInput,
+  NEEDS_ARGUMENTS,
+  savesArguments,
+  takesArguments
+} from './commands.js'
 import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.js'
 import { adaptedCommandOf, type Subject } from './lab.js'
 import { judgeLateWrites } from './late-writes.js'
@@ -154,11 +161,12 @@ export class SettingsSearch {
     if (!mayIgnoreInput(this.#current.command, before)) return null
     // A filter that rejects these inputs says something else to empty ones.
     const empty = this.inputs.map(() => new Uint8Array())
-    if ((await this.#survey(this.#current, empty)).said !== before.said) return null
+    const ignoresInput = (await this.#survey(this.#current, empty)).said === before.said
+    if (!ignoresInput && !isIdle(before)) return null
     const candidate = await this.#apply([NEEDS_ARGUMENTS])
     if (typeof candidate === 'string') return null
     const after = await this.#survey(candidate)
-    if (!takesArguments(before, after)) return null
+    if (!(ignoresInput && takesArguments(before, after)) && !savesArguments(before, after)) return null
     this.#accept(candidate)
     return after
   }
@@ -237,10 +245,11 @@ export class SettingsSearch {
     this.#changes++
   }
 
-  #conclude({ needs: _, ...report }: CheckReport, { survey }: Profiled): SettingsReport {
+  #conclude({ needs: _, ...report }: CheckReport, profiled: Profiled): SettingsReport {
+    const { survey } = profiled
     const { command, needs: applied } = this.#current
     const needs = mergeNeeds([...applied, ...this.#unmet])
-    const notes = [...report.notes, ...this.#notes]
+    const notes = [...report.notes, ...this.#notes, ...(report.ok ? describeInaction(command, profiled) : [])]
     if (survey === null)
       notes.push('late writes and writes beside the code were not checked, because that run has failed')
     else notes.push(...judgeProfile(survey, command.options).notes)

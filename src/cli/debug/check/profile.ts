@@ -12,6 +12,7 @@ import { PROFILE_FILE, type Profile, VISITOR_FILE } from '../../../adapters/prof
 import { encodeFrame, isFrame, splitFrames } from '../../../base/codec/frames.js'
 import { ifThere } from '../../../base/util/files.js'
 import { PACKAGE_DIR } from '../../../base/util/package.js'
+import { ITEMS } from '../../../engine/compare/result.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { responseOf } from './browser.js'
 import { Lab, type Subject } from './lab.js'
@@ -64,6 +65,10 @@ export interface Profiled {
   isMisdirected: boolean
   /** Why the execution has failed, what the program has printed, and the starts of its answers. */
   said: string
+  /** What the program has printed to its log. */
+  printed: string
+  /** True if a file of the state has changed. */
+  hasWritten: boolean
 }
 
 /**
@@ -93,6 +98,7 @@ export async function profileProgram(
     const countFrom = (lowest: number) => inputs.length - statuses.filter((status) => status < lowest).length
     const quoted = answers.map(({ payload }) => Buffer.from(payload.subarray(0, QUOTED_BYTES_MAX)).toString())
     const unknown = statuses.filter((status, at) => UNKNOWN.includes(status) || NO_HTTP.test(quoted[at] ?? ''))
+    const { changes } = await result.summary()
     return {
       survey: text ? (v.parse(PROFILE, JSON.parse(text)) as Profile) : null,
       statuses,
@@ -100,7 +106,11 @@ export async function profileProgram(
       refused: countFrom(400),
       failed: countFrom(500),
       isMisdirected: 2 * unknown.length > inputs.length,
-      said: [result.parts.failure ?? '', printed, ...quoted].join('\n')
+      said: [result.parts.failure ?? '', printed, ...quoted].join('\n'),
+      printed,
+      hasWritten: [...changes.keys()].some(
+        (name) => name.startsWith(ITEMS.state) && name !== ITEMS.state + PROFILE_FILE
+      )
     }
   }
   throw new Error('the profiling run executed no ledger')
