@@ -302,7 +302,7 @@ const MACHINE = {
     'free the port, or choose another in hp.cfg',
     { onDemand: true }),
   'config-invalid': problem('hp.cfg', 'a setting would make the next start fail',
-    'correct it in hp.cfg or in the environment',
+    'correct the setting or the path that is named',
     { onDemand: true }),
   'config-suspect': warning('hp.cfg', 'a setting probably does not do what was intended',
     'if you change it, restart the node'),
