@@ -44,7 +44,7 @@ export class OptimisticStream {
     protocol: string,
     onBytes: (count: number) => void
   ) {
-    // WebRTC has named the protocol already, and negotiates nothing.
+    // libp2p lets a multiplexer name the protocol itself, and then negotiates nothing.
     this.#lines = stream.protocol === '' ? [MULTISTREAM, protocol].map((line) => Buffer.from(`${line}\n`)) : []
     stream.protocol = protocol
     const offer = Buffer.concat(this.#lines.flatMap((line) => [Uint8Array.from(encodeVarint(line.length)), line]))

@@ -45,6 +45,8 @@ type Step = (timeoutMs: number) => Deadline
 
 export class RequestClient {
   readonly #parts: RequestParts
+  /** The protocols that the peer has accepted on each connection. */
+  readonly #accepted = new WeakMap<Connection, Set<string>>()
 
   constructor(parts: RequestParts) {
     this.#parts = parts
@@ -110,23 +112,20 @@ export class RequestClient {
     let finished = false
     try {
       const protocol = protocolId(this.#parts, name, options.version ?? 1)
+      const connection = this.#connectionFor(peer, protocol)
       // Bytes count as they arrive. On a slow link a large message delays pings, and the peer would seem silent.
-      const opened = await OptimisticStream.open(
-        this.#connectionFor(peer, protocol),
-        protocol,
-        opening.signal,
-        (bytes) => {
-          this.#parts.peers.count(peer, 'in', bytes)
-          whole.earn(bytes)
-          options.onBytes?.(bytes)
-        }
-      )
+      const opened = await OptimisticStream.open(connection, protocol, opening.signal, (bytes) => {
+        this.#parts.peers.count(peer, 'in', bytes)
+        whole.earn(bytes)
+        options.onBytes?.(bytes)
+      })
       stream = opened.stream
       const confirmed = opened.confirm(opening)
-      if (body.byteLength > EARLY_BYTES) await confirmed
+      if (body.byteLength > EARLY_BYTES || this.#mayLoseRefusal(connection, protocol)) await confirmed
       this.#sendRequest(stream, peer, body, whole.signal).catch(() => {})
       await confirmed
       opening.clear()
+      this.#accepted.set(connection, (this.#accepted.get(connection) ?? new Set<string>()).add(protocol))
       let waitMs = timeouts.firstByteMs ?? limits.firstByteTimeoutMs
       while (true) {
         const maxBytes = options.maxResponseBytes ?? limits.maxResponseBytes
@@ -153,6 +152,14 @@ export class RequestClient {
   #reportAnswer(peer: PublicKey, name: string, failure: RequestError): void {
     const remote = failure.cause === REMOTE
     if (!remote) this.#parts.peers.report(peer, 'wrong-answer', `${name}: ${failure.message}`)
+  }
+
+  /**
+   * A peer that lacks the protocol refuses it, and closes the stream when the request follows. On WebRTC, that close can
+   * overtake the refusal, which callers need in order to fall back to an older version.
+   */
+  #mayLoseRefusal(connection: Connection, protocol: string): boolean {
+    return connection.multiplexer === '/webrtc' && !this.#accepted.get(connection)?.has(protocol)
   }
 
   #connectionFor(peer: PublicKey, protocol: string): Connection {

@@ -209,7 +209,7 @@ describe('requests', { timeout: 60_000 }, () => {
 
 it('hears a peer while a large message of its answer is on its way', { timeout: 60_000 }, async () => {
   const [near, far] = await streamPair()
-  // As on WebRTC, the stream comes with its protocol.
+  // A stream that comes with its protocol needs no negotiation.
   near.protocol = 'big'
   let heardBytes = 0
   const parts = fakeParts<RequestParts>(

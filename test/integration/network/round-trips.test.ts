@@ -1,13 +1,15 @@
 /** Round trips are counted without a clock: what arrives while all replies are held back has waited for none. */
+import { once } from 'node:events'
 import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'
 import { streamPair } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { RequestClient } from '../../../src/network/requests/client.js'
 import type { RequestParts } from '../../../src/network/requests/shared.js'
+import { FRAME_END, FRAME_MESSAGE } from '../../../src/network/wire/frames.js'
 import { openSlowLink } from '../../helpers/slow-link.js'
 import { createKeyPairs, fakeParts, NETWORK_ID, startNode, until, waitReady } from '../../unit/network/helpers.js'
 
@@ -93,6 +95,27 @@ it.each([
   far.send(Buffer.from(reply, 'latin1'))
   await expect(answer).rejects.toMatchObject({ code })
   expect([near.status, counts]).toEqual(['aborted', []])
+})
+
+it('on WebRTC, a request leaves early only for a protocol that the peer has accepted before', async () => {
+  const connection = { status: 'open', multiplexer: '/webrtc', streams: [], muxer: {} }
+  const peers = { connectionOf: () => connection as never, count: () => {} }
+  const client = new RequestClient(fakeParts<RequestParts>({}, { time: { answerTime: () => null }, peers }))
+  const leavesEarly = async (name: string) => {
+    const [near, far] = await streamPair()
+    near.protocol = ''
+    connection.muxer = { createStream: async () => near }
+    const { calls } = vi.spyOn(near, 'send').mock
+    const answer = client.request(NETWORK_ID, name, new Uint8Array(1)).catch(({ code }) => code)
+    await once(far, 'message')
+    const isEarly = calls.length > 1
+    const accepted = Buffer.concat([calls[0]![0].subarray(), Buffer.of(1, FRAME_MESSAGE, 1, FRAME_END)])
+    far.send(name === 'echo' ? accepted : Buffer.from('\x13/multistream/1.0.0\n\x03na\n'))
+    expect(await answer).toEqual(name === 'echo' ? new Uint8Array() : 'unsupported')
+    return isEarly
+  }
+  expect([await leavesEarly('echo'), await leavesEarly('echo')]).toEqual([false, true])
+  expect([await leavesEarly('unknown'), await leavesEarly('unknown')]).toEqual([false, false])
 })
 
 it('unpatched, libp2p returns a stream only after the peer has replied', async () => {
