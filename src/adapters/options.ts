@@ -150,7 +150,7 @@ export const disposableOf = ({ disposable, inherited }: Partial<AdapterOptions>)
   disposable ?? inherited ?? DEFAULT_DISPOSABLE
 
 /**
- * Nodes of release 0.6 parse the arguments too, and know no further key. So these lists are passed as patterns of `writes`
+ * Nodes parse the arguments too, and up to 0.10 refuse an unknown key. So these lists are passed as patterns of `writes`
  * that no request has: one that says that the list is given, and one for each entry. So is `keepreader`.
  */
 const LATER_LISTS = ['disposable', 'inherited'] as const

@@ -20,7 +20,6 @@ import { spawnSync } from 'node:child_process'
 import { readdirSync, readlinkSync, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { running } from '../sdk/node/ledger-secrets.js'
-import { runningNow } from '../sdk/node/running-clock.js'
 import { HAS_PROC, hasOwnNetwork, orElse } from './machine.js'
 import { deriveSeed } from './secret.js'
 
@@ -67,8 +66,6 @@ const NO_CEILING_NS = 2n ** 63n - 1n
 const START_MS = 1000
 /** Validators' clocks differ by less than this, so an older ledger is being caught up with or replayed. */
 const PAST_MS = 60_000
-/** The tracer of release 0.7 is asked this often whether a timer has run. Each question keeps it from running one. */
-const PROBE_MS = 10
 /** The tracer serves src/contract/native/preload under this path. */
 const PRELOAD = '/proc/hp-preload.so'
 const VARIABLES = {
@@ -108,8 +105,6 @@ class TracedWorld {
   /** The real time of this ledger's first moment, or null before it. */
   #beganMs: number | null = null
   #hasGuessed = false
-  /** The real time that `findFirstTimer` has spent, which `pass` need not spend again. */
-  #aheadMs = 0
   /** Takes the place of this ledger's time if it is later. */
   #resumedMs = 0
   /** The rules for clocks that the tracer has granted. Undefined until the first moment. */
@@ -182,27 +177,17 @@ class TracedWorld {
   /**
    * Returns how long a quiet server will do nothing by itself, or null if that is longer than `limitMs`. Where that cannot be
    * known, it is 0. Unless the result is null, the caller must let at least that time pass.
-   *
-   * The tracer of release 0.7 cannot be asked, but its clocks must end where those of the other nodes do. So its timers run by
-   * themselves until the first has run out. If none does, no clock moves.
    */
-  async findFirstTimer(limitMs: number): Promise<number | null> {
+  findFirstTimer(limitMs: number): number | null {
     if (this.#revision !== REVISION.steadyClocks) return 0
     const calm = toBytes(0n)
-    if (this.#isGranted(ORDERS.tellCalm, calm))
-      return calm.readBigInt64LE() > toNs(limitMs) ? null : Number(calm.readBigInt64LE() / toNs(1))
-    const [beforeMs, endMs] = [this.#nextMs(), runningNow() + limitMs]
-    this.releaseTimers()
-    while (this.#nextMs() === beforeMs && runningNow() < endMs) await delay(PROBE_MS)
-    this.skip(0)
-    this.#aheadMs = this.#nextMs() - beforeMs
-    return this.#aheadMs === 0 ? null : this.#aheadMs
+    this.#order(ORDERS.tellCalm, calm)
+    return calm.readBigInt64LE() > toNs(limitMs) ? null : Number(calm.readBigInt64LE() / toNs(1))
   }
 
   /** Lets exactly this time pass for a server. It takes real time too, or the server's clock would outrun the ledgers. */
   async pass(ms: number): Promise<void> {
-    await delay(Math.max(0, ms - this.#aheadMs))
-    this.#aheadMs = Math.max(0, this.#aheadMs - ms)
+    await delay(Math.max(0, ms))
     this.skip(ms)
   }
 
@@ -291,7 +276,7 @@ class TracedWorld {
     if (this.#tracer === null || facts?.secret === undefined || facts.timems === undefined) return null
     if (facts !== this.#facts) {
       this.#facts = facts
-      this.#requests = this.#resumedMs = this.#aheadMs = 0
+      this.#requests = this.#resumedMs = 0
       this.#beganMs = null
     }
     return { secret: facts.secret, timems: Math.max(facts.timems, this.#resumedMs) }

@@ -73,7 +73,7 @@ export class PendingReads {
   /** Null until the node has announced its limit, and 0 for a node without reads. */
   #concurrent: number | null = null
   #nextId = 0
-  /** Null for a node of release 0.3 or earlier. Otherwise the ledger that the node was last told. */
+  /** Null until the node has agreed to take positions. Otherwise the ledger that the node was last told. */
   #after: number | null = null
   /** A position means something only in its network, which the node names after it has announced reads. */
   #awaitsNetwork = false

@@ -12,7 +12,7 @@ import { makePrivateFolder } from '../machine.js'
 import { type AdapterOptions, bodyBytesOf } from '../options.js'
 import { loadVisitor, type ProfilingVisitor } from '../profile.js'
 import { callerHeaders } from './callers.js'
-import { agreedStateDir, READ_ROOM } from './copy-layout.js'
+import { agreedStateDir } from './copy-layout.js'
 import { headerOf, headersForServer } from './headers.js'
 import {
   AS_HEAD,
@@ -43,12 +43,12 @@ function readRequest(bytes: Buffer): HttpRequest {
 }
 
 /**
- * Lists the places for a read server's copy of the state. Without a sandbox, that is inside the working directory, which
- * the node cleans up. A node before release 0.7 offers no room on its disk.
+ * Chooses the place for a read server's copy of the state. Without a sandbox, that is inside the working directory, which
+ * the node cleans up.
  */
-function placeCopy(folder: string): string[] {
-  if (agreedStateDir !== undefined) return [process.cwd()]
-  return isWritable('.') ? ['adapter-copy'] : [folder, READ_ROOM].filter(isWritable).map((place) => `${place}/copy`)
+function placeCopy(folder: string): string {
+  if (agreedStateDir !== undefined) return process.cwd()
+  return isWritable('.') ? 'adapter-copy' : `${folder}/copy`
 }
 
 export class HttpAdapter {
@@ -63,7 +63,7 @@ export class HttpAdapter {
     this.#options = options
     this.#visitor = options.survey ? loadVisitor() : null
     this.#writer = new LedgerServer(words, options, 'state', this.#folder)
-    this.#reader = new ReadServer(words, options, 'state', this.#folder, ...placeCopy(this.#folder))
+    this.#reader = new ReadServer(words, options, 'state', this.#folder, placeCopy(this.#folder))
   }
 
   async handle(message: Message, ledger: Pick<Ledger, 'time' | 'hash' | 'unl' | 'files'>) {

@@ -7,10 +7,10 @@ import { IS_SANDBOXED } from '../machine.js'
 const AGREED_STATE = '/hp-agreed-state'
 /**
  * Where a sandboxed read finds the agreed state. The usual place is then an empty folder for the copy, so that the server has
- * the same paths as in ledgers. Undefined without a sandbox, and at a node of release 0.7 or earlier.
+ * the same paths as in ledgers. Undefined without a sandbox.
  */
 export const agreedStateDir = IS_SANDBOXED && fs.existsSync(AGREED_STATE) ? AGREED_STATE : undefined
-/** The folder on the disk in which a node of release 0.7 lets a sandboxed read write. */
+/** The folder on the disk in which a command's sandboxed read may write. */
 export const READ_ROOM = '/hp-read-room'
 /** Each server for reads has a copy, so a large store of media is not copied whole. Databases always are. */
 const OTHER_BYTES_MAX = 1024 ** 3

@@ -6,10 +6,7 @@
 
 /** The state is searched for a save this often. */
 export const POLL_MS = 50
-/**
- * Timers count that end this much beyond the wait. Nodes of release 0.7 find one by real time, so the border must lie far from
- * the wait's end, and from the round lengths that programs choose.
- */
+/** Timers count that end this much beyond the wait. The border lies far from the round lengths that programs choose. */
 const MARGIN_MS = 370
 
 /** What the requests of a ledger have left behind. It only moves down this list. */

@@ -101,9 +101,8 @@ export class LateWrites {
   }
 
   async #watch(plan: Watch): Promise<void> {
-    // Under the tracer of release 0.7, the server may save during the look for a timer. All nodes must notice that save.
     const sinceNs = await nextFileTime()
-    const firstMs = await world.findFirstTimer(plan.horizonMs)
+    const firstMs = world.findFirstTimer(plan.horizonMs)
     this.mayHoldUnsaved = true
     if (firstMs === null) {
       await this.writes.collect()

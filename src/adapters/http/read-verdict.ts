@@ -98,10 +98,9 @@ export function encodeNames(header: string, names: string[]): Header {
 /** @param replaced the caller's cookies in which the read has put another id, which only its own server knows */
 export const encodeNewCookie = (replaced: string[]): Header => ['hp-adapter', ['wrote cookie', ...replaced].join(' ')]
 
-/** Asks for a ledger along with the read's own answer. `WRITES` keeps nodes of release 0.6 from falling back on that. */
+/** Asks for a ledger along with the read's own answer. */
 export const encodeAnsweredWrite = (written: string[], replaced: string[]): Header[] => [
   ['hp-adapter', ['wrote state', ...replaced].join(' ')],
-  WRITES,
   encodeNames(WROTE, written)
 ]
 

@@ -57,7 +57,7 @@ it('stores a gzip object with its metadata, and carries 100 MiB both ways', { ti
   })
 })
 
-it('keeps unpacking for a server of 0.8, and carries a large body beside a node of 0.8', { timeout: 900_000 }, async ({
+it('keeps unpacking for a server of 0.8, and carries a large body after a deploy', { timeout: 900_000 }, async ({
   skip
 }) => {
   const { commit } = OLD_RELEASES.find(({ name }) => name === 'release 0.8')!
@@ -67,23 +67,25 @@ it('keeps unpacking for a server of 0.8, and carries a large body beside a node 
   const json = JSON.stringify({ ...JSON.parse(PROJECT['contract.json']), adapteroptions: { timeout: 19 } })
   const project = writeTree(join(base, 'project'), { ...PROJECT, 'contract.json': json })
   await withNodes({ project, dir: join(base, 'net'), nodes: 2, main }, async (network) => {
-    const [atNew, atOld] = [askerOf(network, 0), askerOf(network, 1)]
+    const [atFirst, atSecond] = [askerOf(network, 0), askerOf(network, 1)]
     const expectUnpacking = async (text: string) => {
-      await atNew('/a.gz', { method: 'PUT', body: gzipSync(text), headers })
+      await atFirst('/a.gz', { method: 'PUT', body: gzipSync(text), headers })
       await network.settle()
-      expect(`${await atNew('/body')} ${await atNew('/meta')}`).toBe(`${text} undefined undefined`)
+      expect(`${await atFirst('/body')} ${await atFirst('/meta')}`).toBe(`${text} undefined undefined`)
     }
-    await network.nodes[0]!.stop()
-    network.nodes[0]!.main = MAIN
-    await network.startNode(0)
+    for (const node of network.nodes) {
+      await node.stop()
+      node.main = MAIN
+    }
+    await Promise.all(network.nodes.map((_, index) => network.startNode(index)))
     await expectUnpacking('old adapter')
     const dirs = network.nodes.map(({ dir }) => dir)
     expect(await callCli(['deploy', ...dirs, writeTree(project, PROJECT), '--wait', '300'])).toMatchObject({ code: 0 })
     await expectUnpacking('new adapter')
 
     const body = randomBytes(7 * 2 ** 20)
-    await atNew('/large', { method: 'PUT', body })
+    await atFirst('/large', { method: 'PUT', body })
     expect(await network.hasOneState()).toBe(true)
-    expect(hash('sha1', await atOld('/body'))).toBe(hash('sha1', body))
+    expect(hash('sha1', await atSecond('/body'))).toBe(hash('sha1', body))
   })
 })

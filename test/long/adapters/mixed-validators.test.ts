@@ -43,7 +43,6 @@ it('gets times for its files from the first deploy at which all validators have 
       await network.nodes[index]!.stop()
       const path = join(dirs[index]!, 'cfg/hp.cfg')
       writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), sandbox }))
-      network.nodes[index]!.main = MAIN
       await network.startNode(index)
     }
     async function deploy(lacksWorld: boolean) {
@@ -61,7 +60,11 @@ it('gets times for its files from the first deploy at which all validators have 
     const datesOf = (path: string) =>
       Promise.all([0, 1].map(async (at) => (await fetch(network.originOf(at) + path)).headers.get('last-modified')))
 
-    await restart(0, 'auto')
+    for (const node of network.nodes) {
+      await node.stop()
+      node.main = MAIN
+    }
+    await Promise.all(network.nodes.map((_, index) => network.startNode(index)))
     await restart(1, 'off')
     await deploy(true)
     await put('/old')

@@ -62,7 +62,7 @@ async function found(keys: object = {}, flags = ['--closed']): Promise<NodeProce
 }
 
 async function invite(host: NodeProcess, ...flags: string[]): Promise<string> {
-  return (await callJson<{ invitation: string }>(['invite', host.dir, ...flags])).invitation
+  return JSON.parse(await run([host.main, 'invite', host.dir, ...flags, '--json'])).invitation
 }
 
 async function joinBy(
@@ -242,8 +242,8 @@ describe('a closed network', { timeout: 600_000 }, () => {
     await ofFounder.loseData(old)
     expect(await listOpen()).toHaveLength(3)
 
-    const validator = await second.up()
-    const others = [founder, ...(await Promise.all([ofFounder.up(), ofJoiner.up()]))]
+    const [upgraded, validator] = [await first.up(), await second.up()]
+    const others = [upgraded, ...(await Promise.all([ofFounder.up(), ofJoiner.up()]))]
     expect(await listOpen()).toEqual([])
     for (const { publicKey } of others) {
       const isBack = async () =>

@@ -1,25 +1,21 @@
-/** Releases 0.9 and 0.8 run on what this build has written, and this build on what they add. docs/updating.md has the limits. */
+/** Release 0.9 runs on what this build has written, and this build on what it adds. */
 import { execFile } from 'node:child_process'
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { ClassicLevel } from 'classic-level'
 import { expect, it } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT, EMPTY_USERS_HASH, ledgerHashOf } from '../../../src/base/codec/index.js'
 import { Signer } from '../../../src/base/crypto/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
 import { HotPocketClient } from '../../../src/client/node.js'
 import { contractPaths, loadConfig } from '../../../src/engine/config/index.js'
-import { BLOCK_LEDGERS } from '../../../src/engine/ledger/activity.js'
 import type { ClosedLedger } from '../../../src/engine/ledger/index.js'
 import { RECENT_LEDGERS } from '../../../src/engine/ledger/store.js'
 import { forgetVotes, withStoppedLedgers } from '../../../src/engine/replication/stopped.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { Cluster, makeTempDir, onCleanup } from '../../helpers/cluster.js'
+import { makeTempDir, onCleanup } from '../../helpers/cluster.js'
 import { MAIN, NodeProcess } from '../../helpers/node-process.js'
 import { buildRelease, OLD_RELEASES } from '../../helpers/old-release.js'
 import { findFreePort, HOST } from '../../helpers/ports.js'
-import { wireAt } from '../../helpers/rolling-update.js'
 import { listSetAside } from '../../helpers/set-aside.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { startReceiver } from '../../helpers/webhook-receiver.js'
@@ -51,8 +47,8 @@ const commandOf =
 const base = await makeTempDir()
 const releaseOf = (version: string) => OLD_RELEASES.find(({ name }) => name === `release ${version}`)!
 const build = (version: string) => buildRelease(releaseOf(version).commit, join(base, version))
-const [V0_8, V0_9] = [build('0.8'), build('0.9')]
-const [today, by0_8, by0_9] = [commandOf(MAIN), commandOf(V0_8), commandOf(V0_9)]
+const V0_9 = build('0.9')
+const [today, by0_9] = [commandOf(MAIN), commandOf(V0_9)]
 
 async function makeProject(): Promise<string> {
   const project = join(await makeTempDir(), 'project')
@@ -65,16 +61,6 @@ async function editJson(path: string, changes: object) {
   const value = { ...JSON.parse(await readFile(path, 'utf8')), ...changes }
   await writeFile(path, JSON.stringify(value))
   return value
-}
-
-/** Starts a closed network of 0.8. It keeps its wire version while any validator runs that release. */
-async function startNetwork(nodes: number): Promise<Cluster> {
-  const wireversion = releaseOf('0.8').wire
-  const config = { wireversion, restrict: true, history: 'full', reads: 'on', upnp: 'off', mdns: false }
-  const cluster = await Cluster.create({ nodes, contract: await makeProject(), config })
-  for (const node of cluster.nodes) node.main = V0_8
-  await cluster.startAll()
-  return cluster
 }
 
 /** Makes an observer's directory with this build. */
@@ -185,13 +171,6 @@ async function appendIdleLedgers(dir: string, last: number): Promise<void> {
   await forgetVotes(dir)
 }
 
-async function countIndexBlocks({ dir }: NodeProcess): Promise<number> {
-  const level = new ClassicLevel(contractPaths(dir).ledgers)
-  const keys = await level.keys({ gt: '/activity/', lt: '/activity0' }).all()
-  await level.close()
-  return keys.length
-}
-
 it('a network that this build has founded and used rolls back to 0.9, and upgrades again', async () => {
   const [project, receiver, folder] = [await makeProject(), await startReceiver(), await makeTempDir()]
   await today('new', join(folder, 'validator'), '--binary', project, '--closed')
@@ -275,101 +254,3 @@ it('a network that this build has founded and used rolls back to 0.9, and upgrad
   const { ok, firstSeq } = await verify(`${partial}.restored`)
   expect([ok, firstSeq > RECENT_LEDGERS]).toEqual([true, true])
 }, 1_200_000)
-
-it('an observer rolls back to 0.8, and upgrades again, with its data, integrations and backups', async () => {
-  const cluster = await startNetwork(1)
-  const validator = cluster.node(0)
-  const [node, receiver, backups] = [await joinThrough(validator), await startReceiver(), join(base, 'backups')]
-  const { dir } = node
-  const added = await today('integration', 'add', dir, 'erp', '--webhook', receiver.url, '--topic', 'filed', '--json')
-  const office = new Office(node, JSON.parse(added).token)
-  const fillBlocks = async (count: number) => {
-    await cluster.waitUntilSettled()
-    await validator.stop()
-    await appendIdleLedgers(validator.dir, count * BLOCK_LEDGERS + 1)
-    await start(validator, V0_8)
-    await node.waitFor('those ledgers', ({ seq, sync }) => seq > count * BLOCK_LEDGERS && sync === 'synced', 600_000)
-  }
-  const awaitDelivery = (name: string) => waitUntil(`the event ${name}`, () => receiver.values().includes(name))
-
-  await start(node, MAIN)
-  await today('integration', 'edit', dir, 'erp', '--new-secret')
-  await today('integration', 'resume', dir, 'erp', '--from', '1')
-  await office.upload('first')
-  await awaitDelivery('first')
-  await fillBlocks(1)
-  receiver.respond = (response) => response.writeHead(503).end()
-  await office.upload('waiting')
-  await office.expectAll(today)
-  await today('backup', dir, backups, '--keep', '1')
-  // A kill leaves the readers' hard links to the snapshot behind.
-  await node.kill()
-  expect(await countIndexBlocks(node)).toBe(1)
-
-  receiver.got.length = 0
-  receiver.respond = (response) => response.end()
-  await start(node, V0_8)
-  expect(await node.status()).toMatchObject({ isClosed: true, backup: { last: { seq: expect.any(Number) } } })
-  await office.expectAll(by0_8)
-  office.token = JSON.parse(await by0_8('integration', 'renew', dir, 'erp', '--json')).token
-  await office.upload('rolled-back')
-  await fillBlocks(2)
-  await office.upload('unindexed')
-  await awaitDelivery('unindexed')
-  // Releases before 0.11 do not know names with ledgers, and leave those backups alone.
-  const ofToday = await readdir(backups)
-  await by0_8('backup', dir, backups, '--keep', '1')
-  expect(await readdir(backups)).toEqual([...ofToday, expect.any(String)])
-  await node.stop()
-  expect(await countIndexBlocks(node)).toBe(1)
-
-  await start(node, MAIN)
-  await office.expectAll(today)
-  await office.upload('upgraded')
-  await awaitDelivery('upgraded')
-  expect([...new Set(receiver.values())]).toEqual(office.names.slice(1))
-  const { path } = JSON.parse(await today('backup', dir, backups, '--keep', '1', '--json'))
-  expect(await readdir(backups)).toHaveLength(1)
-  await today('ledger', 'export', dir, join(base, 'ledgers.hpl'))
-  await node.stop()
-  expect(await countIndexBlocks(node)).toBeGreaterThanOrEqual(2)
-  expect(JSON.parse(await today('ledger', 'verify', dir, '--json'))).toMatchObject({ ok: true, outputsMissing: 0 })
-  expect(listSetAside(contractPaths(dir).hist)).toEqual([])
-  expect(node.warnings().filter(({ msg }) => /damage|repair|hp\.cfg/.test(msg))).toEqual([])
-
-  await by0_8('ledger', 'verify', join(base, 'ledgers.hpl'))
-  await rm(dir, { recursive: true })
-  await by0_8('restore', path, dir)
-  await start(node, V0_8)
-  await office.upload('restored')
-  await office.expectAll(by0_8)
-  await awaitDelivery('restored')
-}, 1_200_000)
-
-it('a validator rolls back unless it has an API webhook, and until the last validator is upgraded', async () => {
-  const [cluster, receiver] = [await startNetwork(2), await startReceiver()]
-  const [node, last] = [cluster.node(0), cluster.node(1)]
-  await start(node, MAIN)
-  const webhook = ['--webhook', receiver.url, '--topic', 'pay', '--api']
-  const office = new Office(
-    node,
-    JSON.parse(await today('integration', 'add', node.dir, 'pay', ...webhook, '--json')).token
-  )
-  await office.upload('first')
-  await expect(start(node, V0_8)).rejects.toThrow('integrations.json cannot be read')
-  expect(await today('integration', 'ls', node.dir)).toContain('as API calls')
-  await today('integration', 'edit', node.dir, 'pay', '--no-webhook', '--drop-waiting')
-  await start(node, V0_8)
-  // No ledger closes without this validator's vote.
-  await office.upload('rolled-back')
-
-  await start(node, MAIN)
-  await start(last, MAIN)
-  await office.upload('upgraded')
-  await waitUntil('the new wire version', async () => (await wireAt(node)) === WIRE.newest)
-  await expect(start(node, V0_8)).rejects.toThrow(`the network is at wire version ${WIRE.newest}`)
-  await start(node, MAIN)
-  await office.upload('refused')
-  await office.expectAll(today)
-  expect(listSetAside(contractPaths(node.dir).hist)).toEqual([])
-}, 600_000)

@@ -22,13 +22,11 @@ it('an idle network is not cut off, a silent loss is, and old clients notice not
   timeout: 900_000
 }, async () => {
   const programs: string[] = []
-  // Without an old validator from its start, the network would rise to a wire version that those releases lack.
   const beforeStart = (cluster: Cluster) => {
     programs.push(...RELEASES.map(({ commit }) => buildRelease(commit, join(cluster.dir, commit))))
-    cluster.node(3).main = programs.at(-1) as string
   }
-  const cluster = await startCounters({ nodes: 4, observers: 1, config: { wireversion: 9 }, beforeStart })
-  const [node, old, observer] = [cluster.node(0), cluster.node(3), cluster.node(4)]
+  const cluster = await startCounters({ nodes: 4, observers: 1, beforeStart })
+  const [node, observer] = [cluster.node(0), cluster.node(4)]
   expect(await (await cluster.connect(0)).client.request('add')).toBe(1)
   await cluster.waitUntilSettled()
   const markAt = async (each: NodeProcess) => (await get(each, '/v1/info')).headers.get('HP-Cut-Off')
@@ -45,7 +43,7 @@ it('an idle network is not cut off, a silent loss is, and old clients notice not
   )
   expect([...marks]).toEqual([null])
 
-  const frozen = [cluster.node(2).pid, old.pid]
+  const frozen = [cluster.node(2).pid, cluster.node(3).pid]
   const signal = (name: string) => {
     for (const pid of frozen) process.kill(pid, name)
   }

@@ -53,17 +53,17 @@ it.each([
 })
 
 it('leaves out only `overtime` if the tracer sees no timer, because it does not see every cause of a save', async () => {
-  vi.spyOn(world, 'findFirstTimer').mockResolvedValue(null)
+  vi.spyOn(world, 'findFirstTimer').mockReturnValue(null)
   const waits = [await open({})(NEVER), await open({ linger: 1500 })(NEVER), await open({}, 450)(NEVER)]
   expect(waits).toEqual([0, 1500, 450])
 })
 
-it.each([300, null])('notices a save while the tracer of release 0.7 looks for a timer, and finds %s', async (ms) => {
+it.each([300, null])('notices a save while the tracer looks for a timer, and finds %s', async (ms) => {
   let savedNs = -1n
   vi.spyOn(console, 'error').mockReturnValue()
   vi.spyOn(world, 'isLogical', 'get').mockReturnValue(true)
   vi.spyOn(world, 'pass').mockResolvedValue()
-  vi.spyOn(world, 'findFirstTimer').mockImplementation(async () => {
+  vi.spyOn(world, 'findFirstTimer').mockImplementation(() => {
     savedNs = fileClock()
     return ms
   })
