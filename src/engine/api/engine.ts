@@ -2,13 +2,15 @@
  * The engine's interface: all that higher layers can ask of a running replica, and all that it asks of them.
  *
  * The engine orders inputs into ledgers, and executes each ledger on the state. A ledger is *closed* when a quorum has
- * signed its inputs. It is *settled* when its result is agreed, which the next ledger records, or is already certain.
+ * signed its inputs. It is *settled* when its result is agreed, which the next ledger records, or as soon as no other
+ * result can be agreed any more.
  *
  *   A request   submitBatch -> onBatch('taken') -> the contract runs -> UserLayer.settled
  *   A read      leaseState -> the caller runs the contract on that copy -> Lease.release
  *   A change    GovernanceLayer.approvals -> a quorum proposes it -> AgreedChain.agreed
  *
  * data.ts has the values that cross this boundary, and status.ts what the engine reports about itself.
+ * In ../replication, open.ts opens and starts the engine, and verbs.ts leads from each method to its implementation.
  */
 
 import type { Logger } from 'pino'
@@ -55,7 +57,10 @@ import type { EngineObserver, EngineStatus } from './status.js'
 export interface Engine {
   // Submit inputs. Each waits in the mempool until a ledger takes it. An observer forwards it to a validator.
 
-  /** Queues a batch of signed requests. A batch runs at most once, however often and wherever it is submitted. */
+  /**
+   * Verifies and queues a batch: requests that one user has signed together. A batch runs at most once, however often
+   * and wherever it is submitted.
+   */
   submitBatch(batch: BatchOffer): OfferResult
   /** Reports what becomes of the queued batches. */
   onBatch<Name extends keyof BatchEvents>(name: Name, listener: (event: BatchEvents[Name]) => void): void
@@ -69,7 +74,8 @@ export interface Engine {
   // Read the state. Reads need no ledger, and no ledger waits for them.
 
   /**
-   * Lends a copy of the agreed state at `needed` or later. Rejects with StateError 'unavailable' if none can be made.
+   * Waits until the agreed state has reached `needed`, and lends a copy of it. Rejects with StateError 'unavailable' if
+   * none can be made.
    *
    * @param isLong the holder may take minutes, and cannot start over
    */
@@ -93,7 +99,7 @@ export interface Engine {
   // Inspect.
 
   readonly status: EngineStatus
-  /** Reports each proposal and execution to one observer. */
+  /** Reports each proposal and execution to monitoring. A second call replaces the first listener. */
   observe(observer: EngineObserver): void
   /** Lists the paths in which a peer's state differs from `local`. */
   diffState(
@@ -117,9 +123,9 @@ export interface Engine {
 
 /** What the engine needs from the layer that serves users. */
 export interface UserLayer {
-  /** Takes a ledger's outcome, with its answers to signed requests. A ledger may come again, and out of order. */
+  /** Takes a ledger's outcome, and answers its signed requests. A ledger may come again, and out of order. */
   settled(settlement: Settlement, answers: RecordedAnswers | null, outputs: SettledOutputs): void
-  /** The connections, to which the engine sends each output at most once. Null while no server listens. */
+  /** The connections, to which the engine itself sends other outputs, at most once. Null while no server listens. */
   connections(): ConnectedUsers | null
   /** Sends outputs to the users who want the validators' signatures on them, and returns those users. */
   deliverWithProofs(outputs: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[]
