@@ -56,6 +56,8 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     await createContractDir(join(docker.project, 'mynode'), { keys })
     await build('previous')
     await docker.lab.run('sed', '-i', `/const total/a ${GREEDY}`, join(docker.project, 'bin/contract.mjs'))
+    // On slow cores, the default budget would stop that request before the memory limit does.
+    await docker.lab.run('sed', '-i', '/budget/s/2000/25000/', join(docker.project, 'contract.json'))
     await build('current')
     const plain = 'registry.example.org/hp-p2p:1'
     await docker.lab.shell(`docker tag hp-p2p ${plain}; docker save -o images.tar ${plain} ${IMAGE}`)
@@ -136,7 +138,12 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
   it("deploys the new image's project, and survives a request that reaches the memory limit", async () => {
     for (const index of [0, 1]) await nodes.exec(index, 'hp-p2p', 'deploy', '/project')
     expect(await nodes.exec(2, 'hp-p2p', 'deploy', '/project', '--wait', '300')).toContain('in force')
-    await expect(nodes.client(2, '--request', 'grow')).rejects.toThrow(/memory|alloc|failed/i)
+    // `kubectl exec` can lose the exit code of a command that is silent for long.
+    const growing = lab.run(...CLI, 'client', `ws://${service}`, '--timeout', '120', '--request', 'grow')
+    await expect(growing).rejects.toThrow('failed')
+    expect((await nodes.logs(2)) + (await nodes.exec(2, 'hp-p2p', 'logs'))).toMatch(
+      /memory limit|ERR_MEMORY_ALLOCATION_FAILED/
+    )
     await nodes.add(3)
     expect(await kubectl('get', 'pods', '-o', 'jsonpath={..containerStatuses[*].restartCount}')).toMatch(/^[0 ]+$/)
   })
@@ -145,14 +152,13 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     await lab.retry("kubectl get pdb hp-p2p -o 'jsonpath={.status.disruptionsAllowed}' | grep -x 1")
     await nodes.underLoad([`http://${service}`], async () => {
       await loseVolume(0)
-      await nodes.waitUntilAbstaining(0)
-      await lab.retry('kubectl exec hp-p2p-0 -- hp-p2p health --ready')
-      const address = await kubectl('get', 'pod', 'hp-p2p-0', '-o', 'jsonpath={.status.podIP}')
-      expect(await lab.run('curl', '-s', `http://${address}:9860/readyz?rollout`)).toContain('not ready')
+      await lab.retry('kubectl get pod hp-p2p-0')
       const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: 'hp-p2p-2' } }
       const evict = ['kubectl', 'create', '--raw', '/api/v1/namespaces/hp-p2p/pods/hp-p2p-2/eviction', '-f', '-']
       expect((await lab.attempt(evict, JSON.stringify(eviction))).output).toContain('disruption budget')
+      const { publicKey } = await nodes.waitUntilAbstaining(0)
       await waitForRollout()
+      expect((await nodes.status(0))!.notVoting?.map((each) => each.publicKey)).not.toContain(publicKey)
     })
     expect(await nodes.waitUntilAllAreWell()).toEqual(identities)
     await nodes.expectNoDoubleVote()

@@ -10,7 +10,7 @@ import { type Entry, fileRecords } from '../../../../src/cli/container/records.j
 import { CliError } from '../../../../src/cli/errors.js'
 import { createContractDir, loadConfig } from '../../../../src/engine/config/index.js'
 import type { Access } from '../../../../src/governance/join/first-hop.js'
-import { findRolloutBlocker, PATIENCE_S } from '../../../../src/operator/admin-api/health.js'
+import { answerProbe, PATIENCE_S } from '../../../../src/operator/admin-api/health.js'
 import { quickDir } from '../../../helpers/quick-dir.js'
 
 const NAMES = ['a', 'b']
@@ -272,6 +272,9 @@ describe('the readiness of a container', () => {
     ['it has just started', { sync: 'waiting-for-quorum', uptimeS: 5 }, false],
     ['it reaches nobody', { sync: 'waiting-for-quorum', quorum: { ...quorum, present: 1 } }, false]
   ])('when %s', (_, change, isReady) => {
-    expect(findRolloutBlocker({ ...well, notVoting: [], ...(change as object) }) === null).toBe(isReady)
+    const status = () => ({ ...well, ...(change as object) }) as never
+    const probe = () => answerProbe({ status }, '/readyz', new URLSearchParams('rollout'))
+    if (isReady) expect(probe()).toEqual({ status: 'ready' })
+    else expect(probe).toThrow('not ready')
   })
 })
