@@ -25,6 +25,7 @@ import type { Signal } from '../../../base/util/light-signal.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { OriginShares } from '../../../base/util/rates/origin-shares.js'
 import { PeerTimes } from '../../../base/util/rates/peer-rates.js'
+import { startWorkTimer } from '../../../base/util/rates/work-timer.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { IdempotentBatch, OfferResult } from '../../../engine/api/data.js'
 import type { Engine, LedgerListener } from '../../../engine/api/engine.js'
@@ -314,9 +315,9 @@ export class RequestService implements Requests, LedgerListener {
   /** Anybody who has seen a batch can resend it at no cost, so each origin's resends get only a share of the time. */
   #metered(waiter: Waiter, work: () => void): void {
     if (!this.#waiters.has(waiter) || this.#endIfOverdrawn(waiter)) return
-    const startMs = performance.now()
+    const workMs = startWorkTimer()
     work()
-    if (waiter.isResend) this.#resendTimes.of(waiter.origin).spend(performance.now() - startMs)
+    if (waiter.isResend) this.#resendTimes.of(waiter.origin).spend(workMs())
   }
 
   #endIfOverdrawn(waiter: Waiter): boolean {
