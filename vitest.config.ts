@@ -30,7 +30,7 @@ const REPLACES_MODULES = /vi\.(mock|doMock)\(/
 
 /** A test file that measures or changes its whole process cannot share that process. */
 const NEEDS_OWN_PROCESS =
-  /syncBuiltinESMExports|setFlagsFromString|collectGarbage|memoryUsage|\/proc\/self\/fd|seteuid|becomeOtherUser|no-descriptors|getTimerCount/
+  /syncBuiltinESMExports|setFlagsFromString|collectGarbage|memoryUsage|\/proc\/self\/fd|seteuid|becomeOtherUser|no-descriptors|getTimerCount|startActiveClock/
 
 const textOf = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8')
 const allFiles = readdirSync(new URL('test', import.meta.url), { recursive: true, encoding: 'utf8' })

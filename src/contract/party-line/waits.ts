@@ -58,6 +58,7 @@ export class PartyLineWaits {
     clock: { readonly isWaiting: boolean | undefined } | null
   ): WatchedExecution {
     const { tipSeq, hasTraffic } = this.#sources
+    const beganMs = activeNow()
     const beganLate = tipSeq() > seq
     let agreedAtMs = Number.POSITIVE_INFINITY
     let hasMarkedWait = false
@@ -65,7 +66,8 @@ export class PartyLineWaits {
     let longest: PartyLineWait | undefined
     let last: PartyLineWait | undefined
     const isUsed = () => line.sentMessages > 0 || line.hasHeardHonest || hasMarkedWait
-    const hasStalled = () => stalledSoFarMs() - this.#stalledMs >= STALL_MS
+    // On a busy machine, short stalls add up during a long wait, which they have not caused.
+    const hasStalled = () => stalledSoFarMs() - this.#stalledMs >= Math.max(STALL_MS, (activeNow() - beganMs) / 2)
     const mayFinish = () => !clock?.isWaiting && (continues || !this.#wasLate) && !hasStalled() && line.hasHeardAll
     return {
       poll: (idleMs) => {

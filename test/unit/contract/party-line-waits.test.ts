@@ -1,5 +1,6 @@
 import { PassThrough } from 'node:stream'
-import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import { startActiveClock } from '../../../src/base/util/active-clock.js'
 import { DEFAULT_LIMITS as limits } from '../../../src/contract/limits.js'
 import { PartyLine } from '../../../src/contract/party-line/party-line.js'
 import { PartyLineWaits } from '../../../src/contract/party-line/waits.js'
@@ -120,4 +121,16 @@ it.each([
     return line.lacksMinority
   })
   expect(seen).toEqual([false, false, true, false])
+})
+
+it.for([
+  [1000, true],
+  [30_000, false]
+] as const)('a stall of two seconds explains a wait of %d ms: %s', ([runMs, isLate]) => {
+  onTestFinished(startActiveClock())
+  const play = openNode()
+  const now = performance.now.bind(performance)
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + 2000)
+  onTestFinished(() => clock.mockRestore())
+  expect(play({ ...ON_TIME, runMs })).toMatchObject({ isLate })
 })
