@@ -7,26 +7,28 @@ import type { AgreedState } from '../execution/agreed-state.js'
 import { ReplicaPool } from './replica-pool.js'
 
 export class Leases {
-  #attached: { readers: StateReaders; pool: ReplicaPool } | null = null
+  #readers: StateReaders | undefined
+  #pool: ReplicaPool | undefined
 
   constructor(private readonly options: { state: StateStore; agreedState: AgreedState; log: Logger }) {}
 
   attach(readers: StateReaders): void {
     this.options.agreedState.onAdvance = readers.onAdvance
-    this.#attached = { readers, pool: new ReplicaPool({ ...this.options, ...readers }) }
+    this.#readers = readers
+    this.#pool = new ReplicaPool({ ...this.options, ...readers })
   }
 
   lease(needed: Position, signal: AbortSignal, isLong?: boolean): Promise<Lease> {
-    return this.#attached?.pool.lease(needed, signal, isLong) ?? Promise.reject(new Error('no readers are attached'))
+    return this.#pool?.lease(needed, signal, isLong) ?? Promise.reject(new Error('no readers are attached'))
   }
 
   removeStale(): void {
-    this.#attached?.pool.removeStale()
-    this.#attached?.readers.closeStale()
+    this.#pool?.removeStale()
+    this.#readers?.closeStale()
   }
 
   async stop(): Promise<void> {
-    await this.#attached?.readers.stop()
-    await this.#attached?.pool.stop()
+    await this.#readers?.stop()
+    await this.#pool?.stop()
   }
 }

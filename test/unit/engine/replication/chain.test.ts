@@ -1,36 +1,34 @@
-import { ClassicLevel } from 'classic-level'
-import { expect, it, onTestFinished, vi } from 'vitest'
-import { LedgerStore, LedgerStoreError } from '../../../../src/engine/ledger/index.js'
-import { KEYS } from '../../../../src/engine/ledger/keys.js'
-import { readTip } from '../../../../src/engine/ledger/read-chain.js'
-import { GENESIS, log, makeChain, makeDir } from '../ledger/chain.js'
+import { pino } from 'pino'
+import { expect, it } from 'vitest'
+import { Chain } from '../../../../src/engine/replication/driver/chain.js'
 
-it('a node starts with a damaged ledger below its last one, and votes once that does not matter any more', async () => {
-  const dir = await makeDir()
-  onTestFinished(() => dir.remove())
-  const store = await LedgerStore.open(dir.path, { log })
-  await store.putGenesis(GENESIS)
-  for (const { ledger, certificate } of makeChain(20)) await store.append(ledger, certificate, { sync: false })
-  expect(await readTip(store, log)).toMatchObject({ tip: { seq: 20 }, knownFrom: 1 })
-  await store.close()
-  const level = new ClassicLevel<string, Uint8Array>(dir.path, { valueEncoding: 'view' })
-  await level.put(KEYS.inputs(17).toString(), Buffer.from('garbage'))
-  await level.close()
-  const opened = await LedgerStore.open(dir.path, { log })
-  onTestFinished(() => opened.close())
-  expect(opened.tip().seq).toBe(20)
-  expect(await readTip(opened, log)).toMatchObject({ tip: { seq: 20 }, knownFrom: 17 + 64 })
+function createChain() {
+  const calls: string[] = []
+  const note = (name: string) => () => new Promise(setImmediate).then(() => void calls.push(name))
+  const chain = new Chain(
+    { appendAll: note('stored') } as never,
+    {} as never,
+    {} as never,
+    'self',
+    pino({ level: 'silent' })
+  )
+  const ledger = { header: { seq: 1 }, config: null, inputs: [], users: [] }
+  return { chain, calls, note, close: () => chain.append([{ ledger } as never], 0) }
+}
+
+it('a stored ledger passes the stages in order, whichever layer has registered first', async () => {
+  const { chain, calls, note, close } = createChain()
+  for (const stage of ['persist', 'answer', 'execute', 'dequeue', 'adopt', 'verify'] as const)
+    chain.follow(stage, { ledgerClosed: note(stage) })
+  chain.follow('verify', { ledgerClosed: () => void calls.push('verify too') })
+  await close()
+  expect(calls).toEqual(['stored', 'verify', 'verify too', 'adopt', 'dequeue', 'execute', 'answer', 'persist'])
 })
 
-it('a node starts although what its last ledger contains is damaged', async () => {
-  const dir = await makeDir()
-  onTestFinished(() => dir.remove())
-  const store = await LedgerStore.open(dir.path, { log })
-  onTestFinished(() => store.close())
-  await store.putGenesis(GENESIS)
-  const chain = makeChain(20)
-  for (const { ledger, certificate } of chain) await store.append(ledger, certificate, { sync: false })
-  const { hash = '' } = chain.at(-1)?.ledger ?? {}
-  vi.spyOn(store, 'ledger').mockRejectedValue(new LedgerStoreError('damaged', 'users of the ledger'))
-  expect(await readTip(store, log)).toMatchObject({ tip: { seq: 20, hash }, knownFrom: 20 + 64 })
+it('a ledger that fails its verification is not executed', async () => {
+  const { chain, calls, note, close } = createChain()
+  chain.follow('execute', { ledgerClosed: note('execute') })
+  chain.follow('verify', { ledgerClosed: () => Promise.reject(new Error('other validators')) })
+  await expect(close()).rejects.toThrow('other validators')
+  expect(calls).toEqual(['stored'])
 })

@@ -1,7 +1,10 @@
 // The queue and the pool of runners work together here. The programs and the replica are stand-ins.
+
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import type { Execution } from '../../../../src/contract/index.js'
+import { StateError } from '../../../../src/engine/state/disk/errors.js'
 import { ContractReads, type ContractReadsOptions } from '../../../../src/users/reads/service/contract-reads.js'
+import { ReadError } from '../../../../src/users/reads/types.js'
 import { log } from '../../engine/state/helpers.js'
 
 const { create, version } = vi.hoisted(() => ({ create: vi.fn(), version: { seq: 1, timeMs: 0, configHash: '' } }))
@@ -34,6 +37,7 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
     }
   }))
   const status = { agreedState: version, answeredUntilMs: 0, backlog: 0, contract: { sandbox: { active: true } } }
+  const leaseState = vi.fn(async () => ({ stateDir: 'replica', version, release: async () => true }))
   const reads = new ContractReads({
     config: {
       dir: 'node',
@@ -43,7 +47,7 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
     genesis: {},
     ledgers: { tip: () => version },
     state: { metaDir: 'meta' },
-    engine: { status, leaseState: async () => ({ stateDir: 'replica', version, release: async () => true }) },
+    engine: { status, leaseState },
     programs: { use: (_: unknown, work: (installed: object) => unknown) => work({}) },
     log
   } as unknown as ContractReadsOptions)
@@ -54,7 +58,7 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
     await Promise.all([...Array.from({ length: count }, read), vi.advanceTimersByTimeAsync(2000)])
   }
   await readAtOnce(1)
-  return { executed, readAtOnce, reads, status }
+  return { executed, readAtOnce, reads, status, leaseState }
 }
 
 it('serves a few quick pages from one instance, and a crowd from several', async () => {
@@ -91,4 +95,13 @@ it('holds a read until its ledger comes, or until its time is up', async () => {
   status.agreedState = { ...version, seq: 2 }
   reads.readers.onAdvance()
   expect([await runAfter(200), await runAfter(200)]).toEqual([['2'], ['2', '3']])
+})
+
+it('tells the user why the engine can lend no state', async () => {
+  const { reads, leaseState } = await rig('none', 1, [])
+  leaseState.mockRejectedValue(new StateError('unavailable', 'too little disk space'))
+  const failure = reads.read('user', new Uint8Array(1), new AbortController().signal).catch((error) => error)
+  await vi.advanceTimersByTimeAsync(200)
+  expect(await failure).toBeInstanceOf(ReadError)
+  expect(await failure).toMatchObject({ code: 'unavailable', message: 'too little disk space' })
 })
