@@ -1,4 +1,4 @@
-/** Release 0.9 runs on what this build has written, and this build on what it adds. */
+/** Releases 0.10 and 0.9 run on what this build has written, and this build on what they add. */
 import { execFile } from 'node:child_process'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -254,3 +254,26 @@ it('a network that this build has founded and used rolls back to 0.9, and upgrad
   const { ok, firstSeq } = await verify(`${partial}.restored`)
   expect([ok, firstSeq > RECENT_LEDGERS]).toEqual([true, true])
 }, 1_200_000)
+
+it('a node rolls back to 0.10 with its webhook and its backup, and upgrades again', async () => {
+  const [project, receiver, folder] = [await makeProject(), await startReceiver(), await makeTempDir()]
+  const previous = build('0.10')
+  await today('new', join(folder, 'validator'), '--binary', project)
+  const validator = await adopt(join(folder, 'validator'))
+  const webhook = ['--webhook', receiver.url, '--topic', 'api', '--api', '--reply']
+  const added = await today('integration', 'add', validator.dir, 'pay', ...webhook, '--json')
+  const office = new Office(validator, JSON.parse(added).token)
+  receiver.respond = (response) => response.writeHead(200).end()
+  for (const [index, main] of [MAIN, previous, MAIN].entries()) {
+    await start(validator, main)
+    await office.upload(`file-${index}`)
+    await office.request('call')
+    const replies = Array(index + 1)
+      .fill(200)
+      .join()
+    await waitUntil(`the replies ${replies}`, async () => (await office.read('replies')) === replies)
+    await office.expectAll(commandOf(main))
+  }
+  await today('backup', validator.dir, join(folder, 'node.hpb'))
+  await commandOf(previous)('restore', join(folder, 'node.hpb'), join(folder, 'restored'))
+})
