@@ -7,10 +7,10 @@ import { describeSpan } from '../base/util/duration.js'
 import { contractPaths } from '../engine/config/index.js'
 import {
   describeRanges,
-  type LedgerStore,
   type LedgerSummary,
   type LedgerView,
   orNull,
+  type SharedLedgers,
   summary,
   view
 } from '../engine/ledger/index.js'
@@ -24,7 +24,7 @@ function unwrapFrames(content: Uint8Array): Uint8Array[] {
   return splitFrames(content).map((part) => (isFrame(part) ? part.payload : part))
 }
 
-async function completeHash(store: LedgerStore, prefix: string): Promise<string> {
+async function completeHash(store: SharedLedgers, prefix: string): Promise<string> {
   const [hash, ...others] = await store.hashesLike(prefix)
   if (hash === undefined) throw new AdminError('not-found', `no ledger here has a hash that begins with ${prefix}`)
   if (others.length === 0) return hash
@@ -42,7 +42,7 @@ async function isFormerProgram(dir: string): Promise<boolean> {
  * @param dir the node's directory, whose program decides on the form of the contents
  * @throws AdminError 'not-found' with the reason why any other ledger is missing
  */
-export async function showLedger(store: LedgerStore, ref: LedgerRef, dir?: string): Promise<LedgerView | null> {
+export async function showLedger(store: SharedLedgers, ref: LedgerRef, dir?: string): Promise<LedgerView | null> {
   const isFormer = dir !== undefined && (await isFormerProgram(dir))
   if (ref === 'latest') return await view(store, store.tip().seq, unwrapFrames, isFormer)
   if (typeof ref === 'string' && /^[0-9a-f]{6,63}$/.test(ref))
@@ -73,7 +73,7 @@ export async function showLedger(store: LedgerStore, ref: LedgerRef, dir?: strin
 }
 
 /** At most `count` kept ledgers from `from` upwards; those that are no longer kept are left out. */
-export async function listLedgers(store: LedgerStore, from: number, count: number): Promise<LedgerSummary[]> {
+export async function listLedgers(store: SharedLedgers, from: number, count: number): Promise<LedgerSummary[]> {
   const rows: LedgerSummary[] = []
   for (let seq = from; rows.length < count && seq <= store.tip().seq; seq++) {
     const range = await store.rangeOf(seq)
@@ -85,7 +85,7 @@ export async function listLedgers(store: LedgerStore, from: number, count: numbe
 }
 
 /** Finds the kept ledgers that ran a user's inputs, also as a retry. It reads all that ran any. */
-export async function searchLedgers(store: LedgerStore, search: LedgerSearch): Promise<LedgersFound> {
+export async function searchLedgers(store: SharedLedgers, search: LedgerSearch): Promise<LedgersFound> {
   const { user, from, upwards = false, count = DEFAULT_LEDGERS } = search
   const oldest = store.oldest()
   const newest = store.tip().seq

@@ -5,7 +5,7 @@
 
 import type { Hash, PublicKey } from '../base/model/index.js'
 import { contractPaths } from '../engine/config/index.js'
-import type { LedgerStore } from '../engine/ledger/index.js'
+import type { SharedLedgers } from '../engine/ledger/index.js'
 import { type DirNode, hashState, StateError } from '../engine/state/index.js'
 import { RequestError, withDeadline } from '../network/index.js'
 import { AdminError, type StateDiffRequest, type StateDiffView, type StateRootView } from './admin-api/index.js'
@@ -20,7 +20,7 @@ const PATH_SHOWN_MAX = 512
 const DIFF_TIMEOUT_MS = 300_000
 
 /** Finds the newest stored ledger whose agreed state has this root. */
-export async function findStateRoot(ledgers: LedgerStore, root: Hash): Promise<StateRootView> {
+export async function findStateRoot(ledgers: SharedLedgers, root: Hash): Promise<StateRootView> {
   const to = ledgers.tip().seq
   let from = to
   for (let seq = to; seq >= 0 && seq > to - LEDGERS_SEARCHED; seq--) {

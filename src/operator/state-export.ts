@@ -10,7 +10,7 @@ import * as v from 'valibot'
 import type { Hash } from '../base/model/index.js'
 import { tryParseJson } from '../base/util/json.js'
 import { messageOf } from '../base/util/thrown.js'
-import { BLOCK_BYTES, type DirNode, type PinnedState, type StateStore } from '../engine/state/index.js'
+import { BLOCK_BYTES, type DirNode, type PinnedState, type SharedState } from '../engine/state/index.js'
 import { TreeWriter } from '../engine/state/snapshot/writer.js'
 import { AdminError } from './admin-api/errors.js'
 import { QueryError, splitLines } from './admin-api/query.js'
@@ -34,7 +34,7 @@ type Line = v.InferOutput<typeof LINE>
 const encode = (line: Line): string => `${JSON.stringify(line)}\n`
 
 /** The state is pinned from the first read of the stream until it ends or is closed. */
-export async function* exportState(state: Pick<StateStore, 'pin'>): AsyncGenerator<Uint8Array> {
+export async function* exportState(state: Pick<SharedState, 'pin'>): AsyncGenerator<Uint8Array> {
   let pinned: PinnedState | undefined
   try {
     pinned = await state.pin()

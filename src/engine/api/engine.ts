@@ -29,12 +29,12 @@ import type { Execution } from '../../contract/index.js'
 import type { Network } from '../../network/index.js'
 import type { NodeConfig } from '../config/index.js'
 import type { ConfigDates } from '../ledger/config-dates.js'
-import type { LedgerStore } from '../ledger/index.js'
+import type { SharedLedgers } from '../ledger/index.js'
 import type { Lifecycle } from '../lifecycle/lifecycle.js'
 import type { InputSource, QueueAdmission } from '../mempool/types.js'
 import type { RecordedAnswers } from '../run/ledger-requests.js'
 import type { Run } from '../run/run.js'
-import type { StateDiff, StateStore } from '../state/index.js'
+import type { SharedState, StateDiff } from '../state/index.js'
 import type { DirNode } from '../state/tree/tree.js'
 import type {
   BatchEvents,
@@ -164,8 +164,8 @@ export interface Stores {
   readonly genesis: Genesis
   readonly signer: Signer
   readonly publicKey: PublicKey
-  readonly ledgers: LedgerStore
-  readonly state: StateStore
+  readonly ledgers: SharedLedgers
+  readonly state: SharedState
   readonly chain: AgreedChain
   readonly clock: ValidatorsClock
   readonly lifecycle: Lifecycle

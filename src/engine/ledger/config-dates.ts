@@ -14,7 +14,7 @@ import { WIRE, wireOf } from '../../base/model/wire.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import { LedgerStoreError } from './errors.js'
 import { decodeLinkRecord } from './link-record.js'
-import type { LedgerStore } from './store.js'
+import type { SharedLedgers } from './store.js'
 
 /**
  * Returns a string of the config fields that decide who can close a ledger, so that two configs can be compared by
@@ -41,7 +41,7 @@ export class ConfigDates {
   }
 
   /** @param agreed the config in force after the store's last ledger */
-  static async read(ledgers: LedgerStore, first: ConsensusConfig, agreed: ConsensusConfig): Promise<ConfigDates> {
+  static async read(ledgers: SharedLedgers, first: ConsensusConfig, agreed: ConsensusConfig): Promise<ConfigDates> {
     const dates = new ConfigDates(first)
     try {
       for await (const record of ledgers.milestones()) {
@@ -100,7 +100,7 @@ export class ConfigDates {
 }
 
 /** Returns the full network id after the store's last ledger, or null if the store has no genesis. */
-export async function fullNetworkIdOf(store: LedgerStore): Promise<string | null> {
+export async function fullNetworkIdOf(store: SharedLedgers): Promise<string | null> {
   const genesis = store.getGenesis()
   const agreed = genesis && (await store.configAt(store.tip().seq + 1))
   return agreed && (await ConfigDates.read(store, genesis.config, agreed)).fullIdOf(networkIdOf(genesis))

@@ -16,8 +16,8 @@ import { LedgerReader } from './reader.js'
 import type { LedgerTable } from './records.js'
 import type { Chain } from './start.js'
 
-interface Owner {
-  readonly taken: DedupRecords
+export interface Owner {
+  readonly taken: Pick<DedupRecords, 'readLog'>
   pin(): Promise<() => void>
 }
 
@@ -25,7 +25,7 @@ interface Owner {
 export type KeptLedgers = LedgerReader & Owner
 
 export class EarlierLedgers extends LedgerReader implements Owner {
-  readonly taken: DedupRecords
+  readonly taken: Pick<DedupRecords, 'readLog'>
   readonly pin: Owner['pin']
 
   private constructor(db: LedgerDb, table: LedgerTable, store: KeptLedgers, chain: Chain) {

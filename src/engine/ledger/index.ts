@@ -9,7 +9,14 @@ export { describeRanges, type KeptRange } from './ranges.js'
 export type { StoredLedger } from './reader.js'
 export { type AcceptedRecoveries, buildRecovery, type RecoveredResult, type Recovery } from './recovery.js'
 export type { Start } from './start-from.js'
-export { KEPT_FOR_OTHERS, KEPT_MIN, LedgerStore, type LedgerStoreOptions, RECENT_LEDGERS } from './store.js'
+export {
+  KEPT_FOR_OTHERS,
+  KEPT_MIN,
+  LedgerStore,
+  type LedgerStoreOptions,
+  RECENT_LEDGERS,
+  type SharedLedgers
+} from './store.js'
 export { TrustChain } from './trust.js'
 export { type LedgerProblem, type VerifyOptions, type VerifyReport, verifyChain, verifyKept } from './verify.js'
 export { type LedgerSummary, type LedgerView, summary, view } from './views.js'

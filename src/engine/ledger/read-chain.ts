@@ -80,7 +80,7 @@ async function tryRead(ledgers: LedgerStore, seq: number): Promise<Ledger | 'dam
 }
 
 /** A config that a kept ledger has agreed on. */
-export async function readConfig(ledgers: LedgerStore, hash: Hash): Promise<ConsensusConfig> {
+export async function readConfig(ledgers: Pick<LedgerStore, 'getConfig'>, hash: Hash): Promise<ConsensusConfig> {
   const config = await ledgers.getConfig(hash)
   if (config === null) throw new NodeError(`config ${hash}, which is in force, is not in the ledger store`)
   return config

@@ -568,3 +568,14 @@ export class LedgerStore extends LedgerReader {
     return await this.#writes.run(write)
   }
 }
+
+/**
+ * What higher layers get of a running node's store. They may read it, delay its pruning, keep small values of their
+ * own, and add outputs that they have fetched. They cannot change the chain.
+ */
+export type SharedLedgers = KeptLedgers &
+  Pick<LedgerStore, 'history' | 'earlier' | 'oldest' | 'settledRanges' | 'rangeOf' | 'activity'> &
+  Pick<LedgerStore, 'holdFrom' | 'putMeta' | 'setAsideMeta' | 'putOutputs'> & {
+    readonly executions: Pick<Executions, 'get' | 'outputs'>
+    readonly older: Omit<OlderLedgers, 'load' | 'expect' | 'expectOp' | 'noteOutputs' | 'noteSetting' | 'review'>
+  }

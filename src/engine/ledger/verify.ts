@@ -20,7 +20,7 @@ import { FEW_TO_SCAN } from './reader.js'
 import type { Recovery } from './recovery.js'
 import { followVotes, userSignaturesOf, verifyAhead } from './runs.js'
 import type { ScannedLedger } from './scan.js'
-import type { LedgerStore } from './store.js'
+import type { SharedLedgers } from './store.js'
 import { TrustChain } from './trust.js'
 
 export interface VerifyOptions {
@@ -86,7 +86,7 @@ export async function verifyChain(store: KeptLedgers, options: VerifyOptions = {
 
 /** Verifies all that a store keeps, which includes the ledgers before gaps. */
 export async function verifyKept(
-  store: LedgerStore,
+  store: SharedLedgers,
   options: Pick<VerifyOptions, 'onProgress'> = {}
 ): Promise<VerifyReport> {
   const unpin = await store.pin()
@@ -109,7 +109,7 @@ export async function verifyKept(
 }
 
 /** Leaves out the last ledger of each range, on whose outputs no ledger in the range agrees. */
-async function findMissingOutputs({ activity }: LedgerStore, ranges: KeptRange[]): Promise<Hole | null> {
+async function findMissingOutputs({ activity }: SharedLedgers, ranges: KeptRange[]): Promise<Hole | null> {
   const spans: Hole[] = []
   for (const range of ranges) {
     for (let { first } = range; first < range.last; first += BLOCK_LEDGERS) {

@@ -8,7 +8,7 @@ import * as pb from '../../base/codec/pb/sync.js'
 import type { PublicKey } from '../../base/model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import type { NodeConfig } from '../config/index.js'
-import type { KeptRange, LedgerStore } from '../ledger/index.js'
+import type { KeptRange, SharedLedgers } from '../ledger/index.js'
 
 const SERVICE = 'holdings'
 const RANGES_MAX = 4096
@@ -26,7 +26,7 @@ interface Holes {
   readonly areExpected: boolean
 }
 
-export function holdingsOf(ledgers: LedgerStore, { list, knownUntil, areExpected }: Holes): Holdings {
+export function holdingsOf(ledgers: SharedLedgers, { list, knownUntil, areExpected }: Holes): Holdings {
   const kept = [...ledgers.earlier(), { first: ledgers.first(), last: ledgers.tip().seq }]
   const { older } = ledgers
   const unlisted = list[RANGES_MAX]
@@ -52,7 +52,7 @@ export const isBeforeBackfill = (answer: Holdings | null): boolean =>
 
 export async function serveHoldings(
   network: Pick<Network, 'handle'>,
-  ledgers: LedgerStore,
+  ledgers: SharedLedgers,
   holes: Holes
 ): Promise<void> {
   const options = {
@@ -112,7 +112,7 @@ function isAscending(ranges: KeptRange[]): boolean {
 /** True if the node has every ledger, and will delete none. */
 export function keepsFullHistory(
   { history }: Pick<NodeConfig, 'history'>,
-  ledgers: Pick<LedgerStore, 'first'>
+  ledgers: Pick<SharedLedgers, 'first'>
 ): boolean {
   return history === 'full' && ledgers.first() <= 1
 }

@@ -20,7 +20,7 @@ import { Watcher } from './scan/watcher.js'
 import type { Overlay } from './snapshot/overlay.js'
 import { BlockSource } from './snapshot/source.js'
 import { TreeWriter } from './snapshot/writer.js'
-import type { StateStore } from './store.js'
+import type { SharedState, StateStore } from './store.js'
 import { type Change, changedBlocks, changedBytes, planChanges } from './tree/changes.js'
 import { measureTree } from './tree/measure.js'
 import {
@@ -46,12 +46,12 @@ const OVERTAKEN_MAX = 3
 const LISTED = { bytesMin: 1024 * 1024, files: 64, blocks: 4096 }
 
 /** The replicas that have files on the disk. */
-const existing = new WeakMap<StateStore, Set<Replica>>()
+const existing = new WeakMap<SharedState, Set<Replica>>()
 
-export const replicasDir = (store: StateStore): string => path.join(store.metaDir, 'replicas')
+export const replicasDir = (store: SharedState): string => path.join(store.metaDir, 'replicas')
 
 /** A folder for a reader's own files, which is removed along with the replicas of an earlier process. */
-export const roomOfReader = (store: StateStore, name: string) => ({
+export const roomOfReader = (store: SharedState, name: string) => ({
   dir: path.join(replicasDir(store), `reader-${name}`),
   showsMappedWrites: store.showsMappedWrites,
   stateBytes: (): number => costOfCopy(store),
@@ -75,7 +75,7 @@ export function removeReplicas(store: StateStore): Promise<void> {
 }
 
 /** The disk space that replicas may still take. A negative number means that replicas should be removed. */
-export function roomForReplicas(store: StateStore): number {
+export function roomForReplicas(store: SharedState): number {
   const { freeBytes, totalBytes } = measureDisk(store.metaDir)
   return freeBytes - reserveOf(totalBytes)
 }
@@ -94,7 +94,7 @@ export interface ReplicaSpace {
   freeBytesForFirst: number
 }
 
-export function measureReplicas(store: StateStore, isWritable: boolean): ReplicaSpace {
+export function measureReplicas(store: SharedState, isWritable: boolean): ReplicaSpace {
   const uploads = isWritable ? undefined : store.committedTree.children.get(UPLOADS_DIR)
   const linked = measureTree(uploads?.kind === 'dir' ? uploads : EMPTY_DIR)
   const bytes = costOfCopy(store) - linked.bytes - ENTRY_BYTES * linked.files
@@ -104,7 +104,7 @@ export function measureReplicas(store: StateStore, isWritable: boolean): Replica
 }
 
 /** The disk space of a full copy of the state, in bytes. */
-export function costOfCopy({ committedSize }: StateStore): number {
+export function costOfCopy({ committedSize }: SharedState): number {
   return committedSize.bytes + ENTRY_BYTES * committedSize.entries
 }
 

@@ -7,7 +7,7 @@ import { RECORD, SEED_DATA } from '../../adapters/data.js'
 import type { Hash } from '../../base/model/index.js'
 import { exists } from '../../base/util/files.js'
 import { contractPaths, isDeployed } from '../../engine/config/index.js'
-import type { StateStore } from '../../engine/state/index.js'
+import type { SharedState } from '../../engine/state/index.js'
 import { removeSeedContent } from '../programs/seed-data.js'
 import type { Deployment } from '../types.js'
 import { selectOutlived } from './history.js'
@@ -17,7 +17,7 @@ import type { ProgramStore } from './store.js'
 const RECORD_BYTES_MAX = 1024 * 1024
 
 /** Reads the committed state, because an execution that is under way may still be undone. */
-async function listProvided(state: Pick<StateStore, 'pin'>): Promise<string[]> {
+async function listProvided(state: Pick<SharedState, 'pin'>): Promise<string[]> {
   const pinned = await state.pin()
   try {
     const file = pinned?.tree.children.get(RECORD)
@@ -31,7 +31,7 @@ async function listProvided(state: Pick<StateStore, 'pin'>): Promise<string[]> {
 }
 
 /** @returns true if anything was removed */
-export async function eraseOriginalData(dir: string, state: Pick<StateStore, 'pin'>): Promise<boolean> {
+export async function eraseOriginalData(dir: string, state: Pick<SharedState, 'pin'>): Promise<boolean> {
   const { bin, originalProgram } = contractPaths(dir)
   // The saved copy stays when the network returns to the original, as after a failed trial.
   const places = [join(originalProgram, 'bin'), ...((await isDeployed(dir)) ? [] : [bin])]

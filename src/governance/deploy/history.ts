@@ -9,14 +9,14 @@
 import type { Hash } from '../../base/model/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { isOnTrial } from '../../consensus/trial.js'
-import type { LedgerStore } from '../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../engine/ledger/index.js'
 import type { Deployment } from '../types.js'
 
 /** This many of the latest programs outlive their ledgers, so that operators can go back to them. */
 const RECENT_KEPT = 8
 
 /** Lists the programs that the chain has put in force, oldest first. Milestones are never pruned, so none is missing. */
-export async function readDeployments(ledgers: LedgerStore): Promise<Deployment[]> {
+export async function readDeployments(ledgers: SharedLedgers): Promise<Deployment[]> {
   const deployments: Deployment[] = [{ hash: ORIGINAL_PROGRAM, seq: 0 }]
   for await (const seq of ledgers.milestoneSeqs()) {
     const config = await ledgers.configAt(seq + 1)

@@ -7,8 +7,8 @@ import type { Logger } from 'pino'
 import type { Hash } from '../../base/model/index.js'
 import type { AgreedChain } from '../../engine/api/engine.js'
 import type { NodeConfig } from '../../engine/config/index.js'
-import { type LedgerStore, orNull } from '../../engine/ledger/index.js'
-import type { StateStore } from '../../engine/state/index.js'
+import { orNull, type SharedLedgers } from '../../engine/ledger/index.js'
+import type { SharedState } from '../../engine/state/index.js'
 import type { Network } from '../../network/index.js'
 import { serveSettings } from '../join/settings.js'
 import { commandOf } from '../programs/published.js'
@@ -21,8 +21,8 @@ import { ProgramFetcher, servePrograms } from './transfer.js'
 
 export interface DeployParts {
   config: NodeConfig
-  ledgers: LedgerStore
-  state: Pick<StateStore, 'pin'>
+  ledgers: SharedLedgers
+  state: Pick<SharedState, 'pin'>
   network: Network
   chain: Pick<AgreedChain, 'isValidator'>
   approvals: { readonly program: Hash | undefined }

@@ -15,7 +15,7 @@ import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { isOnTrial } from '../../consensus/trial.js'
 import type { AgreedChain, LedgerListener } from '../../engine/api/engine.js'
 import { contractPaths, type NodeConfig } from '../../engine/config/index.js'
-import type { LedgerStore } from '../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../engine/ledger/index.js'
 import { readStored, writeStored } from '../../engine/ledger/stored-json.js'
 import type { UndoneDeploy } from '../types.js'
 import { findLastDeploy, isUndone, readDeployments } from './history.js'
@@ -32,7 +32,7 @@ type Undone = Omit<UndoneDeploy, 'reason' | 'printed'>
 
 export interface TrialsOptions {
   config: NodeConfig
-  ledgers: LedgerStore
+  ledgers: SharedLedgers
   chain: Pick<AgreedChain, 'agreed'>
   approvals: { add(approval: ConfigApproval, config: ConsensusConfig): Promise<unknown> }
   log: Logger

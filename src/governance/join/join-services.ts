@@ -12,7 +12,7 @@ import type { Genesis, PublicKey } from '../../base/model/index.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { messageOf } from '../../base/util/thrown.js'
 import type { NodeConfig } from '../../engine/config/index.js'
-import { type LedgerStore, LINK_RECORD_BYTES } from '../../engine/ledger/index.js'
+import { LINK_RECORD_BYTES, type SharedLedgers } from '../../engine/ledger/index.js'
 import { readRequest } from '../../engine/peers/read-request.js'
 import { JOIN_SERVICES } from '../../engine/peers/service-names.js'
 import { type Network, RequestError } from '../../network/index.js'
@@ -40,7 +40,7 @@ export function invitationOf(genesis: Genesis, seq: number): Uint8Array {
 export async function serveJoining(
   network: Network,
   config: NodeConfig,
-  ledgers: LedgerStore,
+  ledgers: SharedLedgers,
   log: Logger
 ): Promise<void> {
   await serveFiles(network, JOIN_SERVICES.contract, new ContractService(config, log))
@@ -134,7 +134,7 @@ class ContractService implements FileService {
   }
 }
 
-async function countWanted(ledgers: LedgerStore, request: Uint8Array): Promise<number> {
+async function countWanted(ledgers: SharedLedgers, request: Uint8Array): Promise<number> {
   const { ledgers: count, spanMs } = readRequest(() =>
     decodeCanonical(pb.StartRequest, request, { maxBytes: REQUEST_BYTES, name: 'start request' })
   )
@@ -143,7 +143,7 @@ async function countWanted(ledgers: LedgerStore, request: Uint8Array): Promise<n
 }
 
 /** Yields the milestones before the base, and then the base. Yields nothing if the new node starts from the genesis. */
-export async function* serveStart(ledgers: LedgerStore, request: Uint8Array): AsyncGenerator<Uint8Array> {
+export async function* serveStart(ledgers: SharedLedgers, request: Uint8Array): AsyncGenerator<Uint8Array> {
   const tip = ledgers.tip().seq
   const wanted = await countWanted(ledgers, request)
   const base = chooseBase(ledgers.first(), tip, wanted)

@@ -10,13 +10,13 @@ import * as v from 'valibot'
 import { parseNetworkId, prefixOf } from '../../base/model/network-id.js'
 import { NodeError } from '../../base/util/node-error.js'
 import type { LedgerListener } from '../../engine/api/engine.js'
-import type { LedgerStore } from '../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../engine/ledger/index.js'
 import { type MetaStore, readStored, writeStored } from '../../engine/ledger/stored-json.js'
 
 /** The full id that a node has joined with, until its ledgers have reached the validators in it. */
 const META = 'unchecked-id'
 
-type Start = Pick<LedgerStore, 'tip' | 'milestoneConfig' | 'getConfig' | 'getGenesis'> & MetaStore
+type Start = Pick<SharedLedgers, 'tip' | 'milestoneConfig' | 'getConfig' | 'getGenesis'> & MetaStore
 
 /**
  * Checks the stored ledgers against the validators that a full id names. If the ledgers end too early to tell, the id

@@ -10,7 +10,7 @@
 import * as pb from '../../base/codec/pb/join.js'
 import type { PublicKey } from '../../base/model/index.js'
 import { quorumOf } from '../../consensus/quorum.js'
-import type { LedgerStore } from '../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../engine/ledger/index.js'
 import { fetchHoldings, isBeforeBackfill } from '../../engine/peers/holdings.js'
 import { JOIN_SERVICES } from '../../engine/peers/service-names.js'
 import type { Wanted } from '../../engine/peers/start-records.js'
@@ -20,7 +20,7 @@ import { type Network, RequestError } from '../../network/index.js'
 export const SHORT_HISTORY = 5000
 
 /** @throws RequestError unless a node that wants this many ledgers should start from a recent base */
-export async function allowQuickStart(network: Network, ledgers: LedgerStore, wanted: number): Promise<Uint8Array> {
+export async function allowQuickStart(network: Network, ledgers: SharedLedgers, wanted: number): Promise<Uint8Array> {
   const { seq } = ledgers.tip()
   const config = await ledgers.configAt(seq + 1)
   const isShort = ledgers.older.awaited === null && Math.min(wanted, seq - ledgers.first() + 1) <= SHORT_HISTORY

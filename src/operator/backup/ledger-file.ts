@@ -12,7 +12,8 @@ import {
   describeRanges,
   type LedgerStore,
   orNull,
-  type Recovery
+  type Recovery,
+  type SharedLedgers
 } from '../../engine/ledger/index.js'
 import { inRuns } from '../../engine/ledger/runs.js'
 import {
@@ -58,7 +59,7 @@ export interface ExportResult extends Written, LedgerRange {
  * @throws ArchiveError 'exists', 'missing' or 'io'; LedgerStoreError 'damaged'
  */
 export async function exportLedgers(
-  store: LedgerStore,
+  store: SharedLedgers,
   target: ArchiveTarget,
   options: ExportOptions = {}
 ): Promise<ExportResult> {

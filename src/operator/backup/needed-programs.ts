@@ -1,7 +1,7 @@
 /** A state is of use only with the program that its ledgers name, so a backup and a restore both look for that. */
 
 import type { Hash } from '../../base/model/index.js'
-import type { LedgerStore } from '../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../engine/ledger/index.js'
 
 export interface ProgramCheck {
   /** Compares a deployed program of a node directory with its hash. Without it, programs are not checked. */
@@ -11,7 +11,7 @@ export interface ProgramCheck {
 /** Names the deployed programs that `dir` lacks for executing ledger `seq`, and for going back if that is a trial. */
 export async function findProgramFaults(
   dir: string,
-  ledgers: LedgerStore,
+  ledgers: SharedLedgers,
   seq: number,
   { isProgramWhole }: ProgramCheck
 ): Promise<string[]> {

@@ -25,10 +25,10 @@ import {
   readSetting,
   readSettings
 } from '../../engine/config/index.js'
-import type { LedgerStore } from '../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../engine/ledger/index.js'
 import type { Pending } from '../../engine/ledger/older-record.js'
 import type { KeptRange } from '../../engine/ledger/ranges.js'
-import { type PinnedState, StateError, type StateStore } from '../../engine/state/index.js'
+import { type PinnedState, type SharedState, StateError } from '../../engine/state/index.js'
 import { checkLinkTarget } from '../../engine/state/tree/tree.js'
 import { describeAwaited } from '../admin-api/history-words.js'
 import type { BackupResult } from '../admin-api/index.js'
@@ -54,8 +54,8 @@ const DEPLOYED_MEANWHILE = 'a program was deployed during the backup: try again'
 export interface BackupParts {
   /** The node directory. */
   dir: string
-  ledgers: LedgerStore
-  state: StateStore
+  ledgers: SharedLedgers
+  state: SharedState
 }
 
 export interface BackupOptions extends LedgerProgress, ProgramCheck {
@@ -126,7 +126,7 @@ export async function writeBackup(
 }
 
 /** Returns the newest ledger from `oldest` on that agreed on this state. */
-async function findLedger(ledgers: LedgerStore, root: Hash, oldest: number): Promise<LedgerHeader | null> {
+async function findLedger(ledgers: SharedLedgers, root: Hash, oldest: number): Promise<LedgerHeader | null> {
   for (let seq = ledgers.tip().seq; seq >= oldest; seq--) {
     const header = await ledgers.header(seq)
     if (header === null || header.result.stateRoot === root) return header
@@ -246,7 +246,7 @@ async function writePinned(
  */
 async function writeEarlier(
   archive: ArchiveWriter,
-  ledgers: LedgerStore,
+  ledgers: SharedLedgers,
   options: BackupOptions,
   saved: KeptRange[]
 ): Promise<string[]> {

@@ -4,7 +4,7 @@ import { describeSpan } from '../../base/util/duration.js'
 import { formatCount } from '../../base/util/format.js'
 import type { HistoryStatus } from '../../engine/api/status.js'
 import { blockEndOf, type Hole, spanOf } from '../../engine/ledger/activity.js'
-import { describeRanges, type LedgerStore } from '../../engine/ledger/index.js'
+import { describeRanges, type SharedLedgers } from '../../engine/ledger/index.js'
 import { countLedgers, subtractRanges } from '../../engine/ledger/ranges.js'
 import { describeAwaited, describeMissingOutputs, MISSING_OUTPUTS_ADVICE } from '../admin-api/history-words.js'
 import type { DoctorCheck } from '../admin-api/index.js'
@@ -50,7 +50,7 @@ export function examineOutputs({ older, missing, isStalled, lacksRoom, unchecked
   return [raise('history-fetching', `${what} are missing here, and are being fetched`), ...checks]
 }
 
-export async function examineStoredOutputs(store: LedgerStore): Promise<DoctorCheck[]> {
+export async function examineStoredOutputs(store: SharedLedgers): Promise<DoctorCheck[]> {
   if (store.older.awaited !== null)
     return [
       raise(
@@ -81,7 +81,7 @@ function examineUnchecked(count: number, remedy?: string): DoctorCheck[] {
 }
 
 /** A limited history begins with its oldest ledger, and a full one with ledger 1. */
-export function examineGaps(store: LedgerStore): DoctorCheck[] {
+export function examineGaps(store: SharedLedgers): DoctorCheck[] {
   if (store.older.awaited !== null) return []
   const first = store.history === 'full' ? 1 : store.oldest()
   const gaps = subtractRanges([{ first, last: store.first() - 1 }], store.earlier())

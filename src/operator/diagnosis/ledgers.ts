@@ -1,6 +1,6 @@
 /** The check of `hp-p2p doctor` that verifies the newest stored ledgers, to detect damage on disk. */
 
-import { describeRanges, type LedgerStore, LedgerStoreError, verifyChain } from '../../engine/ledger/index.js'
+import { describeRanges, LedgerStoreError, type SharedLedgers, verifyChain } from '../../engine/ledger/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { adviseOnFiles, check, raise } from './check.js'
 
@@ -14,7 +14,7 @@ export const examineLost = (lost: number | null): DoctorCheck[] =>
     ? []
     : [raise('ledger-damaged', `ledger ${lost} is damaged on this disk, and no peer has it now`, LOST_ADVICE)]
 
-export async function examineLedgers(store: LedgerStore): Promise<DoctorCheck> {
+export async function examineLedgers(store: SharedLedgers): Promise<DoctorCheck> {
   const name = 'ledgers'
   const advice =
     '`hp-p2p ledger verify` checks all of them; before you change anything, see "A damaged ledger store" in docs/recovery.md'

@@ -10,7 +10,7 @@ import { messageOf } from '../../base/util/thrown.js'
 import { FILE_BYTES } from '../../contract/process/disk-count.js'
 import { contractPaths, type NodeConfig } from '../../engine/config/index.js'
 import { ConfigDates } from '../../engine/ledger/config-dates.js'
-import type { LedgerStore } from '../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../engine/ledger/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { readBackupStatus } from '../backup/record.js'
 import { check } from './check.js'
@@ -44,7 +44,7 @@ export function examineStoredSizes(config: NodeConfig): DoctorCheck[] {
   return checks
 }
 
-export async function examineStoredChanges(store: LedgerStore): Promise<DoctorCheck[]> {
+export async function examineStoredChanges(store: SharedLedgers): Promise<DoctorCheck[]> {
   const genesis = store.getGenesis()
   const agreed = genesis && (await store.configAt(store.tip().seq + 1))
   if (!agreed) return []

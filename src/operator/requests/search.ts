@@ -5,7 +5,7 @@ import type { Ledger } from '../../base/model/index.js'
 import { CLOCK_KEY } from '../../base/model/jobs.js'
 import { workOf } from '../../base/model/retry.js'
 import { contractPaths } from '../../engine/config/index.js'
-import type { LedgerStore } from '../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../engine/ledger/index.js'
 import { IntegrationStore } from '../../users/integrations/store.js'
 import { REQUESTS_LISTED, type RequestRow, type RequestSearch, type RequestsFound } from '../admin-api/request-list.js'
 import type { ArchiveSource } from '../backup/archive.js'
@@ -21,7 +21,7 @@ const TEXT_LENGTH = 4096
 const loadRows = () => import('./rows.js')
 
 /** @param dir the node's directory, which has the contract's logs */
-export async function searchRequests(store: LedgerStore, dir: string, search: RequestSearch): Promise<RequestsFound> {
+export async function searchRequests(store: SharedLedgers, dir: string, search: RequestSearch): Promise<RequestsFound> {
   const { from, count = REQUESTS_LISTED.usual, after = 0, user = '' } = search
   const { rowsOf } = await loadRows()
   const config = store.getGenesis()?.config ?? {}

@@ -55,8 +55,8 @@ async function start(strayErrors?: StrayErrors): Promise<HotPocketNode> {
 const FAULTS: Record<string, (node: HotPocketNode) => unknown> = {
   'the core': () => vi.spyOn(Consensus.prototype, 'step').mockImplementation(fail),
   'the journal': () => vi.spyOn(Journal.prototype, 'flush').mockRejectedValue(FAULT),
-  'the ledger store': ({ ledgers }) => vi.spyOn(ledgers, 'appendAll').mockRejectedValue(FAULT),
-  'the state': ({ state }) => vi.spyOn(state, 'commit').mockRejectedValue(FAULT),
+  'the ledger store': ({ ledgers }) => vi.spyOn(ledgers as Parts['ledgers'], 'appendAll').mockRejectedValue(FAULT),
+  'the state': ({ state }) => vi.spyOn(state as Parts['state'], 'commit').mockRejectedValue(FAULT),
   'an early answer': () => vi.spyOn(Executor.prototype, 'resultCertain').mockImplementation(fail),
   'the queueing of a proposal': async ({ approvals }) => {
     const { driver, pool } = await builtParts()

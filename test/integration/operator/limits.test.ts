@@ -37,7 +37,7 @@ async function open() {
     chain: { agreed: GENESIS.config, dates: { validatorChanges: 0, changes: 0 } }
   }
   const last = { atMs: 0, seq: 1, bytes: 1, path: '', diskRatio: 0, privateEntries: 0 }
-  const find = () => examineLimits(node as LimitsView, { last, failure: null }).filter(({ code }) => code)
+  const find = () => examineLimits(node as unknown as LimitsView, { last, failure: null }).filter(({ code }) => code)
   return { ...node, runner: node.engine.status.contract, limits: node.config.contract.limits, last, setDisk, find }
 }
 

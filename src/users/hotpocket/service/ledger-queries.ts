@@ -15,7 +15,7 @@ import { TimeShare } from '../../../base/util/rates/time-share.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import { patchOf } from '../../../contract/hotpocket/patch.js'
 import type { AgreedChain } from '../../../engine/api/engine.js'
-import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import type { LedgerQuery } from '../types.js'
 import { hashBytes, keyBytes, type Message } from '../values.js'
 import { ledgerFields, NO_HASH, shownIdOf } from './ledger-fields.js'
@@ -31,7 +31,7 @@ export const QUERY_LIMITS = {
 }
 
 export interface LedgerQueriesOptions {
-  ledgers: Pick<LedgerStore, 'get' | 'getOutputs' | 'configAt'>
+  ledgers: Pick<SharedLedgers, 'get' | 'getOutputs' | 'configAt'>
   chain: Pick<AgreedChain, 'agreed'>
   signal: AbortSignal
   log: Logger

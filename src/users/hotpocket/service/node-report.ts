@@ -7,7 +7,7 @@
 import type { Ledger } from '../../../base/model/index.js'
 import type { AgreedChain, Engine, LedgerListener } from '../../../engine/api/engine.js'
 import type { NodeConfig } from '../../../engine/config/index.js'
-import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import type { Network } from '../../../network/index.js'
 import type { Reads } from '../../index.js'
 import type { Audience } from '../audience.js'
@@ -20,7 +20,7 @@ const DIRECT_ADDRESS = /^\/(?:ip4|ip6|dns[46]?)\/([\w.:-]+)\/tcp\/(\d+)(?!.*p2p-
 
 export interface NodeReportOptions {
   config: NodeConfig
-  ledgers: LedgerStore
+  ledgers: SharedLedgers
   chain: AgreedChain
   network: Network
   engine: Engine

@@ -11,7 +11,7 @@
 import type { Ledger, PublicKey } from '../../../base/model/index.js'
 import type { SettledOutputs } from '../../../engine/api/data.js'
 import type { LedgerListener } from '../../../engine/api/engine.js'
-import { type LedgerStore, orNull } from '../../../engine/ledger/index.js'
+import { orNull, type SharedLedgers } from '../../../engine/ledger/index.js'
 import type { Lifecycle } from '../../../engine/lifecycle/lifecycle.js'
 import { Audience } from '../audience.js'
 import { NO_HASH } from './ledger-fields.js'
@@ -21,7 +21,7 @@ import { SignatureExchange, type SignatureExchangeOptions } from './signature-ex
 
 export type OutputProofsOptions = OutputSignerOptions &
   Pick<SignatureExchangeOptions, 'network' | 'chain' | 'signal' | 'log'> & {
-    ledgers: Pick<LedgerStore, 'link'>
+    ledgers: Pick<SharedLedgers, 'link'>
     lifecycle: Pick<Lifecycle, 'fail'>
   }
 

@@ -14,7 +14,7 @@ import type { Hash } from '../../../base/model/index.js'
 import { WIRE, wireOf } from '../../../base/model/wire.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import type { AgreedChain, LedgerListener } from '../../../engine/api/engine.js'
-import { replicasDir, type StateStore } from '../../../engine/state/index.js'
+import { replicasDir, type SharedState } from '../../../engine/state/index.js'
 import type { Programs } from '../../../governance/deploy/programs.js'
 import { createEventsRoute } from '../../events/by-http.js'
 import type { EventService } from '../../events/types.js'
@@ -50,7 +50,7 @@ export interface HttpParts extends ProgramParts {
   requests: Requests
   integrations: IntegrationStore
   spool: SpoolDisk
-  state: StateStore
+  state: SharedState
   subscriptions: EventService
   findCutOff: () => CutOff | null
   log: Logger

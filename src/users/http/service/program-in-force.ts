@@ -11,7 +11,7 @@ import { findTexts } from '../../../base/util/file-texts.js'
 import { NodeError } from '../../../base/util/node-error.js'
 import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
 import { contractPaths, type NodeConfig } from '../../../engine/config/index.js'
-import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import { readConfig } from '../../../engine/ledger/read-chain.js'
 import type { Installed, Programs } from '../../../governance/deploy/programs.js'
 import type { OrderedReads, Reads } from '../../index.js'
@@ -20,7 +20,7 @@ import { answersInFrames, holdsLibrary } from './frames-in-program.js'
 
 export interface ProgramParts {
   config: NodeConfig
-  ledgers: LedgerStore
+  ledgers: SharedLedgers
   chain: Pick<AgreedChain, 'agreed'>
   programs: Pick<Programs, 'use'>
   engine: Pick<Engine, 'status'>

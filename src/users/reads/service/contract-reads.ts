@@ -28,11 +28,11 @@ import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
 import { describeStaleRead } from '../../../engine/compare/stale-read.js'
 import { contractPaths, type NodeConfig } from '../../../engine/config/index.js'
 import { DEFAULT_READS } from '../../../engine/config/user-limits.js'
-import { type LedgerStore, orNull } from '../../../engine/ledger/index.js'
+import { orNull, type SharedLedgers } from '../../../engine/ledger/index.js'
 import { readConfig } from '../../../engine/ledger/read-chain.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../../../engine/run/runner.js'
 import { isStateError } from '../../../engine/state/disk/errors.js'
-import { listChangedBlocks, roomOfReader, type StateStore } from '../../../engine/state/index.js'
+import { listChangedBlocks, roomOfReader, type SharedState } from '../../../engine/state/index.js'
 import type { Programs } from '../../../governance/deploy/programs.js'
 import { type ReadAnswer as Answer, type OrderedReads, ReadError, type Reads } from '../../index.js'
 import { judgeAnswer, RecentCalls } from '../../server/recent-calls.js'
@@ -54,9 +54,9 @@ const NOT_MIGRATED = 'the new program has failed in each of its ledgers, so the 
 export interface ContractReadsOptions {
   config: NodeConfig
   genesis: Genesis
-  ledgers: LedgerStore
+  ledgers: SharedLedgers
   chain: Pick<AgreedChain, 'agreed'>
-  state: StateStore
+  state: SharedState
   engine: Pick<Engine, 'leaseState' | 'noteAdapterRead' | 'status'>
   programs: Pick<Programs, 'use'>
   findCutOff?: () => CutOff | null

@@ -20,10 +20,10 @@ import type { ConsensusConfig, LedgerProof, ReceiptLink, ReceiptMilestone } from
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { quorumOf } from '../../../consensus/quorum.js'
 import { quorumRuleOf } from '../../../engine/ledger/config-dates.js'
-import { decodeLinkRecord, type LedgerEntry, type LedgerStore } from '../../../engine/ledger/index.js'
+import { decodeLinkRecord, type LedgerEntry, type SharedLedgers } from '../../../engine/ledger/index.js'
 import type { RecordedAnswers } from '../../../engine/run/ledger-requests.js'
 
-export type ProofLedgers = Pick<LedgerStore, 'getGenesis' | 'getConfig' | 'linkRecord' | 'milestones'>
+export type ProofLedgers = Pick<SharedLedgers, 'getGenesis' | 'getConfig' | 'linkRecord' | 'milestones'>
 
 /** This node cannot make the receipts of a ledger. The message is for users. */
 export class NoProofError extends Error {}

@@ -18,7 +18,7 @@ import { messageOf } from '../../../base/util/thrown.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
 import type { Settlement } from '../../../engine/api/data.js'
 import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
-import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import { hasBatches, RecordedAnswers } from '../../../engine/run/ledger-requests.js'
 import { Deadline } from '../../../network/wire/deadline.js'
 import type { NotExecuted, Unknown } from '../types.js'
@@ -70,7 +70,7 @@ export type ResultListener = (result: LedgerResult, loadedBytes: number) => void
 export interface LedgerResultsOptions {
   chain: Pick<AgreedChain, 'agreed'>
   engine: Pick<Engine, 'findSettlement' | 'status'>
-  ledgers: LedgerStore
+  ledgers: SharedLedgers
   log: Logger
   signal: AbortSignal
 }

@@ -16,7 +16,7 @@ import { PeerTimes } from '../../../base/util/rates/peer-rates.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
 import type { BatchStatus } from '../../../engine/api/data.js'
-import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../engine/ledger/index.js'
 
 const SEARCH_LIMITS = {
   atOnce: 2,
@@ -28,7 +28,7 @@ const SEARCH_LIMITS = {
 }
 
 export type FinalBatchStatus = Exclude<BatchStatus, { status: 'open' }>
-export type SearchedLedgers = Pick<LedgerStore, 'first' | 'tip' | 'header' | 'get'>
+export type SearchedLedgers = Pick<SharedLedgers, 'first' | 'tip' | 'header' | 'get'>
 
 const UNKNOWN: FinalBatchStatus = { status: 'unknown' }
 
@@ -39,7 +39,7 @@ export class OldBatches {
 
   constructor(
     private readonly options: {
-      ledgers: SearchedLedgers & Pick<LedgerStore, 'older'>
+      ledgers: SearchedLedgers & Pick<SharedLedgers, 'older'>
       signal: AbortSignal
       log: Logger
     }

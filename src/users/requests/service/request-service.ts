@@ -29,7 +29,7 @@ import { startWorkTimer } from '../../../base/util/rates/work-timer.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { IdempotentBatch, OfferResult } from '../../../engine/api/data.js'
 import type { Engine, LedgerListener } from '../../../engine/api/engine.js'
-import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import type { BatchPlace, RecordedAnswers } from '../../../engine/run/ledger-requests.js'
 import type { Answered, Outcome, Requests, Submission, Unknown } from '../types.js'
 import { type LedgerProofs, NoProofError } from './ledger-proofs.js'
@@ -54,7 +54,7 @@ export interface RequestServiceOptions {
   results: Pick<LedgerResults, 'listen' | 'forget'>
   proofs: Pick<LedgerProofs, 'prove'>
   nextLedger: Pick<NextLedger, 'want'>
-  ledgers: Pick<LedgerStore, 'tip'>
+  ledgers: Pick<SharedLedgers, 'tip'>
   signal: AbortSignal
   log: Logger
 }

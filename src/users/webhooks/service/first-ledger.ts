@@ -9,13 +9,13 @@
 import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { WebhookStart } from '../../../base/model/webhook.js'
 import { orNull } from '../../../engine/ledger/errors.js'
-import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import type { Network } from '../../../network/index.js'
 import type { Sender, WebhookIntegration } from '../sender.js'
 import type { Progress } from '../types.js'
 
 export interface FirstLedgerOptions {
-  ledgers: Pick<LedgerStore, 'first' | 'firstSince' | 'header' | 'older' | 'tip' | 'tipLink'>
+  ledgers: Pick<SharedLedgers, 'first' | 'firstSince' | 'header' | 'older' | 'tip' | 'tipLink'>
   clock?: { now(): number; offsetMs: number | null } | undefined
   network: Pick<Network, 'peers'>
   isCurrent(): boolean

@@ -20,7 +20,7 @@ import { Signer } from '../../../base/crypto/index.js'
 import type { Hash, RequestAnswer } from '../../../base/model/index.js'
 import { pause } from '../../../base/util/pause.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
-import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import { Deadline } from '../../../network/wire/deadline.js'
 import type { LedgerResult, LedgerResults } from '../../requests/service/ledger-results.js'
 import type { Outcome, Requests } from '../../requests/types.js'
@@ -38,7 +38,7 @@ const LINE_END = Buffer.from('\n')
 
 export interface RepliesOptions {
   networkId: Hash
-  ledgers: Pick<LedgerStore, 'tip' | 'header' | 'ledger'>
+  ledgers: Pick<SharedLedgers, 'tip' | 'header' | 'ledger'>
   requests: Requests
   results: Pick<LedgerResults, 'listen' | 'forget'>
   /** False for a program without a library, which gets plain lines. */

@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { WEBHOOKS_META, type WebhookStart } from '../../../base/model/webhook.js'
-import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import { type MetaStore, readStored } from '../../../engine/ledger/stored-json.js'
 import { isLeftOver } from './first-ledger.js'
 import { PROGRESS } from './partners.js'
@@ -12,7 +12,7 @@ export const readProgress = (store: MetaStore) => readStored(store, WEBHOOKS_MET
 
 /** Returns the last ledger whose events a stopped node has delivered for this integration, if that is stored. */
 export async function readDeliveredSeq(
-  store: LedgerStore,
+  store: SharedLedgers,
   user: PublicKey,
   start?: WebhookStart
 ): Promise<number | undefined> {

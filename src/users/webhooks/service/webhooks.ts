@@ -25,7 +25,7 @@ import { Mutex } from '../../../base/util/mutex.js'
 import { shellWord } from '../../../base/util/shell-word.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { EngineStatus } from '../../../engine/api/status.js'
-import type { LedgerStore } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import type { MetaStore } from '../../../engine/ledger/stored-json.js'
 import { IntegrationError } from '../../integrations/records.js'
 import type { IntegrationStore } from '../../integrations/store.js'
@@ -54,7 +54,7 @@ export interface WebhooksOptions extends RepliesOptions, SharingOptions, Pick<Se
   ledgers: RepliesOptions['ledgers'] &
     FirstLedgerOptions['ledgers'] &
     MetaStore &
-    Pick<LedgerStore, 'holdFrom' | 'history'>
+    Pick<SharedLedgers, 'holdFrom' | 'history'>
   network: SharingOptions['network'] & FirstLedgerOptions['network']
   clock?: NonNullable<FirstLedgerOptions['clock']>
   engine: { status: Pick<EngineStatus, 'proposerOf'> }

@@ -75,6 +75,8 @@ let node: Node
 const closers: (() => Promise<void>)[] = []
 
 interface Node extends BackupParts {
+  ledgers: LedgerStore
+  state: StateStore
   last: LedgerLink
 }
 

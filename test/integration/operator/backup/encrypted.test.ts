@@ -7,19 +7,19 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { findArchives } from '../../../../src/cli/project/node-keys.js'
 import { contractPaths } from '../../../../src/engine/config/index.js'
 import { backUpAndCopy } from '../../../../src/operator/backup/copies.js'
-import { type BackupParts, backUp, readBackupStatus, restoreBackup } from '../../../../src/operator/backup/index.js'
+import { backUp, readBackupStatus, restoreBackup } from '../../../../src/operator/backup/index.js'
 import type { Destination } from '../../../../src/operator/backup/rclone.js'
 import { extractState } from '../../../../src/operator/backup/stored-state.js'
 import { examineBackups, examineCopies } from '../../../../src/operator/diagnosis/backups.js'
 import { Random } from '../../../sim/random.js'
-import { openNewNode } from './stopped-node.js'
+import { type OpenNode, openNewNode } from './stopped-node.js'
 
 const DAY_MS = 86_400_000
 const [identity, stranger] = [await generateIdentity(), await generateIdentity()]
 const [identities, recipients] = [[identity], [await identityToRecipient(identity)]]
 
 let root: string
-let node: BackupParts
+let node: OpenNode
 const at = (name: string) => join(root, name)
 
 const open = (stateBytes: number) => async () => {

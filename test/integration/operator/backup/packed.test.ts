@@ -5,12 +5,12 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { type BackupParts, backUp, restoreBackup } from '../../../../src/operator/backup/index.js'
+import { backUp, restoreBackup } from '../../../../src/operator/backup/index.js'
 import { needs } from '../../../helpers/needs.js'
-import { openNewNode } from './stopped-node.js'
+import { type OpenNode, openNewNode } from './stopped-node.js'
 
 let root: string
-let node: BackupParts
+let node: OpenNode
 const at = (name: string) => join(root, name)
 
 beforeEach(async () => {

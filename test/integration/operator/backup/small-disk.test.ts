@@ -7,23 +7,17 @@ import { temporaryUse, whileSpare } from '../../../../src/base/system/disk-reser
 import { measureDisk } from '../../../../src/base/system/disk-room.js'
 import { DirectoryCopy } from '../../../../src/cli/debug/replay/copy.js'
 import { contractPaths, expireLocalBackups, loadConfig, newScratchPath } from '../../../../src/engine/config/index.js'
-import {
-  type BackupParts,
-  backUp,
-  exportLedgers,
-  readBackupStatus,
-  restoreBackup
-} from '../../../../src/operator/backup/index.js'
+import { backUp, exportLedgers, readBackupStatus, restoreBackup } from '../../../../src/operator/backup/index.js'
 import { extractState } from '../../../../src/operator/backup/stored-state.js'
 import { examineBackups } from '../../../../src/operator/diagnosis/backups.js'
-import { openNewNode } from './stopped-node.js'
+import { type OpenNode, openNewNode } from './stopped-node.js'
 
 const STATE_BYTES = 1_500_000
 const NO_ROOM = /does not fit on the disk .* must stay free for the node/
 
 let root: string
 let disk: string
-let node: BackupParts
+let node: OpenNode
 /** How many copies of the state fit into `disk` beside the reserve. */
 let room: number
 let mostUsed: number

@@ -7,10 +7,10 @@ import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { contractPaths } from '../../../../src/engine/config/index.js'
 import type { BackupOrder } from '../../../../src/operator/backup/back-up.js'
-import { type BackupParts, backUp, readBackupStatus } from '../../../../src/operator/backup/index.js'
+import { backUp, readBackupStatus } from '../../../../src/operator/backup/index.js'
 import { backUpToRepository, type Repository, type Snapshot } from '../../../../src/operator/backup/snapshots.js'
 import { Random } from '../../../sim/random.js'
-import { openNewNode } from './stopped-node.js'
+import { type OpenNode, openNewNode } from './stopped-node.js'
 
 const KEEP = 3
 const FAULTS = ['down', 'truncates', 'truncates and dies', 'unreadable', 'file truncated'] as const
@@ -49,7 +49,7 @@ class FakeRepository implements Repository {
 
 let root: string
 let folder: string
-let node: BackupParts
+let node: OpenNode
 let repository: FakeRepository
 /** The names of all backups that were written whole. */
 let written: string[]

@@ -6,10 +6,11 @@ import { contractPaths, createContractDir, loadConfig } from '../../../../src/en
 import { LedgerStore } from '../../../../src/engine/ledger/index.js'
 import { createGenesis } from '../../../../src/engine/peers/genesis.js'
 import { StateStore } from '../../../../src/engine/state/index.js'
-import type { BackupParts } from '../../../../src/operator/backup/index.js'
+
+export type OpenNode = { dir: string; ledgers: LedgerStore; state: StateStore }
 
 /** Makes a node at its genesis, with so many random bytes in state/data and in each of `others`. The caller closes its stores. */
-export async function openNewNode(dir: string, stateBytes: number, others: string[] = []): Promise<BackupParts> {
+export async function openNewNode(dir: string, stateBytes: number, others: string[] = []): Promise<OpenNode> {
   const paths = contractPaths(dir)
   await createContractDir(paths.dir, { binary: '/bin/cat' })
   for (const path of ['data', ...others].map((name) => join(paths.state, name))) {

@@ -14,7 +14,6 @@ import { adminSocketPath } from '../../../../src/operator/admin-api/index.js'
 import { closeServer } from '../../../../src/operator/admin-api/server.js'
 import { shortSocketPath } from '../../../../src/operator/admin-api/socket-path.js'
 import {
-  type BackupParts,
   backUp,
   exportLedgers,
   readBackupStatus,
@@ -23,12 +22,12 @@ import {
 } from '../../../../src/operator/backup/index.js'
 import { extractState } from '../../../../src/operator/backup/stored-state.js'
 import { quickDir } from '../../../helpers/quick-dir.js'
-import { openNewNode } from './stopped-node.js'
+import { type OpenNode, openNewNode } from './stopped-node.js'
 
 const NEVER = new AbortController().signal
 
 let root: string
-let node: BackupParts
+let node: OpenNode
 
 beforeEach(async () => {
   root = fs.mkdtempSync(join(quickDir(), 'hp-streams-'))
