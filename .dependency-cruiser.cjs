@@ -63,6 +63,13 @@ module.exports = {
       to: { path: '^src/engine/replication/', pathNot: '^src/engine/replication/(open|stopped)\\.ts$' }
     },
     {
+      name: 'only-the-engine-opens-stores',
+      comment: 'open a store through stopped.ts, and take its type from index.ts',
+      severity: 'error',
+      from: { pathNot: '^src/engine/' },
+      to: { path: '^src/engine/(ledger/(store|leveldb/db)|state/store)\\.ts$' }
+    },
+    {
       name: 'only-the-root-opens-the-engine',
       severity: 'error',
       from: { pathNot: '^src/node/' },

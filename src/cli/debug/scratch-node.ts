@@ -19,11 +19,12 @@ import type {
 import { executeUndoing } from '../../contract/run/undo.js'
 import { LocalResult } from '../../engine/compare/result.js'
 import { contractPaths, type NodeConfig } from '../../engine/config/index.js'
+import { openStateStore } from '../../engine/replication/stopped.js'
 import { recordAnswers } from '../../engine/run/ledger-requests.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../../engine/run/runner.js'
 import { isStateError } from '../../engine/state/disk/errors.js'
 import { OPEN_READ } from '../../engine/state/disk/files.js'
-import { StateStore } from '../../engine/state/index.js'
+import type { StateStore } from '../../engine/state/index.js'
 import { rootOf } from '../../engine/state/tree/tree.js'
 
 const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
@@ -55,9 +56,8 @@ export class ScratchNode {
 
   /** Takes the files in `place.dir`/state as the agreed state. */
   static async open(config: NodeConfig, place: RunnerPlace & { dir: string }): Promise<ScratchNode> {
-    const paths = contractPaths(place.dir)
     const runner = createRunner(config, log, place)
-    const state = await StateStore.open({ stateDir: paths.state, metaDir: paths.snapshot, log })
+    const state = await openStateStore(place.dir, log)
     const node = new ScratchNode(config, place.dir, runner, state)
     try {
       await runner.start()

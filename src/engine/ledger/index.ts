@@ -12,7 +12,7 @@ export type { Start } from './start-from.js'
 export {
   KEPT_FOR_OTHERS,
   KEPT_MIN,
-  LedgerStore,
+  type LedgerStore,
   type LedgerStoreOptions,
   RECENT_LEDGERS,
   type SharedLedgers

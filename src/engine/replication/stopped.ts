@@ -10,8 +10,8 @@ import { exists, withOpen } from '../../base/util/files.js'
 import { SetAside } from '../../base/util/set-aside.js'
 import { ConfigError, contractPaths, readRecoveries } from '../config/index.js'
 import { LedgerStoreError } from '../ledger/errors.js'
-import { LedgerStore, type LedgerStoreOptions } from '../ledger/index.js'
-import { StateStore } from '../state/index.js'
+import { LedgerStore, type LedgerStoreOptions } from '../ledger/store.js'
+import { StateStore } from '../state/store.js'
 import { inspectJournalFile, JournalError } from './driver/journal.js'
 import { beginJournal, forgetJournal, hasLostJournal } from './driver/journal-note.js'
 import { restoreResultFromFile } from './driver/journaled-result.js'
@@ -36,6 +36,11 @@ export async function openLedgerStore(dir: string, accepted: readonly Hash[] = [
   return await LedgerStore.open(contractPaths(dir).ledgers, options)
 }
 
+/** For `join`, which has its own log, and whose reads must not block its connections. */
+export function createLedgerStore(dir: string, options: LedgerStoreOptions): Promise<LedgerStore> {
+  return LedgerStore.open(contractPaths(dir).ledgers, options)
+}
+
 export function withLedgerStore<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
   return withOpen(openLedgerStore(dir), use)
 }
@@ -45,9 +50,13 @@ export function withStoppedLedgers<T>(dir: string, use: (store: LedgerStore) => 
   return withCommandLock(dir, () => withLedgerStore(dir, use))
 }
 
-export function withStateStore<T>(dir: string, use: (store: StateStore) => Promise<T>): Promise<T> {
+export function openStateStore(dir: string, log = commandLog()): Promise<StateStore> {
   const { state, snapshot } = contractPaths(dir)
-  return withOpen(StateStore.open({ stateDir: state, metaDir: snapshot, log: commandLog() }), use)
+  return StateStore.open({ stateDir: state, metaDir: snapshot, log })
+}
+
+export function withStateStore<T>(dir: string, use: (store: StateStore) => Promise<T>): Promise<T> {
+  return withOpen(openStateStore(dir), use)
 }
 
 /** Gives the store its last result back, if a power cut has left that only in the journal. */

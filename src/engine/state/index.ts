@@ -38,7 +38,7 @@ export type { PinnedState } from './serve/pinned-state.js'
 export type { SnapshotReader } from './serve/reader.js'
 export { explainNoRoom } from './snapshot/disk-space.js'
 export { listFiles, type StateCopy, type Verifier } from './snapshot/verifier.js'
-export { type ScanResult, type SharedState, StateStore, type StateStoreOptions } from './store.js'
+export type { ScanResult, SharedState, StateStore, StateStoreOptions } from './store.js'
 export { type ChunkWant, isChunk, ROOT_LEVEL, rootWant } from './tree/chunks.js'
 export { findLargestFile, measureTree } from './tree/measure.js'
 export {

@@ -35,18 +35,17 @@ import {
   ConfigError,
   type ConfigProblem,
   checkPorts,
-  contractPaths,
   createContractDir,
   describeTaken,
   loadConfig,
   readGivenKey
 } from '../../engine/config/index.js'
-import { LedgerStore, RECENT_LEDGERS } from '../../engine/ledger/index.js'
+import { RECENT_LEDGERS } from '../../engine/ledger/index.js'
 import { describeJoinGap } from '../../engine/peers/gap.js'
 import { describeNetwork } from '../../engine/peers/genesis.js'
 import { askForOlder } from '../../engine/peers/holdings.js'
 import { wantedFor } from '../../engine/peers/start-records.js'
-import { beginVotes } from '../../engine/replication/stopped.js'
+import { beginVotes, createLedgerStore } from '../../engine/replication/stopped.js'
 import { createNetwork, MAX_INVITATION_BYTES, type Network, NetworkError, RequestError } from '../../network/index.js'
 import { chooseJoinedCommand } from '../programs/command.js'
 import { type ContractManifest, manifestHash } from '../programs/manifest.js'
@@ -399,7 +398,7 @@ async function storeStart(
   const { history, recoveries, log, signal, onStep } = options
   const { dir, genesis, network, peer } = parts
   const isCandidate = parts.claim !== undefined && !options.invitation?.isForObserver
-  return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log, recoveries }), async (store) => {
+  return await withOpen(createLedgerStore(dir, { log, recoveries }), async (store) => {
     await store.putGenesis(genesis)
     if (parts.claim !== undefined && isCandidate)
       await saveClaim(store, { ...parts.claim, expiresMs: renewExpiry(parts.claim.expiresMs) })

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { LedgerStore } from '../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../src/engine/ledger/store.js'
 import { listLedgers, searchLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
 import { certify, GENESIS, log, makeChain, makeDir, makeLedger } from '../../unit/engine/ledger/chain.js'
 

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { LedgerStore } from '../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../src/engine/ledger/store.js'
 import { Replica } from '../../../src/engine/state/index.js'
 import { backUp } from '../../../src/operator/backup/back-up.js'
 import { readBackupStatus } from '../../../src/operator/backup/record.js'

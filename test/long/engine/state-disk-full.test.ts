@@ -2,14 +2,8 @@ import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import {
-  type FetchChunks,
-  hashState,
-  StateError,
-  type StateStore,
-  StateStore as Store,
-  syncState
-} from '../../../src/engine/state/index.js'
+import { type FetchChunks, hashState, StateError, type StateStore, syncState } from '../../../src/engine/state/index.js'
+import { StateStore as Store } from '../../../src/engine/state/store.js'
 import { needs } from '../../helpers/needs.js'
 import { serveTree } from '../../unit/engine/state/crash/serve-tree.js'
 import { log, makeBytes, Sandbox } from '../../unit/engine/state/helpers.js'

@@ -1,6 +1,6 @@
 import { onTestFinished } from 'vitest'
 import type { History } from '../../../../src/base/model/history.js'
-import { LedgerStore } from '../../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { GENESIS, log, makeDir } from '../../../unit/engine/ledger/chain.js'
 import { appendAll, milestonesOf, type Step } from '../../../unit/engine/ledger/changing-chain.js'
 

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { LedgerStore, verifyChain, verifyKept } from '../../../../src/engine/ledger/index.js'
+import { verifyChain, verifyKept } from '../../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import type { LedgerSummary } from '../../../../src/engine/ledger/views.js'
 import { listLedgers, searchLedgers, showLedger } from '../../../../src/operator/ledger-reads.js'
 import {

@@ -3,14 +3,9 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { encodeLedgerRecord, ledgerHashOf } from '../../../../src/base/codec/index.js'
 import type { Signer } from '../../../../src/base/crypto/index.js'
 import type { LedgerHeader } from '../../../../src/base/model/index.js'
-import {
-  encodeLinkRecord,
-  KEPT_MIN,
-  LedgerStore,
-  type Start,
-  verifyChain
-} from '../../../../src/engine/ledger/index.js'
+import { encodeLinkRecord, KEPT_MIN, type Start, verifyChain } from '../../../../src/engine/ledger/index.js'
 import { KEYS } from '../../../../src/engine/ledger/keys.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { useCachedVerification } from '../../../helpers/cached-verification.js'
 import { useInlineReads } from '../../../helpers/inline-reads.js'
 import { certify, GENESIS, log, makeConfig, makeDir, SIGNERS, ZERO } from '../../../unit/engine/ledger/chain.js'

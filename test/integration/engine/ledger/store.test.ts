@@ -9,11 +9,11 @@ import {
   encodeLinkRecord,
   KEPT_FOR_OTHERS,
   KEPT_MIN,
-  LedgerStore,
   type LedgerStoreOptions,
   verifyChain
 } from '../../../../src/engine/ledger/index.js'
 import { LedgerDb } from '../../../../src/engine/ledger/leveldb/db.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import {
   certify,
   GENESIS,

@@ -10,9 +10,10 @@ import {
 } from '../../../../src/base/codec/index.js'
 import { blake3Hex } from '../../../../src/base/crypto/index.js'
 import type { Certificate, Ledger, LedgerHeader } from '../../../../src/base/model/index.js'
-import { encodeLinkRecord, LedgerStore, summary, verifyChain, view } from '../../../../src/engine/ledger/index.js'
+import { encodeLinkRecord, summary, verifyChain, view } from '../../../../src/engine/ledger/index.js'
 import { encodeSeq, KEYS } from '../../../../src/engine/ledger/keys.js'
 import { checkAfterEarlyEnds } from '../../../../src/engine/ledger/leveldb/early-ends.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { useCachedVerification } from '../../../helpers/cached-verification.js'
 import { useInlineReads } from '../../../helpers/inline-reads.js'
 import {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { StateStore } from '../../../../src/engine/state/index.js'
+import { StateStore } from '../../../../src/engine/state/store.js'
 import { needs } from '../../../helpers/needs.js'
 import { canMountDisks, fillDisk, mountSmallDisk, releaseDisk } from '../../../helpers/small-disk.js'
 

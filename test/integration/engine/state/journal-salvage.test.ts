@@ -1,8 +1,9 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
-import { hashState, StateStore } from '../../../../src/engine/state/index.js'
+import { hashState } from '../../../../src/engine/state/index.js'
 import { HEADER_BYTES } from '../../../../src/engine/state/snapshot/journal-frames.js'
+import { StateStore } from '../../../../src/engine/state/store.js'
 import { log, quickDir, Sandbox } from '../../../unit/engine/state/helpers.js'
 
 vi.setConfig({ testTimeout: 120_000 })

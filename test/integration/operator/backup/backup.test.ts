@@ -32,16 +32,11 @@ import {
   readConfigText,
   writeConfig
 } from '../../../../src/engine/config/index.js'
-import {
-  encodeLinkRecord,
-  type LedgerLink,
-  LedgerStore,
-  verifyChain,
-  verifyKept
-} from '../../../../src/engine/ledger/index.js'
+import { encodeLinkRecord, type LedgerLink, verifyChain, verifyKept } from '../../../../src/engine/ledger/index.js'
 import { RESTORED_META } from '../../../../src/engine/ledger/restored.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { withLedgerStore } from '../../../../src/engine/replication/stopped.js'
-import { StateStore } from '../../../../src/engine/state/index.js'
+import { StateStore } from '../../../../src/engine/state/store.js'
 import { Approvals } from '../../../../src/governance/approvals.js'
 import { isProgramWhole } from '../../../../src/governance/deploy/store.js'
 import { GuestLists } from '../../../../src/governance/join/guest-lists.js'

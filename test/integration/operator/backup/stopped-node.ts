@@ -3,9 +3,9 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pino } from 'pino'
 import { contractPaths, createContractDir, loadConfig } from '../../../../src/engine/config/index.js'
-import { LedgerStore } from '../../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { createGenesis } from '../../../../src/engine/peers/genesis.js'
-import { StateStore } from '../../../../src/engine/state/index.js'
+import { StateStore } from '../../../../src/engine/state/store.js'
 
 export type OpenNode = { dir: string; ledgers: LedgerStore; state: StateStore }
 

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { StateStore } from '../../../../src/engine/state/index.js'
+import { StateStore } from '../../../../src/engine/state/store.js'
 import { makeTempDir, onCleanup } from '../../../helpers/cluster.js'
 import { log } from '../../engine/ledger/chain.js'
 

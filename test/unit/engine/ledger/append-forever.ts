@@ -1,6 +1,7 @@
 /** Appends ledgers to the store of argv[2] until it is killed; prints the seq after each synced append. */
 import { writeSync } from 'node:fs'
-import { type LedgerLink, LedgerStore } from '../../../../src/engine/ledger/index.js'
+import type { LedgerLink } from '../../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { certify, GENESIS, input, log, makeLedger, USERS, ZERO } from './chain.js'
 
 const store = await LedgerStore.open(process.argv[2] as string, { log, history: 40 })

@@ -1,7 +1,8 @@
 import { outputsRootOf } from '../../../../src/base/codec/index.js'
 import type { Signer } from '../../../../src/base/crypto/index.js'
 import type { ConsensusConfig } from '../../../../src/base/model/index.js'
-import { encodeLinkRecord, type LedgerLink, LedgerStore } from '../../../../src/engine/ledger/index.js'
+import { encodeLinkRecord, type LedgerLink } from '../../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { type Closed, certify, GENESIS, log, makeChain, makeConfig, makeLedger, SIGNERS, ZERO } from './chain.js'
 
 /** A closed ledger with the config and the signers that were in force for it. */

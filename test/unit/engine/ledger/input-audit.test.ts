@@ -1,7 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { genesisLedger } from '../../../../src/base/codec/index.js'
 import type { LedgerInput } from '../../../../src/base/model/index.js'
-import { LedgerStore, verifyChain } from '../../../../src/engine/ledger/index.js'
+import { verifyChain } from '../../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { signInput } from '../../../helpers/signed-input.js'
 import { certify, GENESIS, input, log, makeDir, makeLedger, SIGNERS } from './chain.js'
 

@@ -4,13 +4,8 @@ import { decodeGenesis, EMPTY_OUTPUTS_ROOT, encodeGenesis, ledgerHashOf } from '
 import type { Signer } from '../../../../src/base/crypto/index.js'
 import type { Hash, Ledger, LedgerHeader } from '../../../../src/base/model/index.js'
 import { WIRE } from '../../../../src/base/model/wire.js'
-import {
-  buildRecovery,
-  checkClosedLedger,
-  encodeLinkRecord,
-  LedgerStore,
-  verifyChain
-} from '../../../../src/engine/ledger/index.js'
+import { buildRecovery, checkClosedLedger, encodeLinkRecord, verifyChain } from '../../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { exportLedgers, importLedgers, verifyExport } from '../../../../src/operator/backup/ledger-file.js'
 import { type Closed, certify, GENESIS, log, makeChain, makeDir, makeLedger, SIGNERS, USERS } from './chain.js'
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { LedgerStore } from '../../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import type { Journal } from '../../../../src/engine/replication/driver/journal.js'
 import { forgetJournal, noteJournal, trustJournal } from '../../../../src/engine/replication/driver/journal-note.js'
 import { certify, GENESIS, log, makeDir, makeLedger, ZERO } from '../ledger/chain.js'

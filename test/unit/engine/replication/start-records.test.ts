@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { decodeLinkRecord, LedgerStore, LINK_RECORD_BYTES } from '../../../../src/engine/ledger/index.js'
+import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../../../src/engine/ledger/index.js'
+import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { fetchStartRecords, wantedFor } from '../../../../src/engine/peers/start-records.js'
 import { serveStart } from '../../../../src/governance/join/join-services.js'
 import type { Network } from '../../../../src/network/index.js'

@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { type Logger, pino } from 'pino'
 import { makeUniqueDirSync } from '../../../../src/base/util/unique-dir.js'
-import { StateStore, type StateStoreOptions } from '../../../../src/engine/state/index.js'
+import type { StateStoreOptions } from '../../../../src/engine/state/index.js'
 import { hasTrueTimes } from '../../../../src/engine/state/scan/file-times.js'
+import { StateStore } from '../../../../src/engine/state/store.js'
 
 export const log: Logger = pino({ level: 'silent' })
 

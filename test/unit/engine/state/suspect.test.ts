@@ -13,7 +13,7 @@ vi.mock('../../../../src/engine/state/disk/copy-file.js', async (original) => {
     }
   }
 })
-const { StateStore } = await import('../../../../src/engine/state/index.js')
+const { StateStore } = await import('../../../../src/engine/state/store.js')
 const { log, makeBytes, Sandbox } = await import('./helpers.js')
 
 it('carries no older change out after a large file that was committed while a peer met damage', async () => {
