@@ -15,6 +15,7 @@ import {
   SEAL_MARK_BYTES,
   UPLOAD
 } from '../../base/codec/upload-steps.js'
+import { backoffAfter } from '../../base/util/pause.js'
 import type { CallLine } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'
 import { copyMessage, type Message } from '../frames.js'
@@ -182,7 +183,7 @@ class Upload {
       } catch (error) {
         if (attempt === UPLOAD.attempts || !(error instanceof HotPocketClientError && retried.includes(error.code)))
           throw error
-        await new Promise((resolve) => setTimeout(resolve, UPLOAD.pauseMs * 2 ** (attempt - 1)))
+        await new Promise((resolve) => setTimeout(resolve, backoffAfter(attempt - 1, { firstMs: UPLOAD.pauseMs })))
       }
     }
   }

@@ -2,6 +2,8 @@
  * Schedules the reads of a live list or value. A thousand pages get the same event at the same moment, so each runs one
  * read at a time, merges the requests that come meanwhile, and backs off with jitter while its reads are slow or fail.
  */
+
+import { backoffAfter } from '../../base/util/pause.js'
 import { type Age, startAge } from '../age.js'
 import { HotPocketClientError } from '../errors.js'
 
@@ -123,6 +125,6 @@ export class Refresher {
     this.#failing ??= { sinceMs: startMs, count: 0 }
     const isTransient = error instanceof HotPocketClientError && TRANSIENT.has(error.code)
     if (!isTransient || performance.now() - this.#failing.sinceMs >= PATIENCE_MS) this.report(error)
-    return FIRST_RETRY_MS * 2 ** this.#failing.count++
+    return backoffAfter(this.#failing.count++, { firstMs: FIRST_RETRY_MS })
   }
 }

@@ -17,6 +17,8 @@
  * follows after 1's outcome. If 2 runs instead, 1 must not run after it, so 1 fails. If another node may still have 1,
  * the client waits until 1 has expired, and then asks for its outcome.
  */
+
+import { backoffAfter } from '../../base/util/pause.js'
 import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'
@@ -28,7 +30,7 @@ import { Terms } from './terms.js'
 
 /** After these codes the same node may do better a moment later. */
 const TRANSIENT_CODES = new Set(['busy', 'stopping', 'dropped', 'cancelled', 'catching_up'])
-const RETRY_MS = { first: 100, most: 2000 }
+const RETRY_MS = { firstMs: 100, mostMs: 2000 }
 
 /** A batch from its signing until its outcome. */
 export interface Flight {
@@ -267,7 +269,7 @@ export class Flights {
   #retry(flight: Flight, reply: NoAnswers): void {
     if (reply.seq !== null) flight.isAside = true
     else if (!flight.isAside) flight.setback = reply
-    const backoffMs = Math.min(RETRY_MS.first * 2 ** (flight.sends - 1), RETRY_MS.most)
+    const backoffMs = backoffAfter(flight.sends - 1, RETRY_MS)
     // Without jitter, the clients that an overload has turned away would all return together.
     const pauseMs = reply.retryAfterMs === undefined ? backoffMs : reply.retryAfterMs * (0.5 + Math.random())
     flight.notBeforeMs = performance.now() + pauseMs

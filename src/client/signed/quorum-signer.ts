@@ -3,6 +3,8 @@
  * connections: each request is one batch, which goes to all nodes concurrently instead of being retried. It returns one
  * outcome for each node, and `QuorumClient` counts them.
  */
+
+import { Mutex } from '../../base/util/mutex.js'
 import type { Calls } from '../calls/calls.js'
 import { LINES } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'
@@ -31,7 +33,7 @@ export class QuorumSigner {
   /** The batch of each call that has sent one. */
   readonly #sent = new WeakMap<Ending, SignedBatch>()
   /** Requests leave in the order of their calls, although signing may take any time. */
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #mutex = new Mutex()
   readonly #open = new Set<Ending>()
   readonly #room = new Waiters<object, null, null>()
 
@@ -67,7 +69,7 @@ export class QuorumSigner {
       )
     }
     if (!mustSign && carriers.every(({ terms }) => terms.takesOnlyUnsigned(request.payload))) return null
-    const signed = this.#last.then(async () => {
+    const signed = this.#mutex.run(async () => {
       await this.#takeRoom(ending)
       // At least one honest node has reached this time, and slow clocks of the others cannot shorten the life.
       const timeOfNodes = () =>
@@ -84,7 +86,6 @@ export class QuorumSigner {
       this.#sent.set(ending, batch)
       return batch
     })
-    this.#last = signed.catch(() => {})
     return requireUnanimousRefusal(carriers.map((carrier) => signed.then((batch) => carry(batch, carrier, ending))))
   }
 
