@@ -2,7 +2,7 @@
  * The peer-to-peer layer, built on libp2p. It keeps the node connected to the validators, also through NAT and relays,
  * and offers broadcast (gossip) and request/response streams to the rest of the node. It knows nothing of consensus
  * beyond the validator list (UNL). Start with network.ts for the interface, and assemble.ts for the components.
- * protocols/network.md specifies the behaviour on the wire.
+ * protocols/network.md specifies the behaviour on the wire. Importing this file does not load the transports.
  */
 
 export { PeerTimes } from '../base/util/rates/peer-rates.js'
@@ -18,10 +18,9 @@ export {
   type RequestErrorCode
 } from './errors.js'
 export { DEFAULT_LIMITS, type NetworkLimits } from './limits.js'
-export { createNetwork, type Network, openNetwork } from './network.js'
+export type { Network } from './network.js'
 export type { NonVotingReason } from './non-voting-reasons.js'
 export { DUPLICATE_KEY_ADVICE } from './peers/duplicate-keys.js'
-export { askForInvitation, MAX_INVITATION_BYTES } from './protocols/invitation.js'
 export type { RequestOptions } from './requests/client.js'
 export type { HandlerOptions, RequestHandler } from './requests/server.js'
 export { PENALTIES, type ScoreRule } from './scores.js'

@@ -44,7 +44,7 @@ export async function openNode(
     await checkStateBeforeFirstStart(config, log)
     const lock = await platform.lockDirectory(config.dir)
     lifecycle.onStop('lock', () => lock.release())
-    const disk = await openStores(config, log, lifecycle)
+    const disk = await openStores(config, log, lifecycle, platform)
     const membership = await openMembership(disk.stores)
     const integrations = await IntegrationStore.open(config.dir)
 
@@ -61,7 +61,8 @@ export async function openNode(
 
     // Users
     const findCutOff = watchQuorum(replica)
-    const users = await openUsers({ ...replica, findCutOff, createUserServer: platform.createUserServer })
+    const { createUserServer, createRunner } = platform
+    const users = await openUsers({ ...replica, findCutOff, createUserServer, createRunner })
 
     // Start. Peers are admitted this late because their traffic would slow down every step above.
     await engine.servePeers()

@@ -14,7 +14,7 @@ import { OutputProofs } from './hotpocket/service/output-proofs.js'
 import { createHttpService } from './http/service/index.js'
 import { RequestCalls, TimeCalls } from './index.js'
 import type { IntegrationStore } from './integrations/store.js'
-import { ContractReads } from './reads/service/contract-reads.js'
+import { ContractReads, type ContractReadsOptions } from './reads/service/contract-reads.js'
 import type { CutOff } from './reads/types.js'
 import { createSignedRequests } from './requests/service/index.js'
 import type { Requests } from './requests/types.js'
@@ -29,6 +29,7 @@ export interface UsersOptions extends NodeContext, Governance, Pick<GatewayOptio
   engine: Engine
   integrations: IntegrationStore
   findCutOff(): CutOff | null
+  createRunner: ContractReadsOptions['createRunner']
 }
 
 export interface Users {

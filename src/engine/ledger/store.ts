@@ -24,7 +24,7 @@ import { Executions } from './executions.js'
 import { checkFormatFile, FORMAT_MARK, readFormatMark, writeFormatMarks } from './format-mark.js'
 import { readGenesisFile, writeGenesisFile } from './genesis-file.js'
 import { encodeSeq, KEYS } from './keys.js'
-import { LedgerDb, type WriteOp, type WriteOptions } from './leveldb/db.js'
+import { type LEVEL_FILES, LedgerDb, type WriteOp, type WriteOptions } from './leveldb/db.js'
 import { decodeLinkRecord } from './link-record.js'
 import { OlderLedgers } from './older.js'
 import type { Pending } from './older-record.js'
@@ -61,6 +61,7 @@ export interface LedgerStoreOptions {
    * takes a fraction of the time. A running node must not do this, because a slow disk would hold up its votes.
    */
   blockingReads?: boolean
+  levelFiles?: typeof LEVEL_FILES
 }
 
 /** The store always keeps this many ledgers, because a validator needs them to vote. */
@@ -127,7 +128,7 @@ export class LedgerStore extends LedgerReader {
    */
   static async open(path: string, options: LedgerStoreOptions): Promise<LedgerStore> {
     await checkFormatFile(path)
-    const db = await LedgerDb.open(path, options.log)
+    const db = await LedgerDb.open(path, options.log, options.levelFiles)
     db.blockingReads = options.blockingReads === true
     try {
       const store = new LedgerStore(db, options)

@@ -18,6 +18,7 @@ import type { LedgerTip } from '../../consensus/close-ledger.js'
 import type { ContractRunner } from '../../contract/index.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import { ConfigDates } from '../ledger/config-dates.js'
+import { LEVEL_FILES } from '../ledger/leveldb/db.js'
 import { readTip } from '../ledger/read-chain.js'
 import { LedgerStore } from '../ledger/store.js'
 import type { Lifecycle } from '../lifecycle/lifecycle.js'
@@ -55,22 +56,30 @@ export interface Disk {
   abstentionReasons: AbstentionReason[]
 }
 
+export const DISK_PLATFORM = { createRunner, levelFiles: LEVEL_FILES }
+
 /** Opens the stores of a node directory that the caller has locked. */
-export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifecycle): Promise<Disk> {
+export async function openDisk(
+  config: NodeConfig,
+  log: Logger,
+  lifecycle: Lifecycle,
+  platform = DISK_PLATFORM
+): Promise<Disk> {
   const paths = contractPaths(config.dir)
   // bin/ and hist/ may have come from elsewhere. A group may rely on the bit to read log/, which no contract sees.
   await clearSetgid([paths.dir, paths.bin, paths.hist], paths.log)
   const ledgers = await LedgerStore.open(paths.ledgers, {
     log: log.child({ part: 'ledger' }),
     history: config.history,
-    recoveries: config.recoveries
+    recoveries: config.recoveries,
+    levelFiles: platform.levelFiles
   })
   lifecycle.onStop('ledger store', () => ledgers.close())
   await ledgers.markFormat()
   const aside = new SetAside(paths.ledgers, log)
   // Every node must tell the contract the same id, whatever its hp.cfg says now.
   const { contractId } = ledgers.getGenesis() ?? config
-  const runner = createRunner({ ...config, contractId }, log)
+  const runner = platform.createRunner({ ...config, contractId }, log)
   // Starting the runner kills any contract that a killed node left running, so that it cannot write into the state.
   await runner.start()
   const state = await StateStore.open({

@@ -18,7 +18,7 @@ import { describeNetwork } from '../peers/genesis.js'
 import { keepsFullHistory } from '../peers/holdings.js'
 import { StateError } from '../state/disk/errors.js'
 import { assemble, servePeers, startParts } from './assemble.js'
-import { openDisk } from './disk.js'
+import { DISK_PLATFORM, openDisk } from './disk.js'
 import { JournalError } from './driver/journal.js'
 import { DeliveredMark } from './execution/delivered.js'
 import { PeerChoice } from './fetch/peer-choice.js'
@@ -47,9 +47,17 @@ interface EngineStart {
   start(): void
 }
 
+/** The engine's part of the node's `Platform`. */
+export const ENGINE_PLATFORM = { ...DISK_PLATFORM, FileWatch }
+
 /** The caller must have locked the node directory. */
-export async function openStores(configured: NodeConfig, log: Logger, lifecycle: Lifecycle): Promise<OpenedDisk> {
-  const disk = await openDisk(configured, log, lifecycle)
+export async function openStores(
+  configured: NodeConfig,
+  log: Logger,
+  lifecycle: Lifecycle,
+  platform: typeof ENGINE_PLATFORM
+): Promise<OpenedDisk> {
+  const disk = await openDisk(configured, log, lifecycle, platform)
   const { networkId, genesis, ledgers, state, chain, recoveries, knownFrom } = disk
   const config = withHistoryInForce(configured, ledgers, log)
   const delivered = await DeliveredMark.open(contractPaths(config.dir).delivered, networkId, disk.aside)
@@ -82,7 +90,7 @@ export async function openStores(configured: NodeConfig, log: Logger, lifecycle:
     async openEngine(network, governance, integrations) {
       clock.connect(network)
       recoveries.connect(network)
-      const files = new FileWatch({ config, disk, delivered, network, integrations, lifecycle, log })
+      const files = new platform.FileWatch({ config, disk, delivered, network, integrations, lifecycle, log })
       const peers = new PeerChoice(network, chain, log, signal)
       const parts = await assemble({ ...disk, ...stores, network, users, delivered, files, peers }, governance)
       return { ...createEngine(parts), servePeers: () => servePeers(parts), start: () => startParts(parts) }

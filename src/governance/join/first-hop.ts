@@ -7,8 +7,9 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { PublicKey } from '../../base/model/index.js'
 import { needsRelay, withoutCircuit } from '../../network/addresses/addresses.js'
-import { askForInvitation, type Network, NetworkError, parseAddress, toPublicKey } from '../../network/index.js'
+import { type Network, NetworkError, parseAddress, toPublicKey } from '../../network/index.js'
 import type { AskOptions } from '../../network/protocols/invitation.js'
+import { askForInvitation } from '../../network/protocols/invitation.js'
 import { askForGuests } from '../guests.js'
 import { type Claim, encodeClaim, encodeIntroduction } from './claims.js'
 

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { askForInvitation } from '../../../src/network/index.js'
+import { askForInvitation } from '../../../src/network/protocols/invitation.js'
 import { startNode } from '../../unit/network/helpers.js'
 
 it('a new node that is near the relay waits for its introduction to a distant inviter', async () => {

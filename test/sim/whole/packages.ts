@@ -1,3 +1,6 @@
+import * as libp2pKeys from '@libp2p/crypto/keys'
+import * as peerId from '@libp2p/peer-id'
+import * as multiaddr from '@multiformats/multiaddr'
 import * as datastoreLevel from 'datastore-level'
 import * as interfaceDatastore from 'interface-datastore'
 import * as itPipe from 'it-pipe'
@@ -7,6 +10,9 @@ import * as valibot from 'valibot'
 
 /** Packages that hold no clock, no disk and no network: the simulated nodes use them as they are. */
 export const PACKAGES: ReadonlyMap<string, unknown> = new Map<string, unknown>([
+  ['@libp2p/crypto/keys', { ...libp2pKeys }],
+  ['@libp2p/peer-id', { ...peerId }],
+  ['@multiformats/multiaddr', { ...multiaddr }],
   ['datastore-level', { ...datastoreLevel }],
   ['interface-datastore', { ...interfaceDatastore }],
   ['it-pipe', { ...itPipe }],

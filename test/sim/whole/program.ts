@@ -5,10 +5,12 @@ import { basename, join, relative } from 'node:path'
 import { compileFunction } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
 import { WIRE } from '../../../src/base/model/wire.js'
+import type { ContractError } from '../../../src/contract/errors.js'
 import type { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
 import type { checkClosedLedger } from '../../../src/engine/ledger/check.js'
 import type { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.js'
 import type { Executor } from '../../../src/engine/replication/execution/executor.js'
+import type { RequestError } from '../../../src/network/errors.js'
 import type { openNode } from '../../../src/node/node.js'
 import type { approve } from '../../../src/operator/membership.js'
 import { ROOT } from '../bundle.js'
@@ -25,6 +27,8 @@ interface Exports {
   checkClosedLedger: typeof checkClosedLedger
   Executor: typeof Executor
   ProposalPool: typeof ProposalPool
+  ContractError: typeof ContractError
+  RequestError: typeof RequestError
   approve: typeof approve
   budgetOf: typeof budgetOf
   RequestClock: typeof RequestClock
@@ -41,6 +45,8 @@ const SOURCE = join(ROOT, 'src')
 const ENTRY = `
   export { openNode } from './node/node.js'
   export { checkClosedLedger } from './engine/ledger/check.js'
+  export { ContractError } from './contract/errors.js'
+  export { RequestError } from './network/errors.js'
   export { approve } from './operator/membership.js'
   export { budgetOf, RequestClock } from './contract/run/marks.js'
   export { Executor } from './engine/replication/execution/executor.js'

@@ -1,6 +1,6 @@
 import type { ConsensusConfig, UserOutput } from '../../../src/base/model/index.js'
-import { ContractError } from '../../../src/contract/errors.js'
-import type { Execution, ExecutionOutcome, RunnerOptions } from '../../../src/contract/index.js'
+import type { ContractError } from '../../../src/contract/errors.js'
+import type { Execution, ExecutionOutcome } from '../../../src/contract/index.js'
 import { type ContractFiles, type ContractResult, runContract } from './contract.js'
 import { type MarkedConduct, MarkedRun } from './marked-run.js'
 import { BROKEN } from './programs.js'
@@ -44,12 +44,14 @@ export class SimRunner {
   onNpl = (): void => {}
   readonly #process = runningProcess()
   readonly #files: StateFiles
+  readonly #Error: typeof ContractError
   #memory: ResidentMemory | null = null
   #isStopped = false
   #stop: (() => void) | null = null
 
-  constructor(options: RunnerOptions) {
-    this.#files = new StateFiles(this.#process.machine.files, `${options.dir}/state`)
+  constructor(dir: string, errorClass: typeof ContractError) {
+    this.#Error = errorClass
+    this.#files = new StateFiles(this.#process.machine.files, `${dir}/state`)
   }
 
   async start(): Promise<void> {}
@@ -59,14 +61,14 @@ export class SimRunner {
   deliverNpl(): void {}
 
   async execute(execution: Execution): Promise<ExecutionOutcome> {
-    if (this.#isStopped) throw new ContractError('stopped', 'the contract runner is stopped')
+    if (this.#isStopped) throw new this.#Error('stopped', 'the contract runner is stopped')
     const { machine, host } = this.#process
     const startMs = machine.clock.nowMs
     host.events.onExecution(host, execution)
     const conduct = host.events.conductOf(host, execution.seq)
     const marked = conduct.marked && new MarkedRun(execution, conduct.marked)
     const result = await this.#run(this.#filesFor(execution, conduct), execution, conduct, marked)
-    if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
+    if (this.#isStopped) throw new this.#Error('stopped', 'the contract was stopped')
     const durationMs = machine.clock.nowMs - startMs
     const reason = result.status === 'failed' ? 'the contract failed' : null
     const outputs = result.status === 'failed' ? [] : result.outputs.map((output) => withAccent(output, conduct.accent))

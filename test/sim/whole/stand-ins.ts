@@ -1,17 +1,10 @@
-import { type PeerShare, PeerTimes } from '../../../src/base/util/rates/peer-rates.js'
-import { ContractError } from '../../../src/contract/errors.js'
-import { DEFAULT_LIMITS as CONTRACT_LIMITS } from '../../../src/contract/limits.js'
 import { contractPaths } from '../../../src/engine/config/paths.js'
-import * as settings from '../../../src/engine/config/program-settings.js'
 import type { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.js'
 import type { Executor } from '../../../src/engine/replication/execution/executor.js'
-import * as addresses from '../../../src/network/addresses/addresses.js'
-import { groupOf } from '../../../src/network/addresses/eviction.js'
-import { NetworkError, RequestError } from '../../../src/network/errors.js'
 import type { NetworkOptions } from '../../../src/network/index.js'
-import { DEFAULT_LIMITS as NETWORK_LIMITS } from '../../../src/network/limits.js'
 import type { Platform } from '../../../src/node/platform.js'
 import type { UserServerOptions } from '../../../src/users/index.js'
+import type { Program } from './program.js'
 import { QUICK_HASH } from './quick-hash.js'
 import { SIM_KEYS } from './quick-keys.js'
 import { runningProcess } from './running.js'
@@ -19,18 +12,11 @@ import { SimNetwork } from './sim-network.js'
 import { SimRunner } from './sim-runner.js'
 import { SimUserServer } from './sim-users.js'
 
-async function openNetwork(options: NetworkOptions): Promise<SimNetwork> {
+async function openNetwork(options: NetworkOptions, { RequestError }: Program): Promise<SimNetwork> {
   const process = runningProcess()
   const network = new SimNetwork(process.host.hub, process, options, (code, message) => new RequestError(code, message))
   if (process.isAlive) process.host.network = network
   return network
-}
-
-class SimPeerTimes extends PeerTimes {
-  constructor(share: PeerShare, burstMs: number, maxPeers: number) {
-    const { clock } = runningProcess().machine
-    super(share, burstMs, maxPeers, () => clock.nowMs)
-  }
 }
 
 class UserServer extends SimUserServer {
@@ -42,30 +28,36 @@ class UserServer extends SimUserServer {
   }
 }
 
+/** A simulated node's transports, contract and disk. They throw the error classes of `program`, which tests for them. */
+export function createPlatform(program: Program): Platform {
+  const platform: Record<keyof Platform, unknown> = {
+    lockDirectory: async () => ({ release: async () => {} }),
+    levelFiles: {
+      undoCleanup: async () => {},
+      guard: async () => ({ write: (write: () => unknown) => write(), close: () => {} })
+    },
+    FileWatch: class {},
+    createRunner: ({ dir }: { dir: string }) => new SimRunner(dir, program.ContractError),
+    openNetwork: (options: NetworkOptions) => openNetwork(options, program),
+    createUserServer: (options: UserServerOptions) => new UserServer(options),
+    createAdminServer: async () => ({ stop: async () => {} })
+  }
+  return platform as Platform
+}
+
 const isDeployed = async (dir: string): Promise<boolean> =>
   runningProcess().machine.files.find(contractPaths(dir).deployedMark) !== undefined
 const findOriginalRoot = async (dir: string): Promise<string> =>
   (await isDeployed(dir)) ? contractPaths(dir).originalProgram : dir
-/** A simulated node's transports to its peers, users and operator, and the lock on its disk. */
-export const SIM_PLATFORM = {
-  lockDirectory: async () => ({ release: async () => {} }),
-  openNetwork,
-  createUserServer: (options: UserServerOptions) => new UserServer(options),
-  createAdminServer: async () => ({ stop: async () => {} })
-} as unknown as Platform
 
-/** The modules that need native code, threads, child processes or real files, and their replacements, by path below src. */
+/** The modules that are replaced, by path below src. */
 export const STAND_INS: ReadonlyMap<string, object> = new Map(
   Object.entries({
-    // The simulated LevelDB has no files.
-    'base/leveldb/before-open': { undoCleanup: async () => {} },
-    'base/leveldb/file-guard': {
-      LevelFileGuard: { open: async () => ({ write: (write: () => unknown) => write(), close: () => {} }) }
-    },
-    'engine/replication/file-watch': { FileWatch: class {} },
+    // The real one works here, but draws a disk latency, which changes the run of every recorded seed.
+    'engine/config/deployed': { isDeployed, findOriginalRoot },
+    // pino is not loaded.
     'base/logs/command-log': { commandLog: () => ({}) },
-    'engine/config/index': { ...settings, contractPaths, isDeployed, findOriginalRoot },
-    'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },
+    // Real cryptography would take most of a run's time, and threads are not deterministic.
     'base/crypto/blake3-library': { BLAKE3: QUICK_HASH, BLAKE3_WARNINGS: [] },
     'base/crypto/keys': SIM_KEYS,
     'base/crypto/verifier-pool': { verifyOnThreads: async () => SIM_KEYS.verifySignature },
@@ -75,19 +67,13 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
         stop(): void {}
       }
     },
-    'network/addresses/addresses': { ...addresses },
-    'network/index': {
-      groupOf,
-      RequestError,
-      NetworkError,
-      DEFAULT_LIMITS: NETWORK_LIMITS,
-      PeerTimes: SimPeerTimes
-    },
+    // No scene uses these, and they bring in servers and probes of the real machine.
     'users/hotpocket/service/port': {},
     'operator/diagnosis/conditions': { runChecks: () => [] },
     'operator/diagnosis/running': { examineNode: async () => ({}) },
     'operator/monitoring/index': {},
     'operator/operations': { createOperations: () => ({}) },
+    // It reads package.json while it loads, when no simulated machine is running.
     'base/util/package': { VERSION: 'simulated', PACKAGE_DIR: '/package' }
   })
 )

@@ -15,7 +15,7 @@ import type { SimNetwork } from './sim-network.js'
 import { type Machine, SimProcess } from './sim-process.js'
 import type { Conduct } from './sim-runner.js'
 import type { SimUserServer, UserEvents } from './sim-users.js'
-import { SIM_PLATFORM } from './stand-ins.js'
+import { createPlatform } from './stand-ins.js'
 
 export type CrashKind = 'kill' | 'power'
 
@@ -103,7 +103,7 @@ export class WholeNode {
     this.#process = process
     process.onUncaught = (error) => this.events.onUncaught(this, error)
     runIn(process, () =>
-      this.#program.openNode(this.#config, this.#log(process), SIM_PLATFORM).then(
+      this.#program.openNode(this.#config, this.#log(process), createPlatform(this.#program)).then(
         (node) => this.#started(process, node),
         (error: Error) => this.#ended(process, error)
       )

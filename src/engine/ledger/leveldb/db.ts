@@ -35,6 +35,9 @@ const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'view' }
  */
 const OP_SHAPE = { type: '', key: '', value: null, ...ENCODINGS, sync: true }
 
+/** Protects LevelDB's own files from cleanups. A simulated LevelDB has none. */
+export const LEVEL_FILES = { undoCleanup, guard: LevelFileGuard.open }
+
 export type WriteOp = { type: 'put'; key: Key; value: Uint8Array } | { type: 'del'; key: Key }
 
 export interface WriteOptions {
@@ -83,8 +86,8 @@ export class LedgerDb {
   }
 
   /** Opens the database, and sets damaged files aside. @throws LedgerStoreError 'locked', 'damaged' or 'io' */
-  static async open(path: string, log: Logger): Promise<LedgerDb> {
-    let isDamaged = await checkFiles(path, log)
+  static async open(path: string, log: Logger, files = LEVEL_FILES): Promise<LedgerDb> {
+    let isDamaged = await checkFiles(path, log, files)
     try {
       isDamaged = (await checkAfterEarlyEnds(path)) || isDamaged
       await keepDamagedLogs(path)
@@ -113,7 +116,7 @@ export class LedgerDb {
         : 'Files of the ledger store were damaged: check the disk for faults, unless a cleanup has hit them. The store continues with what could be read'
       await aside.move('ledger-files', join(path, LOST), why).catch(fail)
     }
-    return new LedgerDb(path, level, isDamaged, aside, await LevelFileGuard.open(level).catch(fail))
+    return new LedgerDb(path, level, isDamaged, aside, await files.guard(level).catch(fail))
   }
 
   /** Adds `op` to the next batch, and makes that batch durable. Neither can then be on disk without the other. */
@@ -272,7 +275,7 @@ export class LedgerDb {
  * Restores a missing CURRENT file, without which LevelDB would take the directory for new and delete the ledgers.
  * Returns true if the database needs a repair.
  */
-async function checkFiles(path: string, log: Logger): Promise<boolean> {
+async function checkFiles(path: string, log: Logger, files: typeof LEVEL_FILES): Promise<boolean> {
   try {
     await makeDirs(path)
     const names = await readdir(path)
@@ -286,7 +289,7 @@ async function checkFiles(path: string, log: Logger): Promise<boolean> {
         .at(-1)
       await writeFile(join(path, 'CURRENT'), `${manifest ?? 'MANIFEST-000000'}\n`, { flush: true })
     }
-    await undoCleanup(path, log)
+    await files.undoCleanup(path, log)
     return isLost || names.includes(UNMERGED)
   } catch (error) {
     throw storeError(error, path)

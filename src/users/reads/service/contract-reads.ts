@@ -30,7 +30,7 @@ import { contractPaths, type NodeConfig } from '../../../engine/config/index.js'
 import { DEFAULT_READS } from '../../../engine/config/user-limits.js'
 import { orNull, type SharedLedgers } from '../../../engine/ledger/index.js'
 import { readConfig } from '../../../engine/ledger/read-chain.js'
-import { contractLimits, createRunner, type RunnerPlace } from '../../../engine/run/runner.js'
+import { contractLimits, type createRunner, type RunnerPlace } from '../../../engine/run/runner.js'
 import { isStateError } from '../../../engine/state/disk/errors.js'
 import { listChangedBlocks, roomOfReader, type SharedState } from '../../../engine/state/index.js'
 import type { Programs } from '../../../governance/deploy/programs.js'
@@ -59,6 +59,7 @@ export interface ContractReadsOptions {
   state: SharedState
   engine: Pick<Engine, 'leaseState' | 'noteAdapterRead' | 'status'>
   programs: Pick<Programs, 'use'>
+  createRunner: typeof createRunner
   findCutOff?: () => CutOff | null
   log: Logger
 }
@@ -131,7 +132,7 @@ export class ContractReads implements Reads, OrderedReads {
     })
     const { readLogs } = contractPaths(config.dir)
     // The runner of the ledgers has logged all that there is to say about this machine.
-    const create = (place: RunnerPlace) => createRunner(forReads, log.child({}, { level: 'silent' }), place)
+    const create = (place: RunnerPlace) => options.createRunner(forReads, log.child({}, { level: 'silent' }), place)
     this.#runners = new RunnerPool(RUNNERS_PER_READ * concurrency, (slot, stateDir) => {
       const reader = (name: string) =>
         create({

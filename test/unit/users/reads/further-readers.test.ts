@@ -9,7 +9,6 @@ import { log } from '../../engine/state/helpers.js'
 
 const { create, version } = vi.hoisted(() => ({ create: vi.fn(), version: { seq: 1, timeMs: 0, configHash: '' } }))
 vi.mock('../../../../src/engine/run/runner.js', () => ({
-  createRunner: create,
   contractLimits: () => ({ execTimeoutMs: 10_000 })
 }))
 vi.mock('../../../../src/engine/ledger/read-chain.js', () => ({ readConfig: async () => ({}) }))
@@ -45,6 +44,7 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
       contract: { sandbox: { network }, settings }
     },
     genesis: {},
+    createRunner: create,
     ledgers: { tip: () => version },
     state: { metaDir: 'meta' },
     engine: { status, leaseState },
