@@ -7,7 +7,7 @@ mkdir -p bin state
 
 apt-get download -qq 'easy-rsa=3.1.0-*'
 dpkg-deb --extract easy-rsa_*.deb debian
-cp -r debian/usr/share/easy-rsa/* bin/
+cp -R debian/usr/share/easy-rsa/* bin/
 rm -r debian ./*.deb
 
 (
