@@ -98,7 +98,8 @@ interface Workers {
   /** Vitest's flag for this does not reach its projects. */
   count: number
   /** Steps beside each other must not share ports. The tests of release 0.6 always take those after share 0. */
-  firstPortShare: number
+  /** Left out for tests that listen only in namespaces of their own. */
+  firstPortShare?: number
 }
 
 function longTests(name: string, minutes: number, files: string[], { count, firstPortShare }: Workers): Plan {
@@ -107,7 +108,10 @@ function longTests(name: string, minutes: number, files: string[], { count, firs
     name: `long-${name}`,
     minutes,
     isOneCore: files !== SERIAL_PARTS.alone,
-    env: { VITEST_MAX_WORKERS: `${count}`, HP_FIRST_PORT_SHARE: `${firstPortShare}` },
+    env: {
+      VITEST_MAX_WORKERS: `${count}`,
+      ...(firstPortShare !== undefined && { HP_FIRST_PORT_SHARE: `${firstPortShare}` })
+    },
     command: `${settings} HP_PASSED="$PASSED" vitest run $FILES`,
     dependsOn: () => false,
     files: Object.fromEntries(files.map((file) => [file, dependenciesOf(file)])),
@@ -224,7 +228,7 @@ const PLANS: Plan[] = [
   longTests('load', 17, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
   longTests('libraries', 20, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
   longTests('releases', 38, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
-  longTests('containers', 23, SERIAL_PARTS.containers, { count: 2, firstPortShare: 3 }),
+  longTests('containers', 23, SERIAL_PARTS.containers, { count: 2 }),
   ...dealOtherFiles(4).map((files, part) =>
     longTests(`${part + 1}`, 39, files, { count: 2, firstPortShare: 4 + 2 * part })
   ),

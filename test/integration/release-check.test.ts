@@ -279,10 +279,14 @@ describe('the list', () => {
   })
 
   it('gives each worker of the paired steps its own ports', () => {
-    const shares = STEPS.filter(({ isOneCore, env }) => isOneCore && env !== undefined).flatMap(({ env = {} }) => {
-      const { VITEST_MAX_WORKERS: count, HP_FIRST_PORT_SHARE: first } = env
-      return Array.from({ length: Number(count) }, (_, worker) => (Number(first) + worker + 1) % PORT_SHARES)
-    })
+    // The containers listen only in namespaces of their own.
+    const listening = STEPS.filter(({ name }) => name !== 'long-containers')
+    const shares = listening
+      .filter(({ isOneCore, env }) => isOneCore && env !== undefined)
+      .flatMap(({ env = {} }) => {
+        const { VITEST_MAX_WORKERS: count, HP_FIRST_PORT_SHARE: first } = env
+        return Array.from({ length: Number(count) }, (_, worker) => (Number(first) + worker + 1) % PORT_SHARES)
+      })
     expect(shares).toEqual([...new Set(shares)])
   })
 
