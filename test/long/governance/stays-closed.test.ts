@@ -12,7 +12,7 @@ import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { parseConfigText, readConfigText, writeConfig } from '../../../src/engine/config/index.js'
 import { probeAccess } from '../../../src/governance/join/prepare.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
+import { callJson } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { needs } from '../../helpers/needs.js'
 import { MAIN, NodeProcess } from '../../helpers/node-process.js'
@@ -152,9 +152,11 @@ async function listOpen(): Promise<string[]> {
   expect(running).not.toEqual([])
   const open: string[] = []
   for (const node of running) {
-    const { code, stderr } = await callCli(['join', newPath(), addressOf(node), '--no-start'])
-    if (code === 0) open.push(node.publicKey)
-    else expect(stderr).toContain('is in a closed network')
+    // Only its own release can connect to a node of 0.8.
+    await run([node.main, 'join', newPath(), addressOf(node), '--no-start']).then(
+      () => open.push(node.publicKey),
+      ({ stderr }) => expect(stderr).toContain('is in a closed network')
+    )
   }
   return open
 }
