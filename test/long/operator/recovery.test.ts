@@ -82,7 +82,8 @@ describe('a network with damaged files', async () => {
     await closeLedgers(20)
     const hurt = cluster.node(3)
 
-    await hurt.stop()
+    // A clean stop would leave the write-ahead log empty.
+    await hurt.kill()
     const [file] = await dataFiles(hurt)
     await truncate(file as string, Math.floor((await readFile(file as string)).length / 2))
     await addOne()
