@@ -4,8 +4,7 @@ import { affects, checkOfTest } from '../test/helpers/areas.js'
 import { tierOf } from '../test/helpers/tiers.js'
 import { TEST_FILES } from '../test/helpers/used-files.js'
 import { parseOptions } from './options.js'
-import { isSearch } from './release/runner.js'
-import { STEPS } from './release/steps.js'
+import { SEARCHES } from './release/searches.js'
 
 const USAGE = `usage: npx tsx scripts/test-changed.ts [--list] [COMMIT | FROM..TO]
   COMMIT   takes what differs from its common ancestor with this checkout (default: main)
@@ -36,7 +35,7 @@ const changed = other.includes('..')
   : [...listDiff(git('merge-base', other, 'HEAD').trim()), ...listFiles('ls-files', '--others', '--exclude-standard')]
 const slow = TEST_FILES.filter((file) => tierOf(file) !== 'quick')
 const tests = slow.filter((test) => changed.some((file) => affects(file, checkOfTest(test))))
-const searches = STEPS.filter((step) => isSearch(step) && changed.some(step.dependsOn)).map(({ name }) => name)
+const searches = SEARCHES.filter((step) => changed.some(step.dependsOn)).map(({ name }) => name)
 
 console.log(
   `${changed.length} changed files (${other}) select ${tests.length} of ${slow.length} slow test files, and ${searches.length} searches.`

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The steps of the release list that draw seeds or run the long tier.
+        # The searches, and the release check's steps that run the long tier.
         step:
           [
             histories-node-state,
@@ -28,7 +28,6 @@ jobs:
             whole-nodes,
             differential,
             fuzz,
-            node-26,
             fuzz-ports,
             chaos,
             topologies,
@@ -37,6 +36,7 @@ jobs:
             properties,
             core,
             search,
+            node-26,
             long-load,
             long-libraries,
             long-releases,

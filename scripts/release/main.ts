@@ -4,17 +4,20 @@ import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import Table from 'cli-table3'
-import { VERSION } from '../../src/base/util/package.js'
 import { parseOptions, refuse } from '../options.js'
-import { inRunningOrder, isSearch, Runner, type Step } from './runner.js'
-import { seedOfRelease } from './seeds.js'
-import { STEPS } from './steps.js'
+import { inRunningOrder, Runner, type Step } from './runner.js'
+import { SEARCHES } from './searches.js'
+import { DEFAULT_SEED } from './seeds.js'
+import { RELEASE_STEPS, STEPS } from './steps.js'
+
+const namesOf = (steps: Step[]): string => steps.map(({ name }) => name).join(' ')
 
 const USAGE = `usage: npm run release:check -- [options] [step...]
-  steps         only these; "histories" means all that begin so (default: all)
-                ${STEPS.map(({ name }) => name).join(' ')}
+  steps         only these; "long" means all that begin so (default: all)
+                ${namesOf(RELEASE_STEPS)}
   --again       also run steps that have passed on these sources
-  --explore     search for bugs with new seeds, apart from the release's results (default steps: the randomised ones)
+  --explore     search for bugs with new seeds, apart from the release's results (default steps: these searches)
+                ${namesOf(SEARCHES)}
   --status      run nothing: print the results so far, and what this machine lacks
   --commands    run nothing: print each step's command
   --cache DIR   keeps the logs and results (default: ~/.cache/hp-p2p-release)
@@ -31,14 +34,19 @@ const { values, positionals } = parseOptions(USAGE, {
   }
 })
 
+const defaults = values.explore ? SEARCHES : RELEASE_STEPS
+
 function findSteps(word: string): Step[] {
-  const exact = STEPS.filter(({ name }) => name === word)
-  const found = exact.length > 0 ? exact : STEPS.filter(({ name }) => name.startsWith(`${word}-`))
+  const exact = STEPS.find(({ name }) => name === word)
+  if (exact !== undefined) {
+    return values.explore || defaults.includes(exact) ? [exact] : refuse(`${word} is a search: add --explore`)
+  }
+  const found = (values.explore ? STEPS : defaults).filter(({ name }) => name.startsWith(`${word}-`))
   return found.length > 0 ? found : refuse(`there is no step ${word}\n${USAGE}`)
 }
 
 const named = positionals.flatMap(findSteps)
-const chosen = STEPS.filter((step) => (named.length > 0 ? named.includes(step) : !values.explore || isSearch(step)))
+const chosen = named.length > 0 ? STEPS.filter((step) => named.includes(step)) : defaults
 if (values.commands) {
   for (const { name, command, files = {} } of chosen) {
     console.log(
@@ -54,7 +62,7 @@ const interruption = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => interruption.abort())
 const mode = values.explore
   ? { cache: resolve(values.cache, 'explore') }
-  : { cache: resolve(values.cache, 'gate'), seed: seedOfRelease(VERSION) }
+  : { cache: resolve(values.cache, 'gate'), seed: DEFAULT_SEED }
 const runner = new Runner({ root, ...mode, say, signal: interruption.signal })
 const hasPassed = (step: Step) => runner.resultOf(step)?.status === 'passed'
 
@@ -69,13 +77,14 @@ if (!values.status && due.length > 0) {
   if (spawnSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'inherit' }).status !== 0) process.exit(1)
   if (values.again) for (const step of due) runner.forgetFiles(step)
   await runner.run(inRunningOrder(due))
+  say(`this run took ${Math.round(process.uptime() / 60)} min`)
 }
 
 const table = new Table({
   head: ['step', 'result', 'commit', 'min', 'planned', 'seed', ''],
   style: { head: [], border: [], compact: true }
 })
-const shown = values.explore ? chosen : STEPS
+const shown = values.explore ? chosen : RELEASE_STEPS
 for (const step of shown) {
   const result = runner.resultOf(step)
   const minutes = result === null ? '' : (result.seconds / 60).toFixed(1)

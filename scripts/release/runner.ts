@@ -59,8 +59,6 @@ export interface Step {
 }
 
 const takesSeed = ({ command }: Step): boolean => /\$SEED\b/.test(command)
-/** Whether the step's whole job is to try what its seed draws. */
-export const isSearch = (step: Step): boolean => takesSeed(step) && step.files === undefined
 
 const pairedMinutes = ({ isOneCore, minutes }: Step): number => (isOneCore ? minutes : 0)
 /** Puts the longest steps of one core first, so that no core idles while a last long one runs. The others follow in their order. */

@@ -4,9 +4,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { inRunningOrder, isSearch, Runner, type Step } from '../../scripts/release/runner.js'
-import { KNOWN_SEEDS, seedOfRelease } from '../../scripts/release/seeds.js'
-import { STEPS } from '../../scripts/release/steps.js'
+import { inRunningOrder, Runner, type Step } from '../../scripts/release/runner.js'
+import { SEARCHES } from '../../scripts/release/searches.js'
+import { KNOWN_SEEDS } from '../../scripts/release/seeds.js'
+import { RELEASE_STEPS, STEPS } from '../../scripts/release/steps.js'
 import { needs } from '../helpers/needs.js'
 import { PORT_SHARES } from '../helpers/port-shares.js'
 import { writeTree } from '../helpers/trees.js'
@@ -92,16 +93,16 @@ describe('the runner', needs('git', hasGit()), () => {
     expect([kept, repeated].map((each) => open().resultOf(each)?.commit)).toEqual([first, second])
   })
 
-  it("replays a release's seed after a fix, and has a new one for the next release", async () => {
+  it('replays a given seed after a fix, and counts the result for no other', async () => {
     const { root, open } = makeCheckout()
     const seeded = step('seeded', 'echo "$SEED" >> seeds')
-    const seed = seedOfRelease('1.0.0')
+    const seed = 7
     await open({ seed }).run([seeded])
     writeTree(root, { 'src/a.ts': 'fixed' })
-    await open({ seed: seedOfRelease('1.0.0') }).run([seeded])
+    await open({ seed }).run([seeded])
     expect(readFileSync(join(root, 'seeds'), 'utf8')).toBe(`${seed}\n${seed}\n`)
     expect(open({ seed }).resultOf(seeded)?.status).toBe('passed')
-    expect(open({ seed: seedOfRelease('1.1.0') }).resultOf(seeded)).toBeNull()
+    expect(open({ seed: 8 }).resultOf(seeded)).toBeNull()
   })
 
   it('explores with a failed seed again after the fix, and draws new ones once it has passed', async () => {
@@ -251,7 +252,7 @@ describe('the list', () => {
   })
 
   it('runs each file of the long tier once', () => {
-    const run = STEPS.flatMap(longFilesOf)
+    const run = RELEASE_STEPS.flatMap(longFilesOf)
     expect(run.sort()).toEqual(TEST_FILES.filter((file) => file.startsWith('test/long/')))
     expect(run.length).toBeGreaterThan(100)
   })
@@ -263,9 +264,21 @@ describe('the list', () => {
     expect(order.slice(-2).map(({ name }) => name)).toEqual(['long-alone', 'ci'])
   })
 
+  it('holds no search, and runs one only with --explore', () => {
+    const list = (...args: string[]) =>
+      spawnSync(process.execPath, ['--import', 'tsx', 'scripts/release/main.ts', '--commands', ...args], {
+        encoding: 'utf8'
+      })
+    const { stdout } = list()
+    expect(stdout).toContain('core-known')
+    expect(stdout).not.toContain('--seed "$SEED"')
+    expect(list('core').stderr).toContain('core is a search: add --explore')
+    expect(list('core', '--explore').stdout).toContain('--seed "$SEED"')
+  })
+
   it('replays each known seed alone', () => {
     for (const [name, { seeds }] of Object.entries(KNOWN_SEEDS)) {
-      const { command = '' } = STEPS.find((each) => each.name === `${name}-known`) ?? {}
+      const { command = '' } = RELEASE_STEPS.find((each) => each.name === `${name}-known`) ?? {}
       const lines = execFileSync('bash', ['-c', `tsx() { echo "$@"; }; ${command}`], { encoding: 'utf8' })
       expect(lines.match(/(?<=--seed )\d+/g)?.map(Number)).toEqual(seeds)
       expect(lines).not.toMatch(/--(count|seeds) (?!1\b)/)
@@ -274,7 +287,7 @@ describe('the list', () => {
 
   it('has a nightly job for each search, and each step with files of the long tier', () => {
     const [, jobs = ''] = /step:\s*\[(.*?)\]/s.exec(read('.github/workflows/nightly.yml')) ?? []
-    const steps = STEPS.filter((each) => isSearch(each) || longFilesOf(each).length > 0)
+    const steps = STEPS.filter((each) => SEARCHES.includes(each) || longFilesOf(each).length > 0)
     expect(jobs.match(/[\w-]+/g)).toEqual(steps.map(({ name }) => name))
   })
 
@@ -296,7 +309,9 @@ describe('the list', () => {
       names.split(', ').map((name) => `${name.replaceAll('`', '')} ${minutes}`)
     )
     expect(listed).toEqual(
-      STEPS.filter(({ name }) => !name.endsWith('-known')).map(({ name, minutes }) => `${name} ${minutes}`)
+      [...RELEASE_STEPS, ...SEARCHES]
+        .filter(({ name }) => !name.endsWith('-known'))
+        .map(({ name, minutes }) => `${name} ${minutes}`)
     )
   })
 })

@@ -1,0 +1,111 @@
+/** The steps that look for bugs with new seeds. They run nightly and in `test:changed`, and never decide on a release. */
+import { OPERATIONS } from '../../test/chaos/histories/scenario.js'
+import { OLD_RELEASES } from '../../test/helpers/old-release.js'
+import { tierOf } from '../../test/helpers/tiers.js'
+import { TEST_FILES, textOf } from '../../test/helpers/used-files.js'
+import { PYTHON, program, ROOT, SANDBOX } from './needs.js'
+import { type Plan, toStep } from './plan.js'
+import type { Step } from './runner.js'
+
+/** These draw scenes, and compare what happens with what was predicted. CI gives them only a few seeds. */
+const VERDICTS = [
+  'test/integration/client/live.test.ts',
+  'test/integration/operator/admin-api/dry-run-oracle.test.ts',
+  'test/libraries/migration-order.test.ts',
+  'test/unit/governance/deploy/history.test.ts',
+  'test/unit/users/webhooks/api-call.test.ts',
+  'test/unit/users/webhooks/replies.test.ts'
+]
+
+const PROPERTIES = TEST_FILES.filter((file) => tierOf(file) !== 'long' && textOf(file).includes("from 'fast-check'"))
+
+const WITH_OPERATIONS = ['node-state', 'python-db', 'web-server', 'web-site']
+/** A node's long absence takes most of a run, so each release gives it to the next variant. */
+const WITH_ABSENCE = WITH_OPERATIONS[OLD_RELEASES.length % WITH_OPERATIONS.length]
+
+function histories(variant: string, minutes: number): Plan {
+  const operations = OPERATIONS.filter((name) => name !== 'absence' || variant === WITH_ABSENCE)
+  return {
+    name: `histories-${variant}`,
+    minutes,
+    isOneCore: true,
+    command: `tsx scripts/histories.ts --seed "$SEED" --minutes 0 --variants ${variant} --operations ${operations.join()}`,
+    needs: [SANDBOX]
+  }
+}
+
+const simulator = (name: string, minutes: number, command: string): Plan => ({
+  name,
+  minutes,
+  isOneCore: true,
+  command
+})
+
+const PLANS: Plan[] = [
+  ...WITH_OPERATIONS.map((variant) => histories(variant, 7)),
+  histories('succession', 12),
+  histories('twins', 5),
+  simulator('whole-nodes', 7, 'tsx scripts/sim/seeds.ts --whole --seed "$SEED" --count 500'),
+  {
+    name: 'differential',
+    minutes: 25,
+    isOneCore: true,
+    command: 'tsx scripts/differential.ts --seed "$SEED" --seeds 1 --nodes 2',
+    needs: [SANDBOX, PYTHON]
+  },
+  {
+    name: 'fuzz',
+    minutes: 4,
+    isOneCore: true,
+    // Counts bound the searches, because with a time limit a slower rerun would stop before the failing case.
+    command: 'tsx scripts/fuzz.ts --seed "$SEED" --no-coverage --count 2000 --seconds 600'
+  },
+  {
+    name: 'fuzz-ports',
+    minutes: 5,
+    isOneCore: true,
+    command: 'tsx scripts/fuzz-ports.ts --seed "$SEED" --minutes 0'
+  },
+  {
+    name: 'chaos',
+    minutes: 4,
+    isOneCore: true,
+    command: 'tsx scripts/chaos.ts --seed "$SEED" --count 3 --seconds 45',
+    // After a signal it ends early, with the exit code 0.
+    mustPrint: /(^seed \d+: \d+ rounds.*?){3}/ms
+  },
+  {
+    name: 'topologies',
+    minutes: 6,
+    isOneCore: true,
+    command: 'tsx scripts/nat-lab/main.ts --seed "$SEED" --seeds 2',
+    needs: [ROOT, ...['ip', 'nft', 'curl'].map(program)]
+  },
+  {
+    name: 'drawn-servers',
+    minutes: 5,
+    isOneCore: true,
+    command: 'tsx scripts/oracle.ts --seed "$SEED" --seeds 60',
+    needs: [SANDBOX, PYTHON]
+  },
+  {
+    name: 'verdicts',
+    minutes: 5,
+    isOneCore: true,
+    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '16' },
+    command: `HP_BUILT=1 HP_TIER=quick,ci HP_FAIL_ON_SKIP=1 HP_LONG=1 HP_SEED="$SEED" HP_SEEDS=200 vitest run ${VERDICTS.join(' ')}`,
+    needs: [PYTHON]
+  },
+  {
+    name: 'properties',
+    minutes: 4,
+    isOneCore: true,
+    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '18' },
+    command: `HP_BUILT=1 HP_TIER=quick,ci HP_SEED="$SEED" vitest run ${PROPERTIES.join(' ')}`,
+    needs: [PYTHON]
+  },
+  simulator('core', 2, 'tsx scripts/sim/seeds.ts --seed "$SEED" --count 1400'),
+  simulator('search', 1, 'tsx scripts/sim/search.ts --seed "$SEED" --games 1000')
+]
+
+export const SEARCHES: Step[] = PLANS.map(toStep)
