@@ -12,13 +12,14 @@ const WRITTEN = /<!-- `npm run bench publish`.*<!-- End of the written part/s
 
 describe('the figures', () => {
   const starts = parseStarts(read(RESULTS_FILE))
+  const distant = parseStarts(read(DISTANT_FILE))
 
   it.each(['README.md', 'docs/figures.md'] as const)('of %s are those of the saved starts', (page) => {
-    expect(read(page), 'run `npm run bench publish`').toBe(withResults(page, read(page), starts))
+    expect(read(page), 'run `npm run bench publish`').toBe(withResults(page, read(page), starts, distant))
   })
 
   it('of distant users are those of their saved starts, which must have every row', () => {
-    const [page, distant] = [read('docs/figures.md'), parseStarts(read(DISTANT_FILE))]
+    const page = read('docs/figures.md')
     expect(page, 'run `npm run bench publish`').toBe(withDistantResults(page, distant))
     expect(() =>
       withDistantResults(

@@ -41,7 +41,7 @@ function describe(starts: readonly Start[]): string {
     lineOf(starts, 'sporadic', 'Their 99th percentile', P99)
   ]
   const { machine, node, builds, options } = (starts[0] as Start).setup
-  const release = builds[BEFORE]?.version.replace(/\.0$/, '')
+  const [own, release] = [SUBJECT, BEFORE].map((name) => builds[name]?.version.replace(/\.0$/, ''))
   const rival = summarise(starts, 'far', BANK)
   const failed = starts.filter(({ failure }) => failure !== undefined).length
   const notes = [
@@ -50,7 +50,7 @@ function describe(starts: readonly Start[]): string {
     rival && rival.starts >= STARTS_MIN && `The first row's ratio to CometBFT is ${formatRatio(rival.ratio)}.`,
     failed > 0 && `Not counted are the starts that failed: ${failed} of ${starts.length}.`
   ]
-  const table = formatTable(['Row', 'Starts', 'hp-p2p', `Release ${release}`, 'CometBFT'], lines)
+  const table = formatTable(['Row', 'Starts', `Release ${own}`, `Release ${release}`, 'CometBFT'], lines)
   return `${notes.filter(Boolean).join(' ')}\n\n${table}`
 }
 

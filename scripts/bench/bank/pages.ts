@@ -19,7 +19,7 @@ export const CHART_FILE = 'docs/pictures/bank.svg'
 
 const BANK = 'comet-bank'
 const STORE = 'cometbft'
-const README_ROWS = MAIN_ROWS.filter((row) => row !== 'reads-200' && row !== 'next-down')
+const README_ROWS = MAIN_ROWS.filter((row) => !['reads-200', 'next-down', 'paused-delay'].includes(row))
 const MARKED = /(<!-- `npm run bench publish` writes this part\. -->\n).*?(<!-- End of the written part\. -->)/s
 
 /** Returns a contender's summary, if it rests on enough starts. */
@@ -50,15 +50,22 @@ function describeDelay(starts: readonly Start[]): string {
   return `Distant validators are ${delayMs} ms apart, each way.`
 }
 
-function describeInReadme(starts: readonly Start[]): string {
-  const lines = README_ROWS.map((row) => {
-    const { value, ratio } = requirePublishable(starts, row, BANK)
-    const ahead = isAhead(row, ratio)
-    const winner = ahead === null ? 'Neither clearly' : ahead ? 'hp-p2p' : 'CometBFT'
-    return [rowOf(row).title, formatWithUnit(row, value * ratio.value), formatWithUnit(row, value), winner]
-  })
+const releaseOf = (starts: readonly Start[], build = SUBJECT) =>
+  setupOf(starts).builds[build]?.version.replace(/\.0$/, '')
+
+function compare(row: RowName, { value, ratio }: Summary): string[] {
+  const ahead = isAhead(row, ratio)
+  const winner = ahead === null ? 'Neither clearly' : ahead ? 'hp-p2p' : 'CometBFT'
+  return [rowOf(row).title, formatWithUnit(row, value * ratio.value), formatWithUnit(row, value), winner]
+}
+
+function describeInReadme(starts: readonly Start[], distant: readonly Start[]): string {
+  const far = summarise(distant, 'far', BANK)
+  if (far === undefined) throw new Error('the results for distant users lack the row far')
+  const lines = [...README_ROWS.map((row) => compare(row, requirePublishable(starts, row, BANK))), compare('far', far)]
+  const elsewhere = setupOf(distant).machine === setupOf(starts).machine ? '' : ' on another machine'
   const count = Math.min(...README_ROWS.map((row) => figuresOf(starts, row).length))
-  return `hp-p2p and CometBFT ran the same small bank on four validators that shared ${setupOf(starts).machine.split(' (')[0]}, in ${count} fresh runs. ${describeDelay(starts)} The ratios depend on the machine. [Performance](docs/figures.md) has the method, the confidence intervals, and verified reads.
+  return `hp-p2p ${releaseOf(starts)} and CometBFT ran the same small bank on four validators that shared ${setupOf(starts).machine.split(' (')[0]}, in ${count} fresh runs. The last row is from ${far.starts} runs of ${releaseOf(distant)}${elsewhere}. ${describeDelay(starts)} The ratios depend on the machine. [Performance](docs/figures.md) has the method, the confidence intervals, and verified reads.
 
 ${formatTable(['', 'hp-p2p', 'CometBFT', 'Ahead'], lines)}`
 }
@@ -76,7 +83,7 @@ function describeControl(starts: readonly Start[], rows: readonly RowName[]): st
 function describeInFigures(starts: readonly Start[]): string {
   const { machine, node, builds, options } = setupOf(starts)
   const rows = [...new Set([...MAIN_ROWS, ...rowsOf(starts)])].filter((row) => findPublishable(starts, row, SUBJECT))
-  const release = builds[BEFORE]?.version.replace(/\.0$/, '')
+  const release = releaseOf(starts, BEFORE)
   const columns = Object.entries({
     [BANK]: "To CometBFT's bank",
     [STORE]: 'To its key-value store',
@@ -96,13 +103,12 @@ function describeInFigures(starts: readonly Start[]): string {
     rows.length > MAIN_ROWS.length && `--rows ${rows.join()}`,
     options
   ]
-  const minutes = Math.ceil(starts.reduce((sum, { seconds }) => sum + seconds, 0) / 60)
   const failed = starts.filter(({ failure }) => failure !== undefined).length
   return `The application is a bank with 100,000 accounts, written as the manual teaches, on four validators. CometBFT runs the same bank, and the users of both sign their transfers.
 Its built-in key-value store has less to do: it checks no signature, reads nothing and hashes no state. 800 users sign transfers one by one, or 50 users sign batches.
 ${describeDelay(starts)} CometBFT's [timeouts are shortened](development/benchmarks.md#with-network-latency) to fit that.
 
-This command took ${minutes} minutes on ${machine}, with Node.js ${node.slice(1)}. It needs Go, and adds to its file, so delete that first:
+The figures are for release ${releaseOf(starts)} on ${machine}, with Node.js ${node.slice(1)}. The command needs Go, and appends to its results file:
 
     ${words.filter(Boolean).join(' ')}
 
@@ -119,8 +125,13 @@ ${describeControl(starts, rows)}`.trimEnd()
 export const PAGES = { 'README.md': describeInReadme, 'docs/figures.md': describeInFigures }
 
 /** Returns a page's text with the results between its markers. @throws Error if the results are too few */
-export function withResults(page: keyof typeof PAGES, text: string, starts: readonly Start[]): string {
+export function withResults(
+  page: keyof typeof PAGES,
+  text: string,
+  starts: readonly Start[],
+  distant: readonly Start[]
+): string {
   if (!MARKED.test(text)) throw new Error(`${page} has lost the markers around its results`)
   for (const row of MAIN_ROWS) requirePublishable(starts, row, BANK)
-  return text.replace(MARKED, (_, start: string, end: string) => `${start}\n${PAGES[page](starts)}\n\n${end}`)
+  return text.replace(MARKED, (_, start: string, end: string) => `${start}\n${PAGES[page](starts, distant)}\n\n${end}`)
 }

@@ -13,12 +13,12 @@ parseOptions(`usage: npm run bench publish\nIt reads ${RESULTS_FILE} and ${DISTA
 
 try {
   const starts = parseStarts(readFileSync(RESULTS_FILE, 'utf8'))
+  const distant = parseStarts(readFileSync(DISTANT_FILE, 'utf8'))
   const pages = Object.keys(PAGES) as (keyof typeof PAGES)[]
   // Nothing is written unless all can be.
   const texts = new Map<string, string>(
-    pages.map((page) => [page, withResults(page, readFileSync(page, 'utf8'), starts)])
+    pages.map((page) => [page, withResults(page, readFileSync(page, 'utf8'), starts, distant)])
   )
-  const distant = parseStarts(readFileSync(DISTANT_FILE, 'utf8'))
   texts.set('docs/figures.md', withDistantResults(texts.get('docs/figures.md') as string, distant))
   texts.set(CHART_FILE, drawChart(starts))
   for (const [path, text] of texts) writeFileSync(path, text)

@@ -11,7 +11,7 @@ const leaveRoot = async (command: Command) => (await import('../sudo/leave-root.
 export function createRootCommand(): Command {
   return (
     new DefaultDirCommand('hp-p2p')
-      .description('A Hot Pocket node on libp2p: any program as a replicated smart contract.')
+      .description('Runs an ordinary program as a Byzantine fault-tolerant replicated state machine.')
       .version(VERSION, '-V, --version', 'print the version')
       .helpOption('-h, --help', 'print this help')
       .exitOverride()
