@@ -19,19 +19,15 @@ const format = (text: string): string =>
     )
     .replace(/^[a-z]/, (letter) => letter.toUpperCase())
 
+/** `status` prints the remedy, so a row has only its link to a procedure. */
 function formatRow([code, { summary, remedy, onDemand }]: [string, Entry]): string {
-  return `| \`${code}\`${onDemand ? ' †' : ''} | ${format(summary)} | ${format(remedy)} |`
+  const link = /\[[^\]]+\]\([^)]+\)/.exec(format(remedy))?.[0]
+  return `| \`${code}\`${onDemand ? ' †' : ''} | ${format(summary)}${link ? `. See ${link}` : ''} |`
 }
 
 export function withConditionTables(page: string): string {
   const tables = Object.entries(SECTIONS).map(([title, entries]) =>
-    [
-      `### ${title}`,
-      '',
-      '| Code | Meaning | Remedy |',
-      '|---|---|---|',
-      ...Object.entries(entries).map(formatRow)
-    ].join('\n')
+    [`### ${title}`, '', '| Code | Meaning |', '|---|---|', ...Object.entries(entries).map(formatRow)].join('\n')
   )
   return `${page.split(MARK)[0]}${[MARK, ...tables].join('\n\n')}\n`
 }

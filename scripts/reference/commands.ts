@@ -7,27 +7,42 @@ import { blocks, fenced, table } from './markdown.js'
 const WIDTH = 100
 /** A shorter description is quicker to read again than to look up. */
 const SHARED_MIN_CHARS = 36
-const CONVENTIONS = `\`hp-p2p COMMAND --help\` prints the same options, with examples. \`hp-p2p --version\` prints the release.
+const CONVENTIONS = `\`hp-p2p COMMAND --help\` prints the same options, with notes and examples. \`hp-p2p --version\` prints the release.
 
 - \`<dir>\` is the node directory, and \`--json\` prints the result as JSON.
+- \`[dir...]\` names running validators on this machine, each of which [approves](../operation.md#add-and-remove-validators) the change.
 - \`<peer>\` is a name from \`peers name\`, a public key or a peer id.
 - As a file, \`-\` means standard input or output, as in \`hp-p2p backup node1 - | ssh other 'cat > node1.hpb'\`.
 - You may shorten a key or hash to six digits if that is unambiguous. Approving a new validator or program takes at least 16. A network id or a recovery hash must be complete.`
 /** The arguments that the conventions explain. */
-const USUAL_ARGUMENT = /^ {2}(dir +the (contract|node) directory|peer +a name from .*(\n {3,}.*)*)\n/gm
+const USUAL_ARGUMENT =
+  /^ {2}(dir +(the (contract|node) directory|node directories, then .*|directories of running validators, then .*)|peer +a name from .*(\n {3,}.*)*)\n/gm
 /** The guides show the commands in use. These cannot be understood without their examples. */
-const WITH_EXAMPLES = ['completion', 'recover']
+const WITH_EXAMPLES = ['completion']
+/** A guide has all that the notes below these commands' options say, so the page links to it instead. */
+const GUIDES: Record<string, string> = {
+  dev: '[Write a contract](../contracts.md)',
+  'service install': '[Manage a service](../deployment.md#manage-a-service)',
+  'unl add': '[Add and remove validators](../operation.md#add-and-remove-validators)',
+  'unl remove': '[Replace a validator](../operation.md#replace-a-validator)',
+  deploy: '[Deploy a program](../operation.md#deploy-a-program)',
+  'config set': '[Change an agreed setting](../operation.md#change-an-agreed-setting)',
+  rekey: '[A new key](../recovery.md#a-new-key)',
+  'forget-votes': '[Lost votes](../recovery.md#lost-votes)',
+  recover: '[A lost quorum](../recovery.md#a-lost-quorum)'
+}
 const EXAMPLES = /^Examples?:\n( .*\n)+/m
 
-/** Returns what `--help` prints, including the text that a command adds after its options. */
-function helpOf(command: Command): string {
+/** Returns what `--help` prints, with or without the notes that a command adds after its options. */
+function helpOf(command: Command, withNotes = true): string {
   const parts: string[] = []
   command.configureOutput({
     writeOut: (part) => void parts.push(part),
     getOutHelpWidth: () => WIDTH,
     getOutHasColors: () => false
   })
-  command.outputHelp()
+  if (withNotes) command.outputHelp()
+  else parts.push(command.helpInformation())
   return `${parts.join('')}\n`.replace(/^ {2}-h, --help.*\n/m, '')
 }
 
@@ -56,14 +71,15 @@ function describe(name: string, command: Command, firstUsers: Map<string, string
   const json = command.options.find(({ description }) => description === 'print JSON')?.hideHelp()
   const hasOptions = command.options.some(({ hidden }) => !hidden)
   const repeated = hideRepeatedOptions(name, command.options, firstUsers)
-  const help = helpOf(command)
+  const guide = GUIDES[name]
+  const help = helpOf(command, guide === undefined)
     .replace('Usage: ', '')
     .replace(' [options]', `${hasOptions ? ' [options]' : ''}${json ? ' [--json]' : ''}`)
     .replace(/^Commands:\n( .*\n)+\n/m, '')
     .replace(USUAL_ARGUMENT, '')
     .replace(EXAMPLES, WITH_EXAMPLES.includes(name) ? '$&' : '')
     .replace(/^\w+:\n\n/gm, '')
-  return blocks(fenced('text', help.trim()), repeated)
+  return blocks(fenced('text', help.trim()), repeated, guide === undefined ? '' : `See ${guide}.`)
 }
 
 function sectionsOf(parent: Command, firstUsers: Map<string, string>, prefix = ''): string[] {
