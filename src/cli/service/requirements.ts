@@ -67,7 +67,7 @@ export async function requireUnprivilegedPorts({ network, users, admin }: NodeCo
 
 /** A copy would leave linked parts behind, and would empty the disk of a mounted part. */
 export async function requireMovable(dir: string, service: Service): Promise<void> {
-  const byHand = `move ${shellWord(dir)} to ${service.dir} yourself, and install that ("A large node" in docs/reference/service.md)`
+  const byHand = `move ${shellWord(dir)} to ${service.dir} yourself, and install that ("A large node" in docs/deployment.md)`
   const { bin, cfg, config, hist, ledgers, log, state } = contractPaths(dir)
   for (const part of [bin, cfg, config, hist, ledgers, log, state])
     if ((await ifThere(lstat(part)))?.isSymbolicLink()) throw new CliError(`${part} is a link: ${byHand}`)
