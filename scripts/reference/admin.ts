@@ -10,11 +10,38 @@ const SECTIONS: [title: string, paths: RegExp][] = [
   ['Validators, settings and programs', /./]
 ]
 
+/** These routes do just what a command does, whose options also explain their fields. */
+const COMMANDS: Record<string, string> = {
+  '/v1/id': 'id',
+  '/v1/status': 'status',
+  '/v1/doctor': 'doctor',
+  '/v1/peers': 'peers',
+  '/v1/peers/connect': 'peers connect',
+  '/v1/peers/ban': 'peers ban',
+  '/v1/peers/unban': 'peers unban',
+  '/v1/peers/admit': 'peers admit',
+  '/v1/peers/expel': 'peers expel',
+  '/v1/guests': 'peers guests',
+  '/v1/ping': 'ping',
+  '/v1/verify': 'ledger verify',
+  '/v1/state/diff': 'state diff',
+  '/v1/unl': 'unl ls',
+  '/v1/integrations': 'integration ls',
+  '/v1/integrations/remove': 'integration remove',
+  '/v1/webhooks/skip': 'integration skip',
+  '/v1/webhooks/resume': 'integration resume'
+}
+
+function explain(path: string, doc: string): string {
+  const command = COMMANDS[path]
+  return command === undefined ? doc : `As [\`${command}\`](../reference/commands.md#${command.replace(' ', '-')}).`
+}
+
 export function describeAdminRoutes(): string {
-  const reads = [...READS].map(([path, { doc }]) => ({ path, row: [`\`GET ${path}\``, '', doc] }))
+  const reads = [...READS].map(([path, { doc }]) => ({ path, row: [`\`GET ${path}\``, '', explain(path, doc)] }))
   const operations = [...OPERATIONS].map(([path, { doc, fields }]) => {
     const names = Object.entries(fields).map(([name, { type }]) => `\`${name}${type === 'optional' ? '?' : ''}\``)
-    return { path, row: [`\`POST ${path}\``, names.join(', '), doc] }
+    return { path, row: [`\`POST ${path}\``, names.join(', '), explain(path, doc)] }
   })
   const sections = SECTIONS.map((section) => {
     const own = [...reads, ...operations].filter(
@@ -30,7 +57,7 @@ export function describeAdminRoutes(): string {
   })
   return `# Admin routes
 
-Use these routes to watch or control a running node from your own scripts. The \`hp-p2p\` commands use them too.
+Use these routes to watch or control a running node from your own scripts.
 The node serves them on a Unix socket, which only the owner of the node's directory and root can open:
 
     $ curl --unix-socket mynode/hist/admin.sock http://node/v1/state
@@ -38,7 +65,7 @@ The node serves them on a Unix socket, which only the owner of the node's direct
 
 A POST needs the header \`Content-Type: application/json\` and a JSON object as its body. Fields with \`?\` are optional.
 In Node.js, [\`adminRequest\`](../reference/embedding.md) makes these calls, and has a type for each answer.
-The optional \`adminport\` does not serve these routes. It has only [health checks, metrics and the console](../monitoring.md).
+The optional \`adminport\` does not serve these routes.
 
 ${blocks(...sections)}
 

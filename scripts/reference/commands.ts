@@ -16,12 +16,14 @@ const CONVENTIONS = `\`hp-p2p COMMAND --help\` prints the same options, with not
 - You may shorten a key or hash to six digits if that is unambiguous. Approving a new validator or program takes at least 16. A network id or a recovery hash must be complete.`
 /** The arguments that the conventions explain. */
 const USUAL_ARGUMENT =
-  /^ {2}(dir +(the (contract|node) directory|node directories, then .*|directories of running validators, then .*)|peer +a name from .*(\n {3,}.*)*)\n/gm
+  /^ {2}(dir +(the (contract|node) directory|the directory of a running validator|node directories, then .*|directories of running validators, then .*)|peer +a name from .*(\n {3,}.*)*)\n/gm
 /** The guides show the commands in use. These cannot be understood without their examples. */
 const WITH_EXAMPLES = ['completion']
-/** A guide has all that the notes below these commands' options say, so the page links to it instead. */
+/** A guide covers the notes below these commands' options, so the page links to it instead. */
 const GUIDES: Record<string, string> = {
   dev: '[Write a contract](../contracts.md)',
+  check: '[Test and debug](../testing.md)',
+  query: '[Query the data](../monitoring.md#query-the-data)',
   'service install': '[Manage a service](../deployment.md#manage-a-service)',
   'unl add': '[Add and remove validators](../operation.md#add-and-remove-validators)',
   'unl remove': '[Replace a validator](../operation.md#replace-a-validator)',
@@ -66,8 +68,8 @@ function hideRepeatedOptions(name: string, options: readonly Option[], firstUser
 }
 
 function describe(name: string, command: Command, firstUsers: Map<string, string>): string {
-  if (command.commands.length > 0 && command.options.length + command.registeredArguments.length === 0)
-    return command.description()
+  // A group's description only sums up the subcommands that follow it.
+  if (command.commands.length > 0 && command.options.length + command.registeredArguments.length === 0) return ''
   const json = command.options.find(({ description }) => description === 'print JSON')?.hideHelp()
   const hasOptions = command.options.some(({ hidden }) => !hidden)
   const repeated = hideRepeatedOptions(name, command.options, firstUsers)

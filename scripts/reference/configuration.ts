@@ -44,8 +44,6 @@ ${listSection('Agreed')}
 
 ## Rarely changed
 
-The commands write these, or their defaults suit most nodes.
-
 ${blocks(...FURTHER.flatMap((section) => [`### ${section}`, listSection(section)]))}
 
 ## For HotPocket and earlier releases
