@@ -1,5 +1,6 @@
 import { PYTHON_CLIENT } from './differences.js'
 import { describeExports } from './exports.js'
+import { CLIENT_OMISSIONS } from './omissions.js'
 import { describePython } from './python.js'
 
 const GROUPS = {
@@ -55,14 +56,14 @@ const GROUPS = {
 export function describeClient(): string {
   return `# The client library
 
-\`hp-p2p/client\` connects a user to a network, in Node.js and in browsers. [Clients](../clients.md) shows how to use it, and this page lists its exports.
+\`hp-p2p/client\` connects a user to a network, in Node.js and in browsers. [Clients](../clients.md) shows how to use it.
 
 \`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js. The functions for stored keys and passkeys can be imported anywhere, but work only in browsers.
 The exports that [seal data](../privacy.md) come from \`hp-p2p/seal\`, and those for [web pages](#web-pages) from \`hp-p2p/page\`.
 
 A page without a bundler imports \`./hp-client.js\` and \`./hp-seal.js\`, which \`hp-p2p init --with-client\` puts into \`public/\` beside a plain page.
 
-${describeExports(['client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts', 'client/page/index.d.ts'], GROUPS, ['Receipt', 'WebSocketLike'])}`
+${describeExports(['client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts', 'client/page/index.d.ts'], GROUPS, CLIENT_OMISSIONS)}`
 }
 
 export function describePythonClient(): string {

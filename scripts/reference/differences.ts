@@ -44,7 +44,7 @@ export const PYTHON_CONTRACT: Outline = {
       'Calls block, and `timeout` is in seconds.',
       "`receive` returns a validator's key and its value.",
       '`median` returns a whole number as an int.',
-      '`collect` takes `accept` and `timeout` as keyword arguments. `accept` must take both the value and the key of its validator.'
+      'In `collect`, `accept` must take both the value and the key of its validator.'
     ]
   },
   'Stay within limits': { names: ['Limits'] }
@@ -58,7 +58,6 @@ export const PYTHON_HARNESS: Outline = {
       'A refused message raises `Refused`, with the text that the user would see. A failed ledger raises `LedgerFailed`, as does a failure in `advance`.',
       '`together` runs several (user, message) pairs in one ledger, and returns the answers, with a `Refused` for each refusal.',
       "`events` holds tuples of the topic, the value and, for `emit_to`, the readers' sorted keys.",
-      '`advance_to_job` raises `KeyError` if the job is not scheduled.',
       '`download` returns a named tuple of `name`, `type` and `bytes`, and raises `ValueError` if the answer is not a file.',
       "`user.seed` is the secret for the client's `Key(seed)`, or None for a user named by a public key."
     ]
@@ -112,7 +111,6 @@ export const GO_CONTRACT: Outline = {
     differences: [
       'A handler answers with a `string`, a `[]byte`, or any other value as JSON. An error or a panic fails the request, and only the text of a `Refusal` reaches the user.',
       'Use a `Ledger` from one goroutine only.',
-      '`Text` holds the same bytes as `Bytes`.',
       '`JSON` also refuses a message that does not fit `target`. In an `any`, an integer that a `float64` would round becomes a `json.Number`.'
     ]
   },

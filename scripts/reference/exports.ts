@@ -2,22 +2,18 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
 import { arrange, blocks, fenced, type Groups, table } from './markdown.js'
+import type { Omissions } from './omissions.js'
 
 /** Most readers look for these methods, so they stand before the others. */
 const FIRST_METHODS = ['connect', 'request', 'read', 'subscribe']
 /** Such an opening helps in an editor. On the page, the function's signature already names the type. */
 const RESTATES_SIGNATURE = /^(The options of `[\w.]+`( and `\w+`)?|What `\w+` (returns|resolves with))\.\s*/
 
-/**
- * Returns the sections for the exports of built modules. If two modules export a name, the first counts.
- *
- * @param brief the exports whose members users do not need
- */
-export function describeExports(declarations: string[], groups: Groups, brief: readonly string[] = []): string {
+/** Returns the sections for the exports of built modules. If two modules export a name, the first counts. */
+export function describeExports(declarations: string[], groups: Groups, omissions: Omissions): string {
   const entries = new Map<string, string>()
   for (const [name, nodes] of declarations.flatMap(exportsOf))
-    if (!entries.has(name))
-      entries.set(name, blocks(`### ${name}`, brief.includes(name) ? docOf(...nodes) : describe(name, nodes)))
+    if (!entries.has(name)) entries.set(name, blocks(`### ${name}`, describe(name, nodes, omissions)))
   return arrange(entries, groups)
 }
 
@@ -88,11 +84,17 @@ function codeOf(...nodes: ts.Node[]): string {
     .join('\n')
 }
 
-function describe(name: string, nodes: ts.Node[]): string {
+/** Where a guide explains the rules, a link to it replaces all but the first sentence. */
+const summarize = (doc: string, guide?: string): string =>
+  guide === undefined ? doc : `${doc.split(/(?<=\.)\s/)[0]} See [the guide](${guide}).`
+
+function describe(name: string, nodes: ts.Node[], omissions: Omissions): string {
+  const { brief, plainTypes, guides } = omissions
   const [node] = nodes
-  const doc = docOf(...nodes)
+  const doc = plainTypes.includes(name) ? '' : summarize(docOf(...nodes), guides[name])
+  if (brief?.[name] !== undefined) return blocks(doc, brief[name])
   if (node !== undefined && (ts.isClassDeclaration(node) || ts.isInterfaceDeclaration(node)))
-    return blocks(doc.replace(RESTATES_SIGNATURE, ''), describeBases(node), describeMembers(name, node))
+    return blocks(doc.replace(RESTATES_SIGNATURE, ''), describeBases(node), describeMembers(name, node, omissions))
   const values = node !== undefined && ts.isTypeAliasDeclaration(node) ? describeValues(node) : ''
   return values === '' ? blocks(fenced('ts', codeOf(...nodes)), doc) : blocks(doc, values)
 }
@@ -110,8 +112,16 @@ function describeValues(node: ts.TypeAliasDeclaration): string {
   return table(['Value', 'Meaning'], rows)
 }
 
-/** Properties become a table, and each method gets a heading. Private members, and those without a name, are left out. */
-function describeMembers(owner: string, node: ts.ClassDeclaration | ts.InterfaceDeclaration): string {
+/**
+ * Properties become a table, and each method gets a heading. Plain members are only declared. Private members,
+ * and those without a name, are left out.
+ */
+function describeMembers(
+  owner: string,
+  node: ts.ClassDeclaration | ts.InterfaceDeclaration,
+  { plainMembers, guides }: Omissions
+): string {
+  const declared: string[] = []
   const rows: string[][] = []
   const methods = new Map<string, ts.Node[]>()
   for (const member of node.members) {
@@ -119,25 +129,32 @@ function describeMembers(owner: string, node: ts.ClassDeclaration | ts.Interface
     const isPrivate = /^(#|\[Symbol)/.test(name) || ts.getCombinedModifierFlags(member) & ts.ModifierFlags.Private
     if (isPrivate || commentOf(member).includes('@internal')) continue
     const { type, questionToken } = member as ts.PropertySignature
-    if (ts.isMethodDeclaration(member) || ts.isMethodSignature(member))
+    if (plainMembers[owner]?.includes(name))
+      declared.push(shortTypeOf(member, questionToken !== undefined).replace(/^readonly /, ''))
+    else if (ts.isMethodDeclaration(member) || ts.isMethodSignature(member))
       methods.set(name, [...(methods.get(name) ?? []), member])
     else if (type !== undefined)
       rows.push([
         `\`${name}${questionToken ? '?' : ''}\``,
         `\`${shortTypeOf(type, questionToken !== undefined)}\``,
-        docOf(member)
+        summarize(docOf(member), guides[`${owner}.${name}`])
       ])
   }
   const rank = (name: string) => [...FIRST_METHODS, name].indexOf(name)
   const sections = [...methods]
     .sort(([a], [b]) => rank(a) - rank(b))
     .map(([name, overloads]) =>
-      blocks(`#### ${owner}.${name}`, fenced('ts', codeOf(...overloads)), docOf(...overloads))
+      blocks(
+        `#### ${owner}.${name}`,
+        fenced('ts', codeOf(...overloads)),
+        summarize(docOf(...overloads), guides[`${owner}.${name}`])
+      )
     )
-  return blocks(table(['Property', 'Type', 'Meaning'], rows), ...sections)
+  const code = declared.length === 0 ? '' : fenced('ts', declared.join('\n'))
+  return blocks(table(['Property', 'Type', 'Meaning'], rows), code, ...sections)
 }
 
-function shortTypeOf(type: ts.TypeNode, isOptional: boolean): string {
+function shortTypeOf(type: ts.Node, isOptional: boolean): string {
   const text = codeOf(type).replace(/\/\*\*.*?\*\//gs, '')
   return isOptional ? text.replace(/ \| undefined$/, '') : text
 }

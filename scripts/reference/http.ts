@@ -79,15 +79,46 @@ function describeRoute(title: string, operation: Operation, previous?: Operation
     .filter((each) => !COMMON_HEADERS.has(each))
     .map((each) => [`\`${each.name}\``, each.in + (each.required ? ', required' : ''), textOf(each)])
   if (operation.requestBody !== undefined) inputs.unshift(['', 'body', textOf(operation.requestBody)])
-  const successes = Object.entries(operation.responses).filter(([status]) => Number(status) < 400)
+  const successes = Object.entries(operation.responses).filter(([status]) => Number(status) < 400 && status !== '204')
+  const isSpecial = successes.length > 1 || successes.some(([, { headers }]) => headers !== undefined)
   const answer = operation.responses['200']?.content?.['application/json']?.schema ?? {}
   return blocks(
     `## ${title}`,
     `${operation.summary}. ${isLikePrevious ? 'Otherwise like the route above.' : textOf(operation)}`.trim(),
     table(['Name', 'In', 'Meaning'], inputs),
     common.length === 0 ? '' : `[Common headers](#common-headers): ${common.join(', ')}.`,
-    successes.length > 1 && !isLikePrevious ? table(['Status', 'Response'], successes.map(describeResponse)) : '',
+    isSpecial && !isLikePrevious ? table(['Status', 'Response'], successes.map(describeResponse)) : '',
     table(['Field', 'Meaning'], fieldsOf(resolve(answer, components.schemas)))
+  )
+}
+
+/** These refusals have a limit or a rule that their code does not tell. The page only lists the others. */
+const EXPLAINED_REFUSALS = [
+  'expiry_too_far',
+  'foreign_origin',
+  'foreign_host',
+  'too_large',
+  'encoded_body',
+  'key_reused',
+  'misdirected'
+]
+
+function describeErrors(): string {
+  const rows: string[][] = []
+  const refusals = new Map<number, string[]>()
+  for (const each of API.components['x-errors']) {
+    const { status, error, effect } = each
+    if (effect === 'refused' && !EXPLAINED_REFUSALS.includes(error))
+      refusals.set(status, [...(refusals.get(status) ?? []), `\`${error}\``])
+    else rows.push([String(status), `\`${error}\``, `\`${effect}\``, textOf(each)])
+  }
+  return blocks(
+    table(['Status', '`error`', '`effect`', 'Meaning'], rows),
+    'The remaining errors have the effect `refused`, and their `reason` names the cause:',
+    table(
+      ['Status', '`error`'],
+      [...refusals].map(([status, codes]) => [String(status), codes.join(', ')])
+    )
   )
 }
 
@@ -96,17 +127,11 @@ export function describeHttpRoutes(): string {
     Object.entries(operations).map(([method, operation]) => ({ title: `${method.toUpperCase()} ${path}`, operation }))
   )
   const headers = [...COMMON_HEADERS].map((each) => [`\`${each.name}\``, textOf(each)])
-  const errors = API.components['x-errors'].map((each) => [
-    String(each.status),
-    `\`${each.error}\``,
-    `\`${each.effect}\``,
-    textOf(each)
-  ])
   return `# HTTP routes
 
 Every node serves these routes on its user port (\`pubport\`). [HTTP](../http.md) shows how to use them.
 Paths outside \`/v1/\` belong to the program's [web page](../http.md#a-web-page).
-A *batch* is one or more requests that a user signs together.
+A *batch* is one or more requests that a user signs together. Status 204 means that the contract gave no answer.
 
 ${blocks(...routes.map(({ title, operation }, index) => describeRoute(title, operation, routes[index - 1]?.operation)))}
 
@@ -116,9 +141,8 @@ ${table(['Header', 'Meaning'], headers)}
 
 ## Errors
 
-An error is JSON with a code in \`error\`, an \`effect\`, and a \`reason\` for people to read.
-The \`effect\` says [whether the request ran, and what to do](../http.md#errors).
+An error's \`effect\` says [whether the request ran, and what to do](../http.md#errors).
 
-${table(['Status', '`error`', '`effect`', 'Meaning'], errors)}
+${describeErrors()}
 `
 }

@@ -2,7 +2,7 @@ import type { ConfigKey } from '../../src/engine/config/keys.js'
 import { DEFAULT_USER_LIMITS, type UserLimits } from '../../src/engine/config/user-limits.js'
 import { CloseCode } from '../../src/users/server/close-codes.js'
 import { readPropertyDocs, requireDoc } from './exports.js'
-import { showDefault, table } from './markdown.js'
+import { table } from './markdown.js'
 
 /** For each limit, the key of hp.cfg that sets it, and the code that closes a connection which exceeds it. */
 const LIMITS: Record<keyof UserLimits, { key?: ConfigKey; code?: CloseCode }> = {
@@ -22,11 +22,6 @@ const LIMITS: Record<keyof UserLimits, { key?: ConfigKey; code?: CloseCode }> = 
 }
 
 export function describeUserLimits(): string {
-  const limitDocs = readPropertyDocs('engine/config/user-limits.ts', 'UserLimits')
-  const defaults = new Map(Object.entries(DEFAULT_USER_LIMITS))
-  const timeouts = Object.entries(LIMITS)
-    .filter(([, { key }]) => key === undefined)
-    .map(([name, { code }]) => [requireDoc(limitDocs, name), showDefault(defaults.get(name)), String(code ?? '')])
   const keysOf = (code: number) =>
     Object.values(LIMITS)
       .flatMap((limit) => (limit.key && limit.code === code ? `\`${limit.key}\`` : []))
@@ -44,15 +39,11 @@ export function describeUserLimits(): string {
 Each node limits its own users, by \`pubmaxsize\` and [further keys of hp.cfg](../reference/configuration.md#users). An address is one IPv4 address or one IPv6 /64.
 \`pubmaxcpm\` counts all of a user's connections, and allows a minute's messages in one burst. A message larger than \`pubmaxbuffer\` is still sent if nothing else is queued.
 
-The [user protocol](../../protocols/users.md#limits) has the fixed limits, such as those on inputs that wait for a ledger.
-
-A user logs in by signing a *challenge* from the node, and sends that signature in a message named \`helo\`.
-
-${table(['Timeout', 'Value', 'Close code'], timeouts)}
+The [user protocol](../../protocols/users.md#limits) has the fixed limits, such as the timeouts. A closing handshake that takes over ${DEFAULT_USER_LIMITS.closeMs / 1000} s ends with the code 1006.
 
 ## Close codes
 
-A node closes a user's WebSocket with one of these codes, and gives the reason in words.
+A node closes a user's WebSocket with one of these codes, and gives the reason in words. The *challenge* and the *helo* are the messages of [a login](../without-libraries.md#log-in-on-a-websocket).
 
 ${table(['Code', 'Meaning', 'Setting'], codes)}
 `

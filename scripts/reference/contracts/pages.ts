@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { GO_CONTRACT, PYTHON_CONTRACT, PYTHON_HARNESS } from '../differences.js'
 import { describeExports } from '../exports.js'
 import { blocks } from '../markdown.js'
+import { CONTRACT_OMISSIONS } from '../omissions.js'
 import { describePython } from '../python.js'
 import { readHeader } from './c.js'
 import { describeDeclarations } from './declarations.js'
@@ -39,16 +40,20 @@ const LIBRARIES: Record<string, Library> = {
       'A Node.js project imports the library from `bin/hp-contract.mjs`, and the test harness from `hp-testing.mjs`.\n' +
       'A TypeScript project imports them from `hp-p2p/contract` and `hp-p2p/testing`.',
     describe: () =>
-      describeExports(['sdk/contract.d.ts', 'sdk/testing.d.ts'], {
-        'Serve requests': ['serve', 'ServeOptions', 'Handler', 'Request', 'Refusal', 'Ledger'],
-        'Keep data': ['State', 'RangeOptions', 'Range', 'Database', 'Statement'],
-        'Serve live lists': ['selectPage', 'checkPage', 'Page', 'announce'],
-        'Take and serve files': ['UploadedFile', 'Files', 'FileAnswer'],
-        'Schedule jobs': ['Schedule', 'Job'],
-        'Talk to the other nodes': ['PartyLine', 'CollectOptions'],
-        'Stay within limits': ['limits'],
-        'Test a contract': ['startNetwork', 'TestOptions', 'TestNetwork', 'TestUser', 'TestValidator']
-      })
+      describeExports(
+        ['sdk/contract.d.ts', 'sdk/testing.d.ts'],
+        {
+          'Serve requests': ['serve', 'ServeOptions', 'Handler', 'Request', 'Refusal', 'Ledger'],
+          'Keep data': ['State', 'RangeOptions', 'Range', 'Database', 'Statement'],
+          'Serve live lists': ['selectPage', 'checkPage', 'Page', 'announce'],
+          'Take and serve files': ['UploadedFile', 'Files', 'FileAnswer'],
+          'Schedule jobs': ['Schedule', 'Job'],
+          'Talk to the other nodes': ['PartyLine', 'CollectOptions'],
+          'Stay within limits': ['limits'],
+          'Test a contract': ['startNetwork', 'TestOptions', 'TestNetwork', 'TestUser', 'TestValidator']
+        },
+        CONTRACT_OMISSIONS
+      )
   },
   'python-contract': {
     title: 'Python',
@@ -96,7 +101,7 @@ function pageOf({ title, template, contract, intro, describe }: Library): string
   return blocks(
     `# The contract library for ${title}`,
     intro,
-    `[Write a contract](../contracts.md) is the guide. \`hp-p2p init counter --template ${template}\` creates a project with [this example](../../templates/${template}/${contract}).`,
+    `[Write a contract](../contracts.md) is the guide, and [the template](../../templates/${template}/${contract}) is an example.`,
     describe()
   )
 }
