@@ -20,8 +20,14 @@ import { VERSION } from '../src/base/util/package.js'
 import { type ContractEvent, fromRecoveryPhrase, HotPocketClient } from '../src/client/node.js'
 import { seal } from '../src/client/seal.js'
 import { contractPaths, loadConfig } from '../src/engine/config/index.js'
-import { EvidenceStore } from '../src/engine/replication/driver/evidence-store.js'
-import { adminPost, type LedgerSummary, type NodeStatus, type VerifyResult } from '../src/operator/admin-api/index.js'
+import { type EvidenceChain, EvidenceStore } from '../src/engine/replication/driver/evidence-store.js'
+import {
+  adminPost,
+  adminRequest,
+  type LedgerSummary,
+  type NodeStatus,
+  type VerifyResult
+} from '../src/operator/admin-api/index.js'
 import type { IssuedIntegration } from '../src/operator/admin-api/integrations.js'
 import { fillIn, OFFICE_QUESTIONS, QUESTIONS, readPlace, sendRequest, USER } from '../test/helpers/admin-questions.js'
 import { runCli, runJson } from '../test/helpers/cli.js'
@@ -39,7 +45,7 @@ import {
   tellOutcome,
   USER_QUESTIONS
 } from '../test/helpers/release.js'
-import { BAD_JOBS, COUNTER, DICE, GREETER, LATE_SERVER, NOTES, OFFICE } from '../test/helpers/release-programs.js'
+import { BAD_JOBS, COUNTER, DICE, GREETER, LATE_SERVER, NOTES, OFFICE, TODO } from '../test/helpers/release-programs.js'
 import { type RecordedAnswer, readSurface, type Surface, shapeOf } from '../test/helpers/surface.js'
 import { waitUntil } from '../test/helpers/wait.js'
 
@@ -47,6 +53,7 @@ const NETWORKS = [
   'network',
   'sqlite-network',
   'adapted-network',
+  'command-network',
   'server-network',
   'office-network',
   'backfill-network'
@@ -156,7 +163,7 @@ async function recordSurface(officeAnswers: RecordedAnswer[]): Promise<void> {
 }
 
 async function recordCounter(
-  others: Pick<Sample, 'throws' | 'absent' | 'office' | 'vault' | 'backfill' | 'lateNotes' | 'savedMs'>
+  others: Pick<Sample, 'throws' | 'items' | 'absent' | 'office' | 'vault' | 'backfill' | 'lateNotes' | 'savedMs'>
 ): Promise<void> {
   await makeProject('counter', 'node', 'contract.mjs', COUNTER)
   await (await start('--dir', 'network', '--contract', './counter')).stop()
@@ -215,6 +222,23 @@ async function recordAdapted(): Promise<string> {
   return throws
 }
 
+/** Leaves a tool whose messages are command lines. Returns what it lists. */
+async function recordCommand(): Promise<string> {
+  await mkdir('todo/bin', { recursive: true })
+  await writeFile('todo/bin/todo.sh', TODO)
+  const adapteroptions = { input: 'arguments', subcommands: ['add', 'list'], scratch: true, local: ['state/pid'] }
+  const manifest = { adapter: 'stdio', binary: 'sh', binargs: ['bin/todo.sh'], adapteroptions }
+  await writeFile('todo/contract.json', JSON.stringify(manifest))
+  const { userUrls, stop } = await start('--dir', 'command-network', '--contract', './todo', '--nodes', '1')
+  const client = await HotPocketClient.connect(userUrls)
+  const items = await client.request<string>("add 'buy milk'")
+  assert.equal(items.trim(), 'buy milk')
+  await client.close()
+  await awaitNextLedger('command-network/node1')
+  await stop()
+  return items
+}
+
 /**
  * Leaves a node with failed jobs, a function that two crashes have paused, and a gap in its ledgers because its peers
  * have pruned what it missed.
@@ -247,17 +271,23 @@ async function recordAbsent(): Promise<NonNullable<Sample['absent']>> {
 }
 
 /** Saves two conflicting votes of `signer`'s key at `node`, with the node's own code. */
-async function keepEvidence(node: string, signer: Signer, networkId: string, seq: number): Promise<void> {
+async function keepEvidence(
+  node: string,
+  signer: Signer,
+  networkId: string,
+  seq: number,
+  chain?: EvidenceChain
+): Promise<void> {
   const vote = (hash: string | null) =>
     signPayload(SIGNING_DOMAINS.vote, voteBytes(networkId, { seq, round: 0, kind: 'prevote', hash }), signer)
-  const store = new EvidenceStore(contractPaths(node).evidence, pino({ level: 'silent' }))
+  const store = new EvidenceStore(contractPaths(node).evidence, pino({ level: 'silent' }), chain)
   store.keep('vote', seq, [vote(null), vote('01'.repeat(32))])
   await waitUntil('the evidence is saved', () => store.list()[0]?.path)
 }
 
 /**
  * Leaves a network that was founded with environment variables. Its first node has a name, and evidence against the
- * second. That one still awaits its older ledgers after a quick restore.
+ * second. That one still awaits its older ledgers after a quick restore, and has a pair of the first's votes that is excusable.
  */
 async function recordBackfill(): Promise<NonNullable<Sample['backfill']>> {
   const [first, second] = ['backfill-network/node1', 'backfill-network/node2']
@@ -269,6 +299,7 @@ async function recordBackfill(): Promise<NonNullable<Sample['backfill']>> {
   for (let count = 0; count < MISSED; count++) await client.request('hello')
   await client.close()
   const { networkId, seq } = await readStatus(first)
+  const { agreed } = await adminRequest(first, '/v1/config')
   await stop()
   assert.ok(networkId !== null)
   await setInFile(contractPaths(first).config, { name })
@@ -280,6 +311,8 @@ async function recordBackfill(): Promise<NonNullable<Sample['backfill']>> {
   await runJson(['backup', second, 'partial-backups', '--keep', '1'])
   const { firstSeq } = await runJson<VerifyResult>(['ledger', 'verify', second])
   assert.ok(firstSeq > 1)
+  const chain = { agreed: () => agreed, configAt: async () => agreed }
+  await keepEvidence(second, new Signer((await loadConfig(first)).keys), networkId, seq, chain)
   return { networkId, greeting, name, firstSeq }
 }
 
@@ -452,7 +485,15 @@ try {
   const office = await recordOffice()
   const officeAnswers = await askOffice(office)
   const [server, throws, absent] = [await recordLateServer(), await recordAdapted(), await recordAbsent()]
-  await recordCounter({ throws, absent, office, vault, backfill: await recordBackfill(), ...server })
+  await recordCounter({
+    throws,
+    items: await recordCommand(),
+    absent,
+    office,
+    vault,
+    backfill: await recordBackfill(),
+    ...server
+  })
   await recordSurface(officeAnswers)
   await recordDatabase()
   await pack()

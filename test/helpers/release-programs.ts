@@ -56,6 +56,12 @@ export const DICE = `[ "$(cat)" = throw ] && od -An -N8 -tx8 /dev/urandom >> "$H
 cat "$HP_BIN/throws"
 `
 
+/** Its users may run `add` and `list`, but not `clear`. */
+export const TODO = `echo $$ > pid
+case $1 in add) echo "$2" >> items ;; clear) : > items ;; esac
+cat items
+`
+
 export const BAD_JOBS = `import { serve } from './hp-contract.mjs'
 
 function handle({ text }, ledger) {

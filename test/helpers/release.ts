@@ -30,6 +30,8 @@ export interface Sample {
   guests?: string[]
   /** The random bytes that the program of adapted-network/ has stored. */
   throws?: string
+  /** What the tool of command-network/ lists. */
+  items?: string
   /** The value that a private event holds, sealed for `USER`. */
   secret?: string
   /** The ledgers before the gap of absent/node4, and its jobs as `query` lists them. */

@@ -281,6 +281,23 @@ describe.each(since(4).filter(isInDepth))('the adapted program that release 0.%s
   })
 })
 
+describe.each(since(11).filter(isInDepth))('the command-line tool that release 0.%s has stored', (name) => {
+  it("keeps its options under today's adapter", async () => {
+    const base = await makeTempDir()
+    await unpackRelease(name, base)
+    const dir = join(base, 'command-network')
+    await cp(join(PACKAGE_DIR, 'dist/program/hp-adapter.mjs'), join(dir, 'node1/bin/hp-adapter.mjs'))
+    const network = await startNetwork(dir)
+    const client = await HotPocketClient.connect(network.userUrls)
+    onCleanup(() => client.close())
+    await expect(client.request('clear')).rejects.toThrow(/add.*list/)
+    expect(await client.request('list')).toBe(readReleaseSample(name).items)
+    await network.stop()
+    expect(await readdir(join(dir, 'node1/state'))).not.toContain('pid')
+    await expectSound(dir, 1)
+  })
+})
+
 describe.each(since(6).filter(isInDepth))('the node that release 0.%s has stored after a long absence', (name) => {
   it('has its ledgers from before the gap and its failed jobs, and so has its backup', async () => {
     const base = await makeTempDir()
@@ -491,6 +508,10 @@ describe.each(since(10).filter(isInDepth))('the unfinished backfill that release
     await waitUntil('the name', async () => (await callCli(['peers', second])).stdout.includes(name))
     const { conditions = [] } = await adminRequest(first, '/v1/status')
     expect(conditions.map(({ code }) => code)).toContain('validator-equivocates')
+    if (since(11).includes(release)) {
+      const listCodes = async () => (await adminRequest(second, '/v1/status')).conditions?.map(({ code }) => code)
+      await expect.poll(listCodes).toContain('validator-signed-again')
+    }
     const [evidence = ''] = await readdir(join(first, 'hist/evidence'))
     const args = ['verify', join(first, 'hist/evidence', evidence), '--evidence', '--network', networkId]
     expect(await callCli(args)).toMatchObject({ code: 0 })
