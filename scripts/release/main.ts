@@ -60,9 +60,10 @@ const root = fileURLToPath(new URL('../../', import.meta.url))
 const say = (line: string) => console.log(`${new Date().toTimeString().slice(0, 8)}  ${line}`)
 const interruption = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => interruption.abort())
+// A search keeps a core busy. Tests of real networks wait for about half of their time.
 const mode = values.explore
-  ? { cache: resolve(values.cache, 'explore') }
-  : { cache: resolve(values.cache, 'gate'), seed: DEFAULT_SEED }
+  ? { cache: resolve(values.cache, 'explore'), concurrency: 2 }
+  : { cache: resolve(values.cache, 'gate'), concurrency: 4, seed: DEFAULT_SEED }
 const runner = new Runner({ root, ...mode, say, signal: interruption.signal })
 const hasPassed = (step: Step) => runner.resultOf(step)?.status === 'passed'
 

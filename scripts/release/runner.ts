@@ -50,8 +50,8 @@ export interface Step {
    * due, and the command writes those that have passed to the file `$PASSED`, one on each line.
    */
   files?: Record<string, DependsOn>
-  /** It may run beside another such step. All others run alone. */
-  isOneCore?: boolean
+  /** It may run beside other such steps. All others run alone. */
+  isConcurrent?: boolean
   needs?: Need[]
   /** For commands whose exit code can be 0 although they have left something out. */
   mustPrint?: RegExp
@@ -60,10 +60,10 @@ export interface Step {
 
 const takesSeed = ({ command }: Step): boolean => /\$SEED\b/.test(command)
 
-const pairedMinutes = ({ isOneCore, minutes }: Step): number => (isOneCore ? minutes : 0)
-/** Puts the longest steps of one core first, so that no core idles while a last long one runs. The others follow in their order. */
+const concurrentMinutes = ({ isConcurrent, minutes }: Step): number => (isConcurrent ? minutes : 0)
+/** Puts the longest concurrent steps first, so that no core idles while a last long one runs. The others follow in their order. */
 export const inRunningOrder = (steps: readonly Step[]): Step[] =>
-  steps.toSorted((a, b) => pairedMinutes(b) - pairedMinutes(a))
+  steps.toSorted((a, b) => concurrentMinutes(b) - concurrentMinutes(a))
 
 const Result = v.object({
   key: v.string(),
@@ -85,6 +85,8 @@ export interface RunnerOptions {
   cache: string
   /** The seed of all steps. Without one, they explore: each draws its own. */
   seed?: number
+  /** How many concurrent steps run at a time. */
+  concurrency: number
   say(line: string): void
   signal: AbortSignal
 }
@@ -137,11 +139,11 @@ export class Runner {
     mkdirSync(join(this.dir, 'passes'), { recursive: true })
     const running = new Set<Promise<unknown>>()
     for (const step of steps) {
-      while (running.size >= (step.isOneCore ? 2 : 1)) await Promise.race(running)
+      while (running.size >= (step.isConcurrent ? this.#options.concurrency : 1)) await Promise.race(running)
       if (this.#options.signal.aborted) break
       const done: Promise<unknown> = this.#record(step).finally(() => running.delete(done))
       running.add(done)
-      if (!step.isOneCore) await done
+      if (!step.isConcurrent) await done
     }
     await Promise.all(running)
   }

@@ -28,7 +28,7 @@ function histories(variant: string, minutes: number): Plan {
   return {
     name: `histories-${variant}`,
     minutes,
-    isOneCore: true,
+    isConcurrent: true,
     command: `tsx scripts/histories.ts --seed "$SEED" --minutes 0 --variants ${variant} --operations ${operations.join()}`,
     needs: [SANDBOX]
   }
@@ -37,7 +37,7 @@ function histories(variant: string, minutes: number): Plan {
 const simulator = (name: string, minutes: number, command: string): Plan => ({
   name,
   minutes,
-  isOneCore: true,
+  isConcurrent: true,
   command
 })
 
@@ -49,27 +49,27 @@ const PLANS: Plan[] = [
   {
     name: 'differential',
     minutes: 25,
-    isOneCore: true,
+    isConcurrent: true,
     command: 'tsx scripts/differential.ts --seed "$SEED" --seeds 1 --nodes 2',
     needs: [SANDBOX, PYTHON]
   },
   {
     name: 'fuzz',
     minutes: 4,
-    isOneCore: true,
+    isConcurrent: true,
     // Counts bound the searches, because with a time limit a slower rerun would stop before the failing case.
     command: 'tsx scripts/fuzz.ts --seed "$SEED" --no-coverage --count 2000 --seconds 600'
   },
   {
     name: 'fuzz-ports',
     minutes: 5,
-    isOneCore: true,
+    isConcurrent: true,
     command: 'tsx scripts/fuzz-ports.ts --seed "$SEED" --minutes 0'
   },
   {
     name: 'chaos',
     minutes: 4,
-    isOneCore: true,
+    isConcurrent: true,
     command: 'tsx scripts/chaos.ts --seed "$SEED" --count 3 --seconds 45',
     // After a signal it ends early, with the exit code 0.
     mustPrint: /(^seed \d+: \d+ rounds.*?){3}/ms
@@ -77,21 +77,21 @@ const PLANS: Plan[] = [
   {
     name: 'topologies',
     minutes: 6,
-    isOneCore: true,
+    isConcurrent: true,
     command: 'tsx scripts/nat-lab/main.ts --seed "$SEED" --seeds 2',
     needs: [ROOT, ...['ip', 'nft', 'curl'].map(program)]
   },
   {
     name: 'drawn-servers',
     minutes: 5,
-    isOneCore: true,
+    isConcurrent: true,
     command: 'tsx scripts/oracle.ts --seed "$SEED" --seeds 60',
     needs: [SANDBOX, PYTHON]
   },
   {
     name: 'verdicts',
     minutes: 5,
-    isOneCore: true,
+    isConcurrent: true,
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '16' },
     command: `HP_BUILT=1 HP_TIER=quick,ci HP_FAIL_ON_SKIP=1 HP_LONG=1 HP_SEED="$SEED" HP_SEEDS=200 vitest run ${VERDICTS.join(' ')}`,
     needs: [PYTHON]
@@ -99,7 +99,7 @@ const PLANS: Plan[] = [
   {
     name: 'properties',
     minutes: 4,
-    isOneCore: true,
+    isConcurrent: true,
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '18' },
     command: `HP_BUILT=1 HP_TIER=quick,ci HP_SEED="$SEED" vitest run ${PROPERTIES.join(' ')}`,
     needs: [PYTHON]

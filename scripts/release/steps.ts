@@ -44,7 +44,7 @@ function longTests(name: string, minutes: number, files: string[], { count, firs
   return {
     name: `long-${name}`,
     minutes,
-    isOneCore: files !== SERIAL_PARTS.alone,
+    isConcurrent: files !== SERIAL_PARTS.alone,
     env: {
       VITEST_MAX_WORKERS: `${count}`,
       ...(firstPortShare !== undefined && { HP_FIRST_PORT_SHARE: `${firstPortShare}` })
@@ -56,19 +56,19 @@ function longTests(name: string, minutes: number, files: string[], { count, firs
   }
 }
 
-/** Any two steps of one core may run beside each other. */
+/** Any of the concurrent steps may run beside each other. */
 const PLANS: Plan[] = [
   {
     name: 'newest-node',
     minutes: 8,
-    isOneCore: true,
+    isConcurrent: true,
     command: onNode('24', `${CHECK_INSTALL}\n  HP_BUILT=1 vitest run ${SQLITE_TESTS.join(' ')}`),
     needs: [MICROMAMBA, COMMITTED]
   },
   {
     name: 'heap-check',
     minutes: 5,
-    isOneCore: true,
+    isConcurrent: true,
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '12' },
     // With this, glibc aborts at a write past a block, be it by our native code, a library or Node.js.
     command: onNode(
@@ -82,7 +82,7 @@ const PLANS: Plan[] = [
   {
     name: 'node-26',
     minutes: 6,
-    isOneCore: true,
+    isConcurrent: true,
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '14' },
     command: onNode(
       '26',
@@ -94,16 +94,16 @@ const PLANS: Plan[] = [
   {
     name: 'oldest-node',
     minutes: 7,
-    isOneCore: true,
+    isConcurrent: true,
     command: onNode('20.19', CHECK_INSTALL),
     needs: [MICROMAMBA, COMMITTED]
   },
-  longTests('load', 17, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
-  longTests('libraries', 20, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
-  longTests('releases', 38, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
-  longTests('containers', 23, SERIAL_PARTS.containers, { count: 2 }),
-  ...dealOtherFiles(4).map((files, part) =>
-    longTests(`${part + 1}`, 39, files, { count: 2, firstPortShare: 4 + 2 * part })
+  longTests('load', 30, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
+  longTests('libraries', 35, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
+  longTests('releases', 55, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
+  longTests('containers', 36, SERIAL_PARTS.containers, { count: 2 }),
+  ...dealOtherFiles(2).map((files, part) =>
+    longTests(`${part + 1}`, 110, files, { count: 2, firstPortShare: 4 + 2 * part })
   ),
   longTests('alone', 6, SERIAL_PARTS.alone, { count: 1, firstPortShare: 0 }),
   {

@@ -1,4 +1,4 @@
-/** Divides the long tier among the steps of the list, so that one failure repeats a part of it and not a whole hour. */
+/** Divides the long tier among the steps of the release check. */
 import { tierOf } from '../../test/helpers/tiers.js'
 import { TEST_FILES } from '../../test/helpers/used-files.js'
 

@@ -42,7 +42,14 @@ function makeCheckout() {
   const root = writeTree(join(base, 'checkout'), { 'src/a.ts': 'a', 'test/a.ts': 'a' })
   execFileSync('git', ['init', '--quiet'], { cwd: root })
   const open = (options: { signal?: AbortSignal; seed?: number } = {}) =>
-    new Runner({ root, cache: join(base, 'cache'), say() {}, signal: new AbortController().signal, ...options })
+    new Runner({
+      root,
+      cache: join(base, 'cache'),
+      concurrency: 2,
+      say() {},
+      signal: new AbortController().signal,
+      ...options
+    })
   const commit = () => {
     const script = 'git add . && git -c user.name=a -c user.email=a@example.org commit -qm a && git rev-parse HEAD'
     return execFileSync('sh', ['-c', script], { cwd: root, encoding: 'utf8' }).slice(0, 8)
@@ -182,16 +189,16 @@ describe('the runner', needs('git', hasGit()), () => {
     expect([waits, next].map(statusOf)).toEqual(['interrupted', undefined])
   })
 
-  it('runs two steps of one core at a time, and any other alone', async () => {
+  it('runs only so many concurrent steps at a time, and any other alone', async () => {
     const { root, open } = makeCheckout()
     const until = (name: string) => `until grep -q ${name} order; do sleep 0.02; done`
-    const isOneCore = true
+    const isConcurrent = true
     await open().run([
-      step('a', `echo a-begins >> order; ${until('c-ends')}; echo a-ends >> order`, { isOneCore }),
-      step('b', `${until('a-begins')}; echo b-ends >> order`, { isOneCore }),
-      step('c', 'echo c-ends >> order', { isOneCore }),
+      step('a', `echo a-begins >> order; ${until('c-ends')}; echo a-ends >> order`, { isConcurrent }),
+      step('b', `${until('a-begins')}; echo b-ends >> order`, { isConcurrent }),
+      step('c', 'echo c-ends >> order', { isConcurrent }),
       step('alone', 'echo alone-ends >> order'),
-      step('d', 'echo d-ends >> order', { isOneCore })
+      step('d', 'echo d-ends >> order', { isConcurrent })
     ])
     expect(readFileSync(join(root, 'order'), 'utf8')).toBe('a-begins\nb-ends\nc-ends\na-ends\nalone-ends\nd-ends\n')
   })
@@ -257,7 +264,7 @@ describe('the list', () => {
     expect(run.length).toBeGreaterThan(100)
   })
 
-  it('starts the longest of the paired steps first, and ends with CI', () => {
+  it('starts the longest of the concurrent steps first, and ends with CI', () => {
     const order = inRunningOrder(STEPS)
     const minutes = order.slice(0, -2).map((each) => each.minutes)
     expect(minutes).toEqual(minutes.toSorted((a, b) => b - a))
@@ -291,11 +298,11 @@ describe('the list', () => {
     expect(jobs.match(/[\w-]+/g)).toEqual(steps.map(({ name }) => name))
   })
 
-  it('gives each worker of the paired steps its own ports', () => {
+  it('gives each worker of the concurrent steps its own ports', () => {
     // The containers listen only in namespaces of their own.
     const listening = STEPS.filter(({ name }) => name !== 'long-containers')
     const shares = listening
-      .filter(({ isOneCore, env }) => isOneCore && env !== undefined)
+      .filter(({ isConcurrent, env }) => isConcurrent && env !== undefined)
       .flatMap(({ env = {} }) => {
         const { VITEST_MAX_WORKERS: count, HP_FIRST_PORT_SHARE: first } = env
         return Array.from({ length: Number(count) }, (_, worker) => (Number(first) + worker + 1) % PORT_SHARES)
