@@ -240,6 +240,17 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
     expect(await alone.request('pay')).not.toEqual(await alone.request('pay'))
   })
 
+  it("repeats a job without the private files of the job's first run", async () => {
+    const source = `import { mkdirSync } from 'node:fs'
+      import { serve } from './hp-contract.mjs'
+      serve((_, ledger) => ledger.schedule('export', { at: ledger.time + 1 }), { jobs: { export: () => mkdirSync('out') } })`
+    const network = await startNetwork(write('bin/export.mjs', source), { validators: 4 })
+    await network.user('alice').request('plan')
+    await network.advance(1)
+    await network.user('alice').request('plan')
+    await expect(network.advance(1)).rejects.toThrow('EEXIST')
+  })
+
   it('has dead and lying validators on the party line', async () => {
     const network = await startNetwork(CONTRACT, { validators: 4 })
     const alice = network.user('alice')
@@ -262,7 +273,7 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 15 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 16 tests.*OK/s)
   expect(status).toBe(0)
 })
 

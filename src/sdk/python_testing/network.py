@@ -263,22 +263,23 @@ class Network:
         if self.time < self._last_time:
             raise ValueError(f"a network's time never goes back, and it was {self._last_time}")
         self._seq, self._last_time = self._seq + 1, self.time
-        result, has_used_party_line = self._execute_all(inputs, instead)
+        private_before = list(self._private_files)
+        result, has_used_party_line = self._execute_all(inputs, instead, self._private_files)
         # What validators tell each other may rightly differ from run to run.
         if not (inputs or instead or has_used_party_line or self._program.has_job_failed):
-            self._repeat_jobs(result)
+            self._repeat_jobs(result, private_before)
         outputs, self._state = result
         self._note_events(outputs["events"])
         return outputs
 
-    def _repeat_jobs(self, first: tuple[dict, dict]) -> None:
+    def _repeat_jobs(self, first: tuple[dict, dict], private_files: list[dict]) -> None:
         """No answer shows what a job has done, so its ledger is compared with a second run, even with only one validator."""
         if not (names := list(dict.fromkeys(self._program.jobs_ran))):
             return
         real, real_ns = _time.time, _time.time_ns
         _time.time, _time.time_ns = lambda: real() + _CLOCK_SHIFT_SECONDS, lambda: real_ns() + _CLOCK_SHIFT_SECONDS * 10**9
         try:
-            second, _ = self._execute_all({}, {})
+            second, _ = self._execute_all({}, {}, private_files)
         finally:
             _time.time, _time.time_ns = real, real_ns
         if difference := _describe_difference(first, second):
@@ -286,7 +287,7 @@ class Network:
             hook = ", or on_ledger," if self._program.parts["on_ledger"] else ""
             raise LedgerFailed(f"{which}{hook} is not deterministic: two runs differ in {difference}")
 
-    def _execute_all(self, inputs: dict[str, bytes], instead: dict) -> tuple[tuple[dict, dict], bool]:
+    def _execute_all(self, inputs: dict[str, bytes], instead: dict, private_files: list[dict]) -> tuple[tuple[dict, dict], bool]:
         """Returns the outputs and the state on which the honest validators agree, and whether they have used the party line."""
         stage, users = _Stage(self.validators), sorted(self._users)
         # Named users are served in the order of their seeds. Tests that were written for release 0.5 may rely on it.
@@ -302,7 +303,7 @@ class Network:
                 outputs = self._program.execute(facts, users, inputs, seat, instead)
                 return outputs, _read_files(folders[seat.index] / "state")
 
-            with _with_private_files(folders, self._private_files):
+            with _with_private_files(folders, private_files):
                 stage.perform(enter, run)
         results = [seat.result for seat in stage.seats if seat.validator.lie is None]
         if not results:

@@ -297,13 +297,14 @@ export class SimulatedNetwork implements TestNetwork {
       throw new RangeError(`a network's time never goes back, and it was ${this.#lastTime}`)
     this.#lastTime = this.time
     this.#seq++
-    const [agreed, ...others] = await this.#executeAll(inputs, instead)
+    const privateBefore = [...this.#privateFiles]
+    const [agreed, ...others] = await this.#executeAll(inputs, instead, this.#privateFiles)
     if (agreed === undefined) throw new Error('no honest validator is up')
     for (const other of others) {
       const difference = describeDifference(agreed, other)
       if (difference !== null) throw new Error(`the contract is not deterministic: validators differ in ${difference}`)
     }
-    if (inputs.size === 0 && instead === undefined) await this.#repeatJobs(agreed)
+    if (inputs.size === 0 && instead === undefined) await this.#repeatJobs(agreed, privateBefore)
     this.#isBehind = agreed.jobs.isBehind
     this.#state = agreed.state
     for (const event of parseEvents(agreed.outputs.get(EVENTS) ?? '')) this.events.push(event)
@@ -318,11 +319,11 @@ export class SimulatedNetwork implements TestNetwork {
   }
 
   /** No answer shows what a job has done, so its ledger is compared with a second run, even with only one validator. */
-  async #repeatJobs(first: Outcome): Promise<void> {
+  async #repeatJobs(first: Outcome, privateFiles: Files[]): Promise<void> {
     const names = [...new Set(first.jobs.ran)]
     // What validators tell each other may rightly differ from run to run.
     if (names.length === 0 || first.hasUsedPartyLine || this.#failure !== null) return
-    const [second] = await withOtherClock(() => this.#executeAll(new Map(), undefined))
+    const [second] = await withOtherClock(() => this.#executeAll(new Map(), undefined, privateFiles))
     const difference = describeDifference(first, second as Outcome)
     if (difference === null) return
     const which =
@@ -333,7 +334,11 @@ export class SimulatedNetwork implements TestNetwork {
   }
 
   /** Returns the outcomes of the honest validators. */
-  #executeAll(inputs: Map<string, string>, instead: Partial<Parts> | undefined): Promise<Outcome[]> {
+  #executeAll(
+    inputs: Map<string, string>,
+    instead: Partial<Parts> | undefined,
+    privateFiles: Files[]
+  ): Promise<Outcome[]> {
     const users = [...this.#users.keys()].sort()
     const inputOf = (user: string): string => inputs.get(user) ?? ''
     this.#failure = null
@@ -366,7 +371,7 @@ export class SimulatedNetwork implements TestNetwork {
         }
       }))
       const parts = all.filter(({ index }) => !this.validators[index]?.isDown)
-      const ends = await withPrivateFiles(folders, this.#privateFiles, () => perform(this.validators, parts))
+      const ends = await withPrivateFiles(folders, privateFiles, () => perform(this.validators, parts))
       return parts.flatMap(({ index }, place) => {
         const end = ends[place] as PromiseSettledResult<Outcome>
         if (this.validators[index]?.lie !== undefined) return []
