@@ -14,7 +14,7 @@ import {
   isPathPattern,
   WRITING_PATHS_MAX
 } from './http/writing-paths.js'
-import { isLocalPath, LOCAL_PATHS_MAX } from './local.js'
+import { isLocalPath, LOCAL_PATHS_MAX, type PathOptions, placeLocalPaths } from './local.js'
 
 export const ADAPTER_NAMES = ['stdio', 'http'] as const
 export type AdapterName = (typeof ADAPTER_NAMES)[number]
@@ -118,7 +118,7 @@ export interface AdapterOptions {
   inherited?: string[]
   /** With `false`, the commands do not compile a Python server's modules, so the server does that at each start. */
   bytecode?: boolean
-  /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. */
+  /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. Under `stdio`, those in the state need `"scratch": true` or `input`. */
   local?: string[]
   /**
    * With `false`, the program has no home folder. Otherwise its home is the state. A deploy keeps a program that has
@@ -285,6 +285,13 @@ export function checkOption(key: string, value: unknown): string | null {
 }
 
 /**
+ * The options by which a command's files are deleted from the state. Up to release 0.10, `local` had no such effect under stdio,
+ * so a project may keep data there. It takes effect only beside an option that 0.10 did not have.
+ */
+export const localOfCommand = (options: Partial<AdapterOptions>): PathOptions =>
+  (options.scratch ?? options.input !== undefined) ? options : {}
+
+/**
  * Describes the options that are valid, but do not do what their author expects. They are not refused, because a project
  * that has them must still deploy.
  *
@@ -303,6 +310,10 @@ export function describeIdleOptions(name: AdapterName | null, options: Partial<A
       return reason === null ? [] : `${JSON.stringify(pattern)} in "${key}" may never match, because ${reason}`
     })
   )
+  if (name === 'stdio' && placeLocalPaths(options).inState.length > 0 && localOfCommand(options).local === undefined)
+    ignored.push(
+      'the files of "local" stay in the state: "scratch": true in "adapteroptions" deletes them after each run'
+    )
   if (options.keepreader && options.restart)
     ignored.push('"keepreader" has no effect beside "restart": remove one of them')
   return [...ignored, ...unlikely]

@@ -13,7 +13,7 @@ import { findBelow } from '../files.js'
 import { findMissing } from '../installed.js'
 import { LocalFiles } from '../local.js'
 import { describeStray, Mirror } from '../mirror.js'
-import { type AdapterOptions, MIRROR_FOLDER } from '../options.js'
+import { type AdapterOptions, localOfCommand, MIRROR_FOLDER } from '../options.js'
 import { saveProfile } from '../profile.js'
 import { asStart, failLedger } from '../program.js'
 import { removeSpentJournal } from '../rollback-journal.js'
@@ -62,7 +62,7 @@ export class StdioAdapter {
     this.#options = options
     this.#stateDir = stateDir
     this.#folders = options.scratch === false ? undefined : new RunFolders()
-    this.#local = new LocalFiles(options.scratch === false ? {} : options, stateDir)
+    this.#local = new LocalFiles(localOfCommand(options), stateDir)
   }
 
   async handle(request: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash'>) {
@@ -90,7 +90,7 @@ export class StdioAdapter {
     const isExact = !readOnly && (this.#hasFailure || !retries.areOffered)
     const beganNs = isExact ? await nextFileTime() : fileClock()
     const time = String(ledger.time)
-    const { SOURCE_DATE_EPOCH = time } = PROGRAM_VARIABLES
+    const { SOURCE_DATE_EPOCH = time } = this.#options.scratch === false ? {} : PROGRAM_VARIABLES
     const env = { HP_USER: user, HP_TIME: time, SOURCE_DATE_EPOCH, HP_LEDGER: ledger.hash, HP_REQUEST: number }
     const run = await (readOnly ? this.#read(line, env, mirror) : this.#write(line, env))
     if (run.stderr.length > 0) console.error(run.stderr.toString().trimEnd())

@@ -28,7 +28,7 @@ import { WritableFiles } from '../http/writable-files.js'
 import { LocalFiles } from '../local.js'
 import { IS_SANDBOXED } from '../machine.js'
 import type { Mirror } from '../mirror.js'
-import type { AdapterOptions } from '../options.js'
+import { type AdapterOptions, localOfCommand } from '../options.js'
 import { asStart } from '../program.js'
 import type { CommandLine } from './command-line.js'
 import type { Place, Run } from './run.js'
@@ -90,7 +90,7 @@ export class CommandReader {
 
   async #runOnCopy({ args, input }: CommandLine, runner: Runner): Promise<Run> {
     const { copy, writable } = await asStart(() => this.#updateCopy())
-    const local = new LocalFiles(this.options, copy.dir)
+    const local = new LocalFiles(localOfCommand(this.options), copy.dir)
     this.mirror.attach(copy.dir)
     local.prepare()
     // What those two have made is not the command's write.
@@ -121,7 +121,8 @@ export class CommandReader {
 
   /** True for a new folder on the way to a path that the project lists. */
   #isScratchParent({ path, before, after }: Write): boolean {
-    const { local = [], disposable = [] } = this.options
+    const { local = [] } = localOfCommand(this.options)
+    const { disposable = [] } = this.options
     const isNewFolder = before === undefined && after?.isDirectory() === true
     return isNewFolder && [...local, ...disposable].some((entry) => entry.startsWith(`state/${path}/`))
   }

@@ -229,7 +229,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     ...(local.length > 0 && { local })
   }
   const adapter = isAdapter(choice) ? { name: choice, options: adapterOptions } : null
-  notes.push(...describeIdleOptions(adapter?.name ?? null, json.adapteroptions ?? {}))
+  notes.push(...describeIdleOptions(adapter?.name ?? null, { ...json.adapteroptions, ...(adapter && { data }) }))
   refuseOwnVariables(json.env ?? [], adapter?.name)
   if (json.env?.length && options.target) notes.push('every operator and every peer can read "env" of contract.json')
   const included = await findIncluded(output, json.include ?? [])

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { ADAPTER_FILE, type AdapterOptions, toArguments } from '../../../src/adapters/options.js'
+import { ADAPTER_FILE, type AdapterOptions, describeIdleOptions, toArguments } from '../../../src/adapters/options.js'
 import { adaptedOf } from '../../../src/cli/project/adapters/port-rule.js'
 import { withScratchRule } from '../../../src/cli/project/adapters/scratch-rule.js'
 import { openAdapted, prepareAdapted } from '../../helpers/adapted.js'
@@ -48,7 +48,7 @@ describe('a command', skipFor(findTracingLack()), () => {
   })
 
   it('finds its folders empty in each run, whatever the last one has left', async () => {
-    const { send, read, dir } = await open({ local: ['state/var/', 'state/pid'] })
+    const { send, read, dir } = await open({ scratch: true, local: ['state/var/', 'state/pid'] })
     const script = `set -e; test ! -e pid; echo > pid; for at in $TMPDIR $XDG_CACHE_HOME $XDG_RUNTIME_DIR var; do ls -A $at; echo > $at/f; done; odd=/tmp/$(printf '\\377'); mkdir $odd $odd/in; chmod 0 $odd; echo new`
     expect(await read(script)).toBe('new')
     expect((await send([script, `${script}; exit 1`, script])).answers).toEqual([
@@ -161,6 +161,13 @@ describe('a command', skipFor(findTracingLack()), () => {
     expect(await read('touch history; cat a')).toBe('first')
   })
 
+  it('keeps the files of `local` in a project that may be of release 0.10', async () => {
+    const { send, read, fileOf } = await open({ local: ['state/a', 'state/folder/'] })
+    expect((await send(['printf 2 >> a', 'cat a folder/b'])).answers[1]).toBe('first2second')
+    expect([await read('touch lock; cat a; rm lock'), fileOf('a')]).toEqual(['first2', 'first2'])
+    expect(await read('echo >> a')).toContain(REFUSED)
+  })
+
   it('gets agreed bytes in libgcrypt', installed('gpg'), async () => {
     const script = 'gpg --homedir $TMPDIR --armor --gen-random 2 24'
     const [one, other] = [await (await open()).send([script, script]), await (await open()).send([script, script])]
@@ -172,6 +179,16 @@ describe('a command', skipFor(findTracingLack()), () => {
     const { stderr } = spawnSync('bwrap', ['--dev-bind', '/', '/', '--tmpfs', '/proc', process.execPath, ADAPTER])
     expect(String(stderr)).toContain('Error: usage: hp-adapter.mjs')
   })
+})
+
+it.each([
+  [{ local: ['state/a'] }, true],
+  [{ local: ['bin/var/log'], data: ['bin/var/'] }, true],
+  [{ local: ['bin/log/'] }, false],
+  [{ local: ['state/a'], scratch: true }, false],
+  [{ local: ['state/a'], input: 'arguments' as const }, false]
+])('says whether the files of %j stay in the state: %s', (options, stay) => {
+  expect(describeIdleOptions('stdio', options).join().includes('stay in the state')).toBe(stay)
 })
 
 it('refuses a list of subcommands that would restrict nothing', async () => {
