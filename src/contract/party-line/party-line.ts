@@ -94,11 +94,17 @@ export class PartyLine implements MessageEvents {
     return heard > 0 && 3 * heard >= this.#options.members.length
   }
 
-  /** True if other validators are connected, have all ended, and none of their messages was lost. */
+  /**
+   * True if other validators are connected, have ended, and none of their messages was lost. A few may be as slow as this
+   * node, if they have sent as many messages, and the result can be agreed without them and this node.
+   */
   get hasHeardAll(): boolean {
-    const { connected, self } = this.#options
+    const { connected, self, members } = this.#options
     const others = connected().flatMap((key) => (key === self ? [] : (this.#senders.get(key) ?? [])))
-    return others.length > 0 && others.every(({ isComplete }) => isComplete)
+    const slow = others.filter(({ isComplete }) => !isComplete)
+    if (slow.length === 0) return others.length > 0
+    const hasQuorumEnded = 3 * (others.length - slow.length) > 2 * members.length
+    return hasQuorumEnded && slow.every(({ isRunning, next }) => isRunning && next >= this.#sentMessages)
   }
 
   /** True if some validators have sent no data, but so few that an agreement can go on without them. */

@@ -33,6 +33,11 @@ export class SenderOrder {
     return this.#count === this.#endAt
   }
 
+  /** True while the sender has not ended, and none of its messages is known to be missing. */
+  get isRunning(): boolean {
+    return this.#endAt === null && this.#count === this.#next && !this.hasGap
+  }
+
   /** The ordinal of the message that is to come next. */
   get next(): number {
     return this.#next

@@ -68,7 +68,9 @@ export class PartyLineWaits {
     const isUsed = () => line.sentMessages > 0 || line.hasHeardHonest || hasMarkedWait
     // On a busy machine, short stalls add up during a long wait, which they have not caused.
     const hasStalled = () => stalledSoFarMs() - this.#stalledMs >= Math.max(STALL_MS, (activeNow() - beganMs) / 2)
-    const mayFinish = () => !clock?.isWaiting && (continues || !this.#wasLate) && !hasStalled() && line.hasHeardAll
+    // In a ledger in which nobody uses the line, no node announces its end.
+    const hasMissedNothing = () => line.hasHeardAll || (continues && !isUsed() && !line.hasHeard)
+    const mayFinish = () => !clock?.isWaiting && (continues || !this.#wasLate) && !hasStalled() && hasMissedNothing()
     return {
       poll: (idleMs) => {
         const nowMs = activeNow()

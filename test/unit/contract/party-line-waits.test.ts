@@ -22,6 +22,8 @@ const LATE = {
   connected: [] as string[],
   /** The total in the end message of the validator that is heard, of whose messages one arrives. */
   total: null as number | null,
+  /** Further validators, each of which has sent one message and ended. */
+  ended: [] as string[],
   continues: true,
   isUntimed: false,
   members: [SELF, HEARD, SILENT],
@@ -31,9 +33,9 @@ const HEARD_ALL = { connected: [HEARD], total: 1 }
 const ON_TIME = { agreedAfterMs: Number.POSITIVE_INFINITY }
 
 /** Returns a function that plays one execution under the real watchdog. */
-function openNode() {
+function openNode(hasTraffic = () => false) {
   let agreedAtMs = 0
-  const waits = new PartyLineWaits({ tipSeq: () => (performance.now() >= agreedAtMs ? 2 : 1), hasTraffic: () => false })
+  const waits = new PartyLineWaits({ tipSeq: () => (performance.now() >= agreedAtMs ? 2 : 1), hasTraffic })
   return (changes: Partial<typeof LATE> = {}) => {
     const scene = { ...LATE, ...changes, seq: 1, lcl: keyOf(9) }
     const startMs = performance.now()
@@ -44,6 +46,10 @@ function openNode() {
     if (scene.sends) line.onMessage(Buffer.from('x'), 1)
     if (scene.hears) line.receive({ ...scene, sender: HEARD, ordinal: 0, data: Buffer.from('x') })
     if (scene.total !== null) line.receive({ ...scene, sender: HEARD, ordinal: scene.total, end: true })
+    for (const sender of scene.ended) {
+      line.receive({ ...scene, sender, ordinal: 0, data: Buffer.from('x') })
+      line.receive({ ...scene, sender, ordinal: 1, end: true })
+    }
     if (scene.closes) line.onClosed()
     const { poll, finish } = waits.watch(scene, line, scene)
     const measure = () => ({ count: 1, cpuSeconds: (scene.cpuShare * (performance.now() - startMs)) / 1000 })
@@ -87,6 +93,19 @@ it.each([
   ['its library waits for more', { isWaiting: true }]
 ])('an execution is abandoned after an end message if %s', (_, changes) => {
   expect(openNode()({ ...HEARD_ALL, ...changes })?.isAbandoned).toBe(true)
+})
+
+it('a contract may finish beside another slow validator, unless that one owes a message', () => {
+  const ended = [4, 5, 6, 7, 8].map(keyOf)
+  const seven = { ended, members: [SELF, HEARD, ...ended], connected: [HEARD, ...ended] }
+  const scenes = [{}, { hears: false }, { total: 2 }, { connected: [HEARD, ...ended.slice(1)] }]
+  expect(scenes.map((scene) => openNode()({ ...seven, ...scene })?.isAbandoned)).toEqual([false, true, true, true])
+})
+
+it('messages of a later ledger end a contract that does not use the line only on a node that is out of step', () => {
+  const run = openNode(() => true)
+  expect(run({ sends: false, hears: false })).toBeUndefined()
+  expect(run({ sends: false, hears: false, continues: false })?.isAbandoned).toBe(true)
 })
 
 it('a node that hears nobody never waits longer', () => {
