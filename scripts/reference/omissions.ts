@@ -37,7 +37,6 @@ export const CLIENT_OMISSIONS: Omissions = {
     'KeyTools'
   ],
   plainMembers: {
-    ClientOptions: ['openWebSocket', 'keyTools'],
     HotPocketClientError: ['code', 'url', 'closeCode', 'closeReason'],
     PasskeyOptions: ['signal'],
     UploadOptions: ['onProgress', 'signal'],
@@ -68,7 +67,6 @@ export const CLIENT_OMISSIONS: Omissions = {
     'HotPocketClient.upload': '../data.md#upload',
     'HotPocketClient.liveList': '../events.md#live-lists',
     'HotPocketClient.read': '../clients.md#what-a-read-sees',
-    'ClientOptions.trust': '../clients.md#using-an-untrusted-node',
     'HotPocketClientError.ticket': '../clients.md#requests-in-doubt',
     'SubscribeOptions.read': '../events.md#snapshot-then-subscribe',
     'SubscribeOptions.onGap': '../events.md#gaps',
@@ -83,9 +81,6 @@ export const CONTRACT_OMISSIONS: Omissions = {
   plainTypes: ['Request', 'RangeOptions', 'Range', 'Page', 'Job', 'TestValidator'],
   plainMembers: {
     Request: ['bytes'],
-    Ledger: ['state', 'db', 'files', 'party', 'unschedule'],
-    State: ['delete'],
-    Files: ['delete'],
     RangeOptions: ['prefix'],
     Range: ['entries', 'next'],
     Database: ['exec', 'prepare'],
