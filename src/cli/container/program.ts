@@ -7,8 +7,9 @@ import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Command, Option } from 'commander'
 import { messageOf } from '../../base/util/thrown.js'
+import { explainRolloutBlocker } from '../../operator/admin-api/health.js'
 import { adminPost, adminRequest } from '../../operator/admin-api/index.js'
-import { usageError } from '../errors.js'
+import { CliError, usageError } from '../errors.js'
 import { readPlainHistory } from '../operator/history-option.js'
 import { recoveryOption } from '../operator/recovery-option.js'
 import { nodeAddress } from '../options.js'
@@ -102,7 +103,8 @@ async function runPrepare(options: PrepareOptions): Promise<void> {
 }
 
 async function runReady({ dir }: { dir: string }): Promise<void> {
-  await adminRequest(dir, '/readyz?rollout')
+  const why = explainRolloutBlocker(await adminRequest(dir, '/v1/status'))
+  if (why !== null) throw new CliError(`the node is not ready: ${why}`)
 }
 
 async function runLeave({ dir }: { dir: string }): Promise<void> {

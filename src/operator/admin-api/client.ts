@@ -71,7 +71,6 @@ const GONE = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTDIR', 'ENOTSOCK'])
 export interface AdminAnswers {
   '/healthz': Health
   '/readyz': Health
-  '/readyz?rollout': Health
   '/v1/id': NodeId
   '/v1/status': NodeStatus
   '/v1/peers': PeerRow[]

@@ -32,6 +32,15 @@ export function findRolloutBlocker(status: Status): string | null {
   return findUnreadiness(status) ?? (notVoting.some((each) => each.publicKey === publicKey) ? 'not-voting' : null)
 }
 
+/** The same with the cause and the remedy, which only the operator may see. */
+export function explainRolloutBlocker(status: Status): string | null {
+  const code = findRolloutBlocker(status)
+  if (code === null || status.sync !== 'synced') return code
+  const blocking = status.conditions.find(({ unready }) => unready)
+  if (blocking !== undefined) return `${blocking.cause}: ${blocking.remedy}`
+  return `it ${status.notVoting.find(({ publicKey }) => publicKey === status.publicKey)?.found}`
+}
+
 /**
  * A node is alive whenever it answers, because a restart fixes neither a lost quorum nor a backlog. Throws `AdminError`
  * 'not-ready'. `rollout` is a parameter and no route of its own, so that the probe survives a rollback to an older image.

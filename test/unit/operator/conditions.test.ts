@@ -5,7 +5,7 @@ import type { WebhookStatus } from '../../../src/base/model/webhook.js'
 import { formatStatus } from '../../../src/cli/operator/status-text.js'
 import { NodeConditions } from '../../../src/client/conditions.js'
 import { type ClientErrorCode, HotPocketClientError } from '../../../src/client/errors.js'
-import { findRolloutBlocker } from '../../../src/operator/admin-api/health.js'
+import { explainRolloutBlocker, findRolloutBlocker } from '../../../src/operator/admin-api/health.js'
 import {
   answerProbe,
   type DoctorCheck,
@@ -53,6 +53,7 @@ it.each<[Code, string, boolean]>([
   const [first, , third] = formatStatus(status, {}, 'node').split('\n')
   expect([first, third]).toEqual([verdict, expect.stringContaining(code)])
   expect(findRolloutBlocker(status) === null).toBe(isReady)
+  expect(explainRolloutBlocker(status)).toBe(isReady ? null : `a cause: ${CATALOGUE[code].remedy}`)
   const probe = () => answerProbe({ status: () => status }, '/readyz')
   if (isReady) expect(probe()).toEqual({ status: 'ready' })
   else expect(probe).toThrow(code)
