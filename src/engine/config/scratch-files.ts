@@ -28,11 +28,7 @@ export async function removeAbandonedScratch(dir: string): Promise<void> {
 
 /** The console's backups lie in the node's directory, so a limited history must erase them too. */
 export async function expireLocalBackups(dir: string, historyMs: number): Promise<void> {
-  await removeOlder(
-    contractPaths(dir).backups,
-    (name) => /^\d{8}T\d{6}Z(-\w+)?-\w{8}(-from-\d+)?\.hpb/.test(name),
-    historyMs
-  )
+  await removeOlder(contractPaths(dir).backups, (name) => /^\d{8}T\d{6}Z-\w{8}(-from-\d+)?\.hpb/.test(name), historyMs)
 }
 
 async function removeOlder(folder: string, isMeant: (name: string) => boolean, ageMs: number): Promise<void> {

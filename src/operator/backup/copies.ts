@@ -20,15 +20,19 @@ import { messageOf } from '../../base/util/thrown.js'
 import { contractPaths, loadConfig } from '../../engine/config/index.js'
 import type { BackupResult } from '../admin-api/index.js'
 import { ArchiveError } from './errors.js'
+import { findLabel, HEAD_BYTES } from './label.js'
 import { fitsChecksum, isOwnEncrypted, readEncryptedName, sortByAge } from './names.js'
 import type { Destination } from './rclone.js'
 import { type CopyRecord, readBackupStatus, readCopyRecord, recordRoom, saveCopyRecord } from './record.js'
 import { askOnce, describeSpared, findSpared } from './retention.js'
-import { listBackups, pruneBackups, type Rotation } from './rotation.js'
-import { StalledToolError } from './tool.js'
+import { listBackups, pruneBackups, type Rotation, readLabel } from './rotation.js'
+import { collect, StalledToolError } from './tool.js'
 
 /** A nightly job that does start, as under cron, has this long to write its own backup. */
 const OVERDUE_MS = 3_600_000
+
+/** Cold storage may hold thousands of backups, and refuses each slowly. */
+const FAILED_READS_MAX = 3
 
 export interface CopyOrder {
   folder: string
@@ -107,8 +111,8 @@ export async function recordCopy<T>(
   copy: (record: CopyRecord) => Promise<T>
 ): Promise<T> {
   const before = readCopyRecord(dir)
-  const verified = before?.destination === destination ? before.verified : []
-  const record: CopyRecord = { destination, last: before?.last ?? null, failure: null, verified }
+  const { verified = [], labels } = before?.destination === destination ? before : {}
+  const record: CopyRecord = { destination, last: before?.last ?? null, failure: null, verified, labels }
   const result = await copy(record).catch(async (error: unknown) => {
     await saveCopyRecord(dir, { ...record, failure: { atMs: Date.now(), reason: messageOf(error) } }).catch(() => {})
     throw new ArchiveError(
@@ -137,6 +141,7 @@ export function withCopyLock<T>(
 
 class Copying {
   readonly #newest: string
+  #failedReads = 0
 
   constructor(
     private readonly rotation: Rotation,
@@ -158,6 +163,20 @@ class Copying {
       throw new Error('the destination has that file before it was sent, and so leads to the folder itself')
     this.record.verified = this.record.verified.filter((name) => there.has(name))
     const names = [...new Set([...there.keys(), ...here.keys()])].map((name) => ({ name }))
+    // What release 0.10 has copied has no label, and need not be read for one.
+    const known = this.record.labels ?? Object.fromEntries(this.record.verified.map((name) => [name, '']))
+    const labels = Object.fromEntries(Object.entries(known).filter(([name]) => there.has(name)))
+    this.record.labels = labels
+    for (const { name, path } of here.values()) {
+      // A file here may be damaged, so only the copy can show that there is no label.
+      const label = labels[name] || (await readLabel(path))
+      if (label || (label === '' && !there.has(name))) labels[name] = label
+    }
+    const labelOf = async (name: string) => {
+      const label = labels[name] ?? (await this.#fetchLabel(name))
+      if (label !== null) labels[name] = label
+      return label
+    }
     const [newest, outdated]: [string[], string[]] = [[], []]
     for (const { name } of sortByAge(names, this.#newest).reverse()) {
       const local = here.get(name)
@@ -174,9 +193,20 @@ class Copying {
       return !inDoubt.has(name)
     })
     const successor = { name: this.#newest, ledgers: made.ledgers, holdsKeys: holdsKey(this.#newest) }
-    const spared = await findSpared(successor, newest.slice(1), outdated, { holdsKey, isGood })
+    const spared = await findSpared(successor, newest.slice(1), outdated, { holdsKey, readLabel: labelOf, isGood })
     made.notes.push(...describeSpared(spared, (name) => `${name} in ${destination.name}`))
     return outdated.filter((name) => there.has(name) && !spared.has(name) && !inDoubt.has(name)).reverse()
+  }
+
+  async #fetchLabel(name: string): Promise<string | null> {
+    if (this.#failedReads >= FAILED_READS_MAX) return null
+    try {
+      return findLabel(await collect(this.destination.read(name, HEAD_BYTES)))
+    } catch (error) {
+      if (this.rotation.signal?.aborted || error instanceof StalledToolError) throw error
+      this.#failedReads++
+      return null
+    }
   }
 
   /** An old backup may have moved to cold storage, so a failed read must not fail the copy. */

@@ -18,6 +18,8 @@ const HEADER_BYTES_MAX = 256 * 1024
 export interface Encryption {
   recipients: string[]
   holdsKeys: boolean
+  /** See label.ts. */
+  label?: string
 }
 
 /** True for the first bytes of any file of age. */
@@ -38,11 +40,12 @@ export interface Cipher {
   final(): Promise<Buffer>
 }
 
-export async function createCipher({ recipients, holdsKeys }: Encryption): Promise<Cipher> {
+export async function createCipher({ recipients, holdsKeys, label }: Encryption): Promise<Cipher> {
   const { Encrypter, Stanza } = await loadAge()
   const encrypter = new Encrypter()
   const mark = new Stanza([STANZA, holdsKeys ? 'keys' : 'no-keys'], new Uint8Array())
-  encrypter.addRecipient({ wrapFileKey: () => [mark] })
+  const labels = label === undefined ? [] : [new Stanza(['hp-p2p-ledgers', label], new Uint8Array())]
+  encrypter.addRecipient({ wrapFileKey: () => [mark, ...labels] })
   for (const recipient of recipients) encrypter.addRecipient(await parseRecipient(recipient, 'a recipient'))
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
   const [input, output] = [writable.getWriter(), await encrypter.encrypt(readable)]

@@ -1,28 +1,22 @@
 /**
  * The names of the backups that `--keep` makes, and the order in which they give way, here and at a destination.
  *
- *     TIME-LEDGERS-KEY.hpb
- *     TIME-LEDGERS-KEY.CHECKSUM.hpb.age
- *     TIME-LEDGERS-KEY.CHECKSUM.no-keys.hpb.age
+ *     TIME-KEY.hpb
+ *     TIME-KEY.CHECKSUM.hpb.age
+ *     TIME-KEY.CHECKSUM.no-keys.hpb.age
  *
- * `LEDGERS` is `1to500`, or with a gap `1to20_340to500`. Releases before 0.11 wrote none.
  * While a node is still fetching the ledgers before N, `KEY-from-N` stands for `KEY`.
  *
  * Where root keeps the backups of another user's node, `uUID-KEY` stands for `KEY`. That user can write any key into
  * hp.cfg, and could otherwise have root delete the backups of other users.
  *
- * A node cannot decrypt its backups, and a destination shows only names. So the name of an encrypted one says all that
- * a rotation must know: how the file's SHA-256 begins, and whether it holds the node's key.
+ * A node cannot decrypt its backups, and a destination shows only names. So the name of an encrypted one says how
+ * the file's SHA-256 begins, and whether it holds the node's key.
  */
 import { createHash } from 'node:crypto'
 import type { PublicKey } from '../../base/model/index.js'
-import type { KeptRange } from '../../engine/ledger/ranges.js'
-import type { BackupResult } from '../admin-api/index.js'
 
 const TIME = '\\d{8}T\\d{6}Z'
-const START = `^${TIME}(?:-(\\d+to\\d+(?:_\\d+to\\d+)*))?`
-/** A file's name may have 255 bytes. */
-const RANGES_MAX = 4
 const FROM = '(-from-\\d+)?'
 const TIME_LENGTH = 16
 const CHECKSUM_LENGTH = 16
@@ -37,31 +31,8 @@ const formatNow = (): string => new Date().toISOString().replace(/[-:]|\.\d+/g, 
 
 export const newStem = (publicKey: PublicKey, uid?: number): string => `${formatNow()}-${seriesOf(publicKey, uid)}`
 
-/** What a name says about a backup's ledgers. */
-export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore'>
-
-/** Adds the contents to a stem. Root gets them from another user's node, so only whole numbers reach the name. */
-export function fullStem(stem: string, { ledgers, awaitedBefore }: Contents): string {
-  const isSeq = (seq: number | undefined) => Number.isSafeInteger(seq) && Number(seq) >= 0
-  const ranges = ledgers?.ranges
-    .filter(({ first, last }) => isSeq(first) && isSeq(last) && first <= last)
-    .sort((a, b) => b.last - b.first - (a.last - a.first))
-    .slice(0, RANGES_MAX)
-    .sort((a, b) => a.first - b.first)
-    .map(({ first, last }) => `${first}to${last}`)
-  const held = ranges === undefined ? '' : `-${ranges.join('_') || '0to0'}`
-  const mark = isSeq(awaitedBefore) ? `-from-${awaitedBefore}` : ''
-  return `${stem.slice(0, TIME_LENGTH)}${held}${stem.slice(TIME_LENGTH)}${mark}`
-}
-
-export const hasStem = (name: string, stem: string): boolean =>
-  name.replace(new RegExp(START), name.slice(0, TIME_LENGTH)).startsWith(stem)
-
-/** Returns null if the name does not say which ledgers its backup has. */
-export function readRanges(name: string): KeptRange[] | null {
-  const ranges = new RegExp(START).exec(name)?.[1]?.split('_')
-  return ranges?.map((each) => each.split('to').map(Number)).map(([first = 0, last = 0]) => ({ first, last })) ?? null
-}
+export const markOf = (awaitedBefore: number | undefined): string =>
+  Number.isSafeInteger(awaitedBefore) ? `-from-${awaitedBefore}` : ''
 
 /** The N of `-from-N`, or 0. */
 export const readMark = (name: string): number => Number(/-from-(\d+)/.exec(name)?.[1] ?? 0)
@@ -73,14 +44,14 @@ export const encryptedName = (stem: string, sha256: string, holdsKeys: boolean):
   `${stem}.${sha256.slice(0, CHECKSUM_LENGTH)}${holdsKeys ? '' : '.no-keys'}.hpb.age`
 
 export const isUnfinished = (name: string, publicKey: PublicKey, uid?: number): boolean =>
-  new RegExp(`${START}-${seriesOf(publicKey, uid)}${FROM}\\.hpb(\\.\\w+)+\\.part$`).test(name)
+  new RegExp(`^${TIME}-${seriesOf(publicKey, uid)}${FROM}\\.hpb(\\.\\w+)+\\.part$`).test(name)
 
 export const isOwnEncrypted = (name: string, publicKey: PublicKey, uid?: number): boolean =>
-  new RegExp(`${START}-${seriesOf(publicKey, uid)}${FROM}${ENCRYPTED}$`).test(name)
+  new RegExp(`^${TIME}-${seriesOf(publicKey, uid)}${FROM}${ENCRYPTED}$`).test(name)
 
 /** The timer of release 0.6 wrote names without a key. */
 export const isOwn = (name: string, publicKey: PublicKey, uid?: number): boolean =>
-  new RegExp(`${START}(-${seriesOf(publicKey, uid)}${FROM})${uid === undefined ? '?' : ''}\\.hpb$`).test(name) ||
+  new RegExp(`^${TIME}(-${seriesOf(publicKey, uid)}${FROM})${uid === undefined ? '?' : ''}\\.hpb$`).test(name) ||
   isOwnEncrypted(name, publicKey, uid)
 
 /** Returns null for a backup in the clear. */

@@ -11,7 +11,8 @@ export interface Destination {
   /** A folder that does not exist yet is empty. */
   list(): Promise<{ name: string; bytes: number }[]>
   put(path: string, name: string): Promise<void>
-  read(name: string): AsyncIterable<Uint8Array>
+  /** @param bytes only so many are needed */
+  read(name: string, bytes?: number): AsyncIterable<Uint8Array>
   remove(name: string): Promise<void>
 }
 
@@ -84,7 +85,7 @@ export function openDestination(text: string, signal?: AbortSignal, note = (_tex
         note(`the bucket of ${remote}:${path} did not exist, and has been created: check that its name is right`)
       }
     },
-    read: (name) => run(['cat'], [placeOf(name)]),
+    read: (name, bytes) => run(['cat', ...(bytes === undefined ? [] : [`--head=${bytes}`])], [placeOf(name)]),
     remove: async (name) => void (await collect(run(['deletefile'], [placeOf(name)])))
   }
 }

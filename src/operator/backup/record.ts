@@ -29,7 +29,9 @@ const COPY_RECORD = v.object({
   last: v.nullable(v.object(SUCCESS)),
   failure: FAILURE,
   /** The names of the files, or the ids of the snapshots, that have been read back from the destination. */
-  verified: v.array(v.string())
+  verified: v.array(v.string()),
+  /** The labels of the files there, by name, because cold storage cannot be read. Release 0.10 wrote none. */
+  labels: v.optional(v.record(v.string(), v.string()))
 })
 
 export type CopyRecord = v.InferOutput<typeof COPY_RECORD>

@@ -2,7 +2,7 @@
  * Reaches the restic repository that the environment names, through restic 0.14 or later.
  *
  * A snapshot has one file, /node.hpb. Its host stands for the node's key, so nodes can share a repository and change
- * machines. Its tags hold what retention must know: the backup's name, its SHA-256, and whether it lacks the key.
+ * machines. Its tags hold what retention must know: the backup's name, label and SHA-256, and whether it lacks the key.
  */
 import { open, readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -96,13 +96,14 @@ class Restic implements Repository {
     return (listing ?? []).flatMap(({ id, tags }) => {
       const name = tags.find((tag) => isOwn(tag, this.rotation.publicKey))
       const sha256 = tags.find((tag) => tag.startsWith('sha256='))?.slice('sha256='.length)
-      return name && sha256 ? { id, name, sha256, holdsKeys: !tags.includes('no-keys') } : []
+      const label = tags.find((tag) => tag.startsWith('ledgers='))?.slice('ledgers='.length)
+      return name && sha256 ? { id, name, sha256, label, holdsKeys: !tags.includes('no-keys') } : []
     })
   }
 
-  async put(path: string, { name, sha256, holdsKeys }: Omit<Snapshot, 'id'>): Promise<string> {
+  async put(path: string, { name, sha256, holdsKeys, label }: Omit<Snapshot, 'id'>): Promise<string> {
     const time = name.replace(/^(....)(..)(..)T(..)(..)(..)Z.*/, '$1-$2-$3 $4:$5:$6')
-    const tags = `--tag=${name},sha256=${sha256}${holdsKeys ? '' : ',no-keys'}`
+    const tags = `--tag=${name},sha256=${sha256}${holdsKeys ? '' : ',no-keys'}${label ? `,ledgers=${label}` : ''}`
     const words = ['backup', '--json', '--stdin', `--stdin-filename=${FILE}`, `--time=${time}`, this.#host, tags]
     // restic gets the file itself. If this process died, it would take the end of a pipe for the end of the backup.
     const send = (signal?: AbortSignal) =>

@@ -5,12 +5,18 @@
  * backup, or in a new directory, it lacks recent ones. To spare every backup that has any of them would fill the disk.
  * So besides the newest backups, the one that has most of what they lack is spared, and so is the last with the key.
  *
- * Ledgers that the node has pruned on purpose are not lacking. Ledgers are compared by the numbers in the backups' names,
- * and a backup is read only if the decision rests on it, which on an ordinary night it does not.
+ * Ledgers that the node has pruned on purpose are not lacking. Ledgers are compared by the backups' labels, and
+ * a whole backup is read only if the decision rests on it, which on an ordinary night it does not.
  */
 import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../engine/ledger/ranges.js'
-import type { SavedLedgers } from '../admin-api/operations.js'
-import { readMark, readRanges } from './names.js'
+import type { BackupResult, SavedLedgers } from '../admin-api/operations.js'
+import { formatLabel, parseLabel } from './label.js'
+import { readMark } from './names.js'
+
+export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore'>
+
+/** Returns null for a backup without a label. */
+type RangesOf = (name: string) => KeptRange[] | null
 
 /** The backup to which others give way. */
 export interface Successor {
@@ -22,6 +28,8 @@ export interface Successor {
 
 export interface Place {
   holdsKey(name: string): boolean | Promise<boolean>
+  /** Returns '' if the backup has no label, and null if it cannot be read. */
+  readLabel(name: string): Promise<string | null>
   /** True if the backup reads back whole. */
   isGood(name: string): Promise<boolean>
   /** The ledger of the backup's state, or 0 if that cannot be read. */
@@ -55,6 +63,13 @@ export async function findSpared(
     if (name !== undefined && outdated.includes(name)) spared.set(name, reason)
   }
   const all = [...newest, ...outdated]
+  const ranges = new Map([[made.name, made.ledgers ? parseLabel(formatLabel(made.ledgers.ranges)) : null]])
+  for (const name of all) {
+    const label = await place.readLabel(name)
+    if (label === null) spare(name, 'it could not be read, and may have ledgers that the newer backups lack')
+    else ranges.set(name, parseLabel(label))
+  }
+  const rangesOf: RangesOf = (name) => ranges.get(name) ?? null
   if (!made.holdsKeys) {
     const withKey = await findFirst(all, async (name) => (await place.holdsKey(name)) && place.isGood(name))
     spare(withKey, "it is the newest backup with the node's key")
@@ -63,38 +78,39 @@ export async function findSpared(
   // If only damaged backups have what is lacking, one of them is still better than none.
   const pick = async (ranked: string[]) => (await findFirst(ranked, place.isGood)) ?? ranked[0]
   const kept = [made.name]
-  const adds = (name: string) => findExtra(made, kept, name).answers.length > 0
+  const adds = (name: string) => findExtra(made, rangesOf, kept, name).answers.length > 0
   if (outdated.some(adds))
     for (const name of [...newest, ...spared.keys()]) if (adds(name) && (await place.isGood(name))) kept.push(name)
-  const best = await pick(rank(made, kept, outdated.filter(adds)))
+  const best = await pick(rank(made, rangesOf, kept, outdated.filter(adds)))
   if (best !== undefined) {
-    const { ledgers } = findExtra(made, kept, best)
+    const { ledgers } = findExtra(made, rangesOf, kept, best)
     const what = ledgers.length > 0 ? `has the ledgers ${describeRanges(ledgers)}` : 'may have old answers and events'
     spare(best, `it ${what}, which the newer backups lack`)
   }
 
-  // The names of release 0.10 have only the mark, so its backups cannot compete by their ledgers.
+  // The backups of release 0.10 have only the mark in their names, and so cannot compete by their ledgers.
   const mark = readMark(made.name)
   // A backup of a node that was far behind has no mark either, and yet is no substitute.
   const fuller = all
-    .filter((name) => readMark(name) < mark && (lastOf(name) ?? mark) >= Math.max(1, mark - 1))
+    .filter((name) => ranges.has(name))
+    .filter((name) => readMark(name) < mark && (lastOf(rangesOf(name)) ?? mark) >= Math.max(1, mark - 1))
     .sort(byMark)
-  if (fuller.some((name) => readRanges(name) === null)) {
+  if (fuller.some((name) => rangesOf(name) === null)) {
     const fullest = (await pick(fuller)) as string
-    if (readRanges(fullest) === null) spare(fullest, 'it may have old ledgers, which the newer backups lack')
+    if (rangesOf(fullest) === null) spare(fullest, 'it may have old ledgers, which the newer backups lack')
   }
-  spare(await pick(await findAhead(made, all, place)), 'it has later ledgers than the new backup')
+  spare(await pick(await findAhead(made, rangesOf, all, place)), 'it has later ledgers than the new backup')
   return spared
 }
 
-const lastOf = (name: string): number | undefined => readRanges(name)?.at(-1)?.last
+const lastOf = (ranges: KeptRange[] | null): number | undefined => ranges?.at(-1)?.last
 
-/** Returns the backups of release 0.10 that end after all those whose names have ledgers, the furthest first. */
-async function findAhead(made: Successor, names: string[], place: Place): Promise<string[]> {
+/** Returns the backups of release 0.10 that end after all those with a label, the furthest first. */
+async function findAhead(made: Successor, rangesOf: RangesOf, names: string[], place: Place): Promise<string[]> {
   if (made.ledgers === undefined) return []
-  const last = Math.max(...[made.name, ...names].map((name) => lastOf(name) ?? 0))
+  const last = Math.max(...[made.name, ...names].map((name) => lastOf(rangesOf(name)) ?? 0))
   const found: { name: string; seq: number }[] = []
-  for (const name of names) if (readRanges(name) === null) found.push({ name, seq: (await place.readSeq?.(name)) ?? 0 })
+  for (const name of names) if (rangesOf(name) === null) found.push({ name, seq: (await place.readSeq?.(name)) ?? 0 })
   return found.sort((a, b) => b.seq - a.seq).flatMap(({ name, seq }) => (seq > last ? name : []))
 }
 
@@ -105,20 +121,24 @@ const byMark = (a: string, b: string): number => readMark(a) - readMark(b)
 
 /**
  * Returns the ledgers that a backup adds to the `kept` ones, and those whose answers it may add, which include the former.
- * No name says which answers are missing, but a backup with a lower mark may have more of them.
+ * No label says which answers are missing, but a backup with a lower mark may have more of them.
  */
-function findExtra({ ledgers }: Successor, kept: string[], name: string): Record<'ledgers' | 'answers', KeptRange[]> {
-  const wanted = subtractRanges(readRanges(name) ?? [], [{ first: 0, last: (ledgers?.prunedBefore ?? 1) - 1 }])
-  const beyond = (others: string[]) =>
-    others.reduce((left, each) => subtractRanges(left, readRanges(each) ?? []), wanted)
+function findExtra(
+  { ledgers }: Successor,
+  rangesOf: RangesOf,
+  kept: string[],
+  name: string
+): Record<'ledgers' | 'answers', KeptRange[]> {
+  const wanted = subtractRanges(rangesOf(name) ?? [], [{ first: 0, last: (ledgers?.prunedBefore ?? 1) - 1 }])
+  const beyond = (others: string[]) => others.reduce((left, each) => subtractRanges(left, rangesOf(each) ?? []), wanted)
   const asFull = kept.filter((each) => !ledgers?.lacksOutputs || byMark(each, name) <= 0)
   return { ledgers: beyond(kept), answers: beyond(asFull) }
 }
 
 /** Puts the backup that adds most first. Equal ones keep their order. */
-function rank(made: Successor, kept: string[], names: string[]): string[] {
+function rank(made: Successor, rangesOf: RangesOf, kept: string[], names: string[]): string[] {
   return names
-    .map((name) => ({ name, ...findExtra(made, kept, name) }))
+    .map((name) => ({ name, ...findExtra(made, rangesOf, kept, name) }))
     .sort(
       (a, b) =>
         countLedgers(b.ledgers) - countLedgers(a.ledgers) ||

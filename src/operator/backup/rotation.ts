@@ -19,21 +19,20 @@ import { formatCount } from '../../base/util/format.js'
 import type { BackupResult } from '../admin-api/index.js'
 import { ArchiveReader } from './archive.js'
 import { ArchiveError, toArchiveError } from './errors.js'
+import { findLabel, HEAD_BYTES } from './label.js'
 import {
-  type Contents,
   draftName,
   encryptedName,
   fitsChecksum,
-  fullStem,
-  hasStem,
   isInFuture,
   isOwn,
   isUnfinished,
+  markOf,
   newStem,
   readEncryptedName,
   sortByAge
 } from './names.js'
-import { askOnce, describeSpared, findSpared, type Place, type Successor } from './retention.js'
+import { askOnce, type Contents, describeSpared, findSpared, type Place, type Successor } from './retention.js'
 
 export interface Rotation {
   folder: string
@@ -67,8 +66,6 @@ interface Copy {
 
 /** A node grows between one attempt at a backup and the next. */
 const GROWTH = 1.1
-/** The manifest is a backup's first frame, and says within so many bytes whether the keys follow. */
-const HEAD_BYTES = 1024
 /** hp.cfg follows the manifest, which may list many observers. */
 const CONFIG_END_BYTES = 256 * 1024
 /** ZFS and Btrfs report the space of a deleted file as free only some seconds later. */
@@ -113,13 +110,13 @@ async function addBackup(
     await makeRoom(
       rotation,
       before,
-      { name: fullStem(free, contents), ledgers: contents.ledgers, holdsKeys: false },
+      { name: free + markOf(contents.awaitedBefore), ledgers: contents.ledgers, holdsKeys: false },
       error
     )
     wasShort = true
     return await write()
   })
-  const [stem, { sha256 }] = [fullStem(free, result), result]
+  const [stem, { sha256 }] = [free + markOf(result.awaitedBefore), result]
   const path = join(folder, sha256 === undefined ? `${stem}.hpb` : encryptedName(stem, sha256, backup.holdsKeys))
   await rename(result.path, path)
   await syncDir(folder)
@@ -206,6 +203,7 @@ const sizeOf = (copies: Copy[]): number => copies.reduce((sum, { bytes }) => sum
 
 const placeOf = ({ folder, signal }: Rotation): Place => ({
   holdsKey: askOnce((name) => holdsKey(join(folder, name))),
+  readLabel: askOnce((name) => readLabel(join(folder, name))),
   isGood: askOnce((name) => isWhole(join(folder, name), signal)),
   readSeq: askOnce(async (name) => {
     // A backup that root has left here may be unreadable, and must not end the nightly ones.
@@ -259,6 +257,10 @@ export async function isWhole(path: string, signal: AbortSignal | undefined): Pr
   }
 }
 
+/** Returns null if the file cannot be read. */
+export const readLabel = (path: string): Promise<string | null> =>
+  readHead(path, HEAD_BYTES).then(findLabel, () => null)
+
 export async function holdsKey(path: string): Promise<boolean> {
   const encrypted = readEncryptedName(path)
   if (encrypted !== null) return encrypted.holdsKeys
@@ -269,7 +271,7 @@ export async function holdsKey(path: string): Promise<boolean> {
 async function findFreeStem({ folder, publicKey, uid }: Rotation): Promise<string> {
   for (;;) {
     const stem = newStem(publicKey, uid)
-    if (!(await readdir(folder)).some((name) => hasStem(name, stem))) return stem
+    if (!(await readdir(folder)).some((name) => name.startsWith(stem))) return stem
     await delay(1000 - (Date.now() % 1000))
   }
 }

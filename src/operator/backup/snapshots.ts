@@ -15,7 +15,7 @@ import { type CopiedBackup, type CopyOrder, type CopySteps, recordCopy, withNewB
 import { readEncryptedName, sha256Of, sortByAge } from './names.js'
 import { type CopyRecord, recordRoom } from './record.js'
 import { askOnce, describeSpared, findSpared } from './retention.js'
-import { holdsKey, isWhole, listBackups, measureDiskRatio, type Rotation } from './rotation.js'
+import { holdsKey, isWhole, listBackups, measureDiskRatio, type Rotation, readLabel } from './rotation.js'
 import { StalledToolError } from './tool.js'
 
 export interface Snapshot {
@@ -24,6 +24,8 @@ export interface Snapshot {
   name: string
   sha256: string
   holdsKeys: boolean
+  /** See label.ts. */
+  label?: string | undefined
 }
 
 export interface Repository {
@@ -92,17 +94,19 @@ class Sending {
     })
     const hasKey = (name: string) =>
       snapshotsOf(name).some((each) => each.holdsKeys) || (here.has(name) && holdsKey(here.get(name) as string))
+    const labelOf = async (name: string) =>
+      snapshotsOf(name).find(({ label }) => label)?.label ?? (here.has(name) ? readLabel(here.get(name) as string) : '')
     const [kept, outdated]: [string[], string[]] = [[], []]
     for (const { name } of sortByAge(names.map((name) => ({ name }))).reverse()) {
       if (kept.length + 1 >= rotation.keep) outdated.push(name)
       else if (await isGood(name)) kept.push(name)
     }
     const successor = { name: newest, ledgers: made.ledgers, holdsKeys: first.holdsKeys }
-    const spared = await findSpared(successor, kept, outdated, { holdsKey: hasKey, isGood })
+    const spared = await findSpared(successor, kept, outdated, { holdsKey: hasKey, readLabel: labelOf, isGood })
     made.notes.push(...describeSpared(spared, (name) => (good.get(name) ? `snapshot ${good.get(name)?.id}` : name)))
 
     const staying = new Set([...kept, ...spared.keys()].map((name) => good.get(name)))
-    const settled = names.filter((name) => good.get(name) !== null)
+    const settled = names.filter((name) => (spared.has(name) ? good.get(name) : good.get(name) !== null))
     const ids = settled.flatMap(snapshotsOf).flatMap((each) => (staying.has(each) ? [] : each.id))
     return { copy, ids, paths: settled.flatMap((name) => here.get(name) ?? []) }
   }
@@ -140,7 +144,9 @@ class Sending {
       this.made.notes.push(`${path} is damaged, and is not copied: check that disk for faults`)
       return undefined
     }
-    const facts = { name: basename(path), sha256, holdsKeys: await holdsKey(path) }
+    const label = await readLabel(path)
+    if (label === null) throw new Error(`${path} cannot be read`)
+    const facts = { name: basename(path), sha256, holdsKeys: await holdsKey(path), label }
     const snapshot = { ...facts, id: await this.repository.put(path, facts) }
     const fault = await this.#findFault(snapshot)
     if (fault === null) return snapshot

@@ -96,8 +96,8 @@ export async function* streamTool(program: string, words: string[], options: Too
   throw new CopyToolError(`\`${program} ${words[0]}\` has failed: ${why}`, child.exitCode)
 }
 
-export async function collect(output: AsyncIterable<Buffer>): Promise<string> {
-  const chunks: Buffer[] = []
+export async function collect(output: AsyncIterable<Uint8Array>): Promise<string> {
+  const chunks: Uint8Array[] = []
   let bytes = 0
   for await (const chunk of output) {
     bytes += chunk.length

@@ -35,12 +35,13 @@ import type { BackupResult } from '../admin-api/index.js'
 import { type ArchiveTarget, type ArchiveWriter, VERSIONS, writeArchive } from './archive.js'
 import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
+import { formatLabel } from './label.js'
 import { findLastSound, type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
 import { OBSERVERS_MAX, savedMetas } from './metas.js'
-import type { Contents } from './names.js'
 import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
 import { checkBackupFolder } from './place.js'
 import { PrivateFiles } from './private-files.js'
+import type { Contents } from './retention.js'
 import { writeState } from './state-entries.js'
 
 /** This many ledgers below the tip are searched for the state's root. */
@@ -82,6 +83,8 @@ export interface Manifest {
   seq: number
   stateRoot: Hash
   keys: boolean
+  /** See label.ts, which expects it right after `keys`. Older backups lack the field. */
+  ledgers?: string
   /** True if the private files were saved, even if there were none. Older backups lack the field. */
   privateFiles: boolean
   /** These nodes may have a newer backup. */
@@ -166,7 +169,10 @@ async function writePinned(
   const keys = options.keys ?? true
   const awaitedBefore = ledgers.older.incompleteBefore
   const { lacksOutputs, wanted, pending } = ledgers.older
-  const ranges: KeptRange[] = []
+  const first = Math.min(ledgers.first(), last + 1)
+  const earlier = await findEarlier(ledgers, options.signal)
+  const ranges = [...earlier.ranges, ...(first <= last ? [{ first, last }] : [])]
+  const label = formatLabel(ranges)
   const contents: Contents = {
     ledgers: { ranges, prunedBefore: await ledgers.older.findPrunedBefore(), lacksOutputs },
     ...(awaitedBefore && { awaitedBefore })
@@ -184,6 +190,7 @@ async function writePinned(
       seq,
       stateRoot: root,
       keys,
+      ledgers: label,
       privateFiles: keys,
       observers,
       ...((awaitedBefore || wanted) && { awaited: pending })
@@ -209,10 +216,12 @@ async function writePinned(
     pinned.release()
     notes.push(...(keys ? await privateFiles.write(archive) : privateFiles.describeAbsence()))
     notes.unshift(...(await findFilesOutside(config, privateFiles)))
-    notes.push(...(await writeEarlier(archive, ledgers, options, ranges)))
-    const first = Math.min(ledgers.first(), last + 1)
+    notes.push(...earlier.notes)
+    for (const range of earlier.ranges) {
+      await archive.write(BACKUP_FRAMES.earlier, new Uint8Array())
+      await writeLedgerFrames(archive, await ledgers.rangeOf(range.last), range, options)
+    }
     await writeLedgerFrames(archive, ledgers, { first, last }, options)
-    if (first <= last) ranges.push({ first, last })
     options.onContents?.(contents)
     for (const name of savedMetas((await ledgers.configAt(seq + 1))?.unl ?? [])) {
       const value = name === WEBHOOKS_META ? webhooks : await ledgers.getMeta(name)
@@ -225,7 +234,7 @@ async function writePinned(
   const privateEntries = keys ? privateFiles.count : 0
   const version = privateEntries > 0 ? VERSIONS.privateFiles : VERSIONS.plain
   const { recipients = [] } = options
-  const encryption = recipients.length > 0 ? { recipients, holdsKeys: keys } : undefined
+  const encryption = recipients.length > 0 ? { recipients, holdsKeys: keys, label } : undefined
   const { sha256, ...written } = await writeArchive(target, 'backup', write, { nodeDir: dir, version, encryption })
   const place = { seq, timeMs, hasOpenInputs: hasWork(header), tip: last }
   return {
@@ -240,18 +249,10 @@ async function writePinned(
   }
 }
 
-/**
- * Writes the ledgers that are kept before gaps, and adds them to `saved`. No peer can repair them, so damage there must
- * not prevent all backups.
- */
-async function writeEarlier(
-  archive: ArchiveWriter,
-  ledgers: SharedLedgers,
-  options: BackupOptions,
-  saved: KeptRange[]
-): Promise<string[]> {
+/** Finds the sound ledgers before gaps. No peer can repair them, so damage there must not prevent all backups. */
+async function findEarlier(ledgers: SharedLedgers, signal: AbortSignal | undefined) {
+  const ranges: KeptRange[] = []
   const notes: string[] = []
-  const { signal } = options
   for (const { first, last } of ledgers.earlier()) {
     const range = await ledgers.rangeOf(last)
     const sound = await findLastSound(range, first, signal)
@@ -259,12 +260,9 @@ async function writeEarlier(
       notes.push(
         `ledgers ${Math.max(first, sound + 1)} to ${last} are not in it: \`hp-p2p ledger verify\` shows the damage`
       )
-    if (sound < first) continue
-    await archive.write(BACKUP_FRAMES.earlier, new Uint8Array())
-    await writeLedgerFrames(archive, range, { first, last: sound }, options)
-    saved.push({ first, last: sound })
+    if (sound >= first) ranges.push({ first, last: sound })
   }
-  return notes
+  return { ranges, notes }
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Releases 0.10 and 0.9 run on what this build has written, and this build on what they add. */
 import { execFile } from 'node:child_process'
-import { readFile, rm, writeFile } from 'node:fs/promises'
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
@@ -273,6 +273,8 @@ it('a node rolls back to 0.10 with its webhook and its backup, and upgrades agai
       .join()
     await waitUntil(`the replies ${replies}`, async () => (await office.read('replies')) === replies)
     await office.expectAll(commandOf(main))
+    await commandOf(main)('backup', validator.dir, join(folder, 'nightly'), '--keep', '1')
+    expect(await readdir(join(folder, 'nightly'))).toHaveLength(1)
   }
   await today('backup', validator.dir, join(folder, 'node.hpb'))
   await commandOf(previous)('restore', join(folder, 'node.hpb'), join(folder, 'restored'))

@@ -16,6 +16,7 @@ import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { StateStore } from '../../../../src/engine/state/store.js'
 import { backUpAndCopy, type CopySteps } from '../../../../src/operator/backup/copies.js'
 import { backUp, restoreBackup } from '../../../../src/operator/backup/index.js'
+import * as label from '../../../../src/operator/backup/label.js'
 import { backUpToRepository, type Snapshot } from '../../../../src/operator/backup/snapshots.js'
 import { FIRST_SEED, IS_LONG } from '../../../helpers/long.js'
 import { quickDir } from '../../../helpers/quick-dir.js'
@@ -56,6 +57,8 @@ class Site {
   roomBytes = 2 ** 30
   /** What the folder held when the last copy began. */
   beforeCopy: string[] = []
+  /** The destination lists these, but refuses to read them. */
+  readonly cold = new Set<string>()
   readonly made = new Map<string, { seqs: Set<number>; history: number | 'full'; givenUpBefore: number }>()
   readonly #snapshots = new Map<string, Snapshot>()
   #genesis: Genesis | undefined
@@ -159,6 +162,8 @@ class Site {
   async night(keep: number): Promise<string> {
     vi.setSystemTime(Date.now() + 86_400_000)
     const name = basename((await this.#backUp(keep)).path)
+    // Operators' scripts and release 0.10 match these names.
+    expect(name).toMatch(/^\d{8}T\d{6}Z-[0-9a-f]{8}(-from-\d+)?(\.hpb|\.[0-9a-f]{16}\.hpb\.age)$/)
     this.made.set(name, { seqs: this.listLedgers(), history: this.history, givenUpBefore: this.givenUpBefore })
     return name
   }
@@ -179,7 +184,8 @@ class Site {
       name: 'far:',
       list: async () => this.list().map((name) => ({ name, bytes: fs.statSync(join(far, name)).size })),
       put: async (path: string, name: string) => fs.copyFileSync(path, join(far, name)),
-      read: (name: string) => fs.createReadStream(join(far, name)),
+      read: (name: string, bytes = Infinity) =>
+        fs.createReadStream(join(far, this.cold.has(name) ? 'none' : name), { end: bytes - 1 }),
       remove: async (name: string) => fs.rmSync(join(far, name))
     }
     if (kind === 'rclone') return backUpAndCopy(dir, { folder, keep, open: () => destination }, steps)
@@ -298,10 +304,10 @@ it.for(KINDS)('does not rely on a damaged backup for the lacking ledgers: %s', a
   expect(site.list()[0]).toBe(good)
 })
 
-it('spares one backup with a name of release 0.10, and only while old ledgers are lacking', async () => {
+it('spares one backup of release 0.10, and only while old ledgers are lacking', async () => {
   const site = await new Site('folder').create()
   await site.grow(270)
-  const old = [await site.night(2), await site.night(2)].map((name) => nameAs0_10(site, name))
+  const old = [await nightOf0_10(site, 2), await nightOf0_10(site, 2)]
   await site.restore(old[1] as string, true)
   await site.night(1)
   expect([old[1], await site.night(1)]).toEqual(site.list())
@@ -309,16 +315,42 @@ it('spares one backup with a name of release 0.10, and only while old ledgers ar
   expect([await site.night(1)]).toEqual(site.list())
 })
 
-function nameAs0_10({ folder }: Site, name: string): string {
-  const oldName = name.replace(/-\d+to\d+/, '')
-  fs.renameSync(join(folder, name), join(folder, oldName))
-  return oldName
+/** Release 0.10 wrote no label. */
+async function nightOf0_10(site: Site, keep: number): Promise<string> {
+  const spy = vi.spyOn(label, 'formatLabel').mockReturnValue('')
+  return await site.night(keep).finally(() => spy.mockRestore())
 }
+
+it.for(KINDS)('spares the latest ledgers after the loss of the machine: %s', async (kind) => {
+  const site = await new Site(kind).create()
+  const old: string[] = []
+  while (old.length < 3) old.push(await site.grow(10).then(() => site.night(3)))
+  await site.restore(old[0] as string)
+  if (kind !== 'folder') fs.rmSync(site.folder, { recursive: true })
+  for (let count = 0; count < 2; count++) expect([old[2], await site.night(1)]).toEqual(site.list())
+})
+
+it('deletes a backup in cold storage only if its label is on record', async () => {
+  const site = await new Site('rclone').create()
+  const freeze = (name: string) => {
+    site.cold.add(name)
+    fs.rmSync(join(site.folder, name))
+    return name
+  }
+  await site.grow(10)
+  freeze(await site.night(1))
+  const second = freeze(await site.night(1))
+  expect(site.list()).toEqual([second])
+  fs.rmSync(contractPaths(site.dir).lastCopy)
+  expect([second, await site.night(1)]).toEqual(site.list())
+  site.cold.clear()
+  expect([await site.night(1)]).toEqual(site.list())
+})
 
 it('does not take the unmarked backup of a new directory for a substitute of one of release 0.10', async () => {
   const site = await new Site('folder').create()
   await site.grow(20)
-  const old = nameAs0_10(site, await site.night(2))
+  const old = await nightOf0_10(site, 2)
   await site.beginAnew()
   expect(await site.night(2)).not.toContain('-from-')
   await site.skip(30)
@@ -331,7 +363,7 @@ it('does not take the unmarked backup of a new directory for a substitute of one
 it('spares the backup of release 0.10 with the latest ledgers, until a restored node has them again', async () => {
   const site = await new Site('folder').create()
   const old: string[] = []
-  while (old.length < 3) old.push(nameAs0_10(site, await site.grow(10).then(() => site.night(3))))
+  while (old.length < 3) old.push(await site.grow(10).then(() => nightOf0_10(site, 3)))
   await site.restore(old[0] as string)
   for (let count = 0; count < 2; count++) expect([old[2], await site.night(1)]).toEqual(site.list())
   await site.grow(20)
