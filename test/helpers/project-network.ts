@@ -1,10 +1,9 @@
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
 import { callCli } from './call-cli.js'
 import { makeTempDir, onCleanup } from './cluster.js'
-import { NodeProcess } from './node-process.js'
-import { findFreePort, HOST } from './ports.js'
+import { onFreePorts } from './node-dir.js'
+import type { NodeProcess } from './node-process.js'
 
 /** Runs a command that must succeed, and returns all that it has printed. */
 export async function succeed(...args: string[]): Promise<{ stdout: string; stderr: string }> {
@@ -43,18 +42,8 @@ export class ProjectNetwork {
     return join(this.dir, name)
   }
 
-  /** Changes keys of hp.cfg, and returns all of them. */
-  async configure(dir: string, keys: object): Promise<Record<string, unknown>> {
-    const config = { ...parseConfigText((await readConfigText(dir)).text), ...keys }
-    await writeConfig(dir, config)
-    return config
-  }
-
   async start(dir: string, keys: object = {}): Promise<NodeProcess> {
-    const ports = { pubport: await findFreePort(), peerport: await findFreePort(), tcpport: 0 }
-    const own = { ...ports, ip: HOST, upnp: 'off', reads: 'on', readtimeout: 60_000 }
-    const { pubkey } = await this.configure(dir, { ...own, ...keys })
-    const node = new NodeProcess(dir, pubkey as string, `ws://${HOST}:${ports.pubport}`, ports)
+    const node = await onFreePorts(dir, { upnp: 'off', reads: 'on', readtimeout: 60_000, ...keys })
     onCleanup(() => node.kill())
     await node.start()
     await node.waitFor('its ledgers', ({ sync, seq }) => sync === 'synced' && seq > 0, 180_000)

@@ -3,11 +3,12 @@ import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { CLOCK_MARGIN_MS } from '../../src/consensus/abstention.js'
-import { loadConfig, parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
+import { loadConfig } from '../../src/engine/config/index.js'
 import { withStoppedLedgers } from '../../src/engine/replication/stopped.js'
 import type { Cluster } from './cluster.js'
 import { expectNoDoubleVotes } from './double-votes.js'
 import { Section, type Words } from './manual.js'
+import { editConfig } from './node-dir.js'
 import { NodeProcess } from './node-process.js'
 import { findFreePort, HOST } from './ports.js'
 import { Talker } from './talker.js'
@@ -172,8 +173,4 @@ export class Rehearsal {
     }
     if (!this.hasForgottenVotes) await expectNoDoubleVotes(this.cluster)
   }
-}
-
-export async function editConfig(dir: string, keys: Record<string, unknown>): Promise<void> {
-  await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), ...keys })
 }

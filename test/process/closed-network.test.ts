@@ -5,12 +5,12 @@ import { ledgerSecretOf } from '../../src/base/codec/ledger-secret.js'
 import { WIRE, wireOf } from '../../src/base/model/wire.js'
 import { parseInvitation } from '../../src/cli/operator/invitation-line.js'
 import { type Receipt, verifyReceipt } from '../../src/client/index.js'
-import { parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
 import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { HotPocket, HotPocketUser } from '../helpers/hotpocket-user.js'
-import { NodeProcess } from '../helpers/node-process.js'
+import { onFreePorts } from '../helpers/node-dir.js'
+import type { NodeProcess } from '../helpers/node-process.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 import { writeTree } from '../helpers/trees.js'
 import { User } from '../helpers/user.js'
@@ -57,16 +57,8 @@ async function fail(...args: string[]): Promise<string> {
   return stderr
 }
 
-async function configure(dir: string, keys: object): Promise<Record<string, unknown>> {
-  const config = { ...parseConfigText((await readConfigText(dir)).text), ...keys }
-  await writeConfig(dir, config)
-  return config
-}
-
 async function start(dir: string, keys: object = {}): Promise<NodeProcess> {
-  const ports = { pubport: await findFreePort(), peerport: await findFreePort(), tcpport: 0 }
-  const { pubkey } = await configure(dir, { ...ports, ip: HOST, readtimeout: 60_000, ...keys })
-  const node = new NodeProcess(dir, pubkey as string, `ws://${HOST}:${ports.pubport}`, ports)
+  const node = await onFreePorts(dir, { readtimeout: 60_000, ...keys })
   nodes.push(node)
   await node.start()
   await node.waitFor('its ledgers', ({ sync, seq }) => sync === 'synced' && seq > 0)

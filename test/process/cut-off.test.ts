@@ -5,10 +5,10 @@ import { expect, it, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import { createKeyPair, Signer } from '../../src/base/crypto/index.js'
 import { encodeHelo } from '../../src/client/messages.js'
-import { parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
 import { callCli } from '../helpers/call-cli.js'
 import { startCounters } from '../helpers/counter-cluster.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
+import { editConfig } from '../helpers/node-dir.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 
 const cluster = await startCounters({ nodes: 1, observers: 1 })
@@ -46,7 +46,7 @@ async function readEventsUntil(text: string): Promise<string> {
 
 it('a node that is cut off marks all that it hands out, until it is back', { timeout: 300_000 }, async () => {
   const hpport = await findFreePort()
-  await writeConfig(observer.dir, { ...parseConfigText((await readConfigText(observer.dir)).text), hpport })
+  await editConfig(observer.dir, { hpport })
   await observer.stop()
   await observer.start()
   await cluster.waitUntilReady()

@@ -3,17 +3,15 @@ import { writeFile } from 'node:fs/promises'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
 import { adminPost } from '../../src/operator/admin-api/index.js'
 import { createSelfSigned } from '../../src/users/hotpocket/self-signed.js'
 import { callCli } from '../helpers/call-cli.js'
 import { Cluster } from '../helpers/cluster.js'
+import { editConfig } from '../helpers/node-dir.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 
 const cluster = await Cluster.create({ contract: 'echo', nodes: 2 })
 const [node, other] = [cluster.node(0), cluster.node(1)]
-const configure = async (dir: string, keys: object) =>
-  writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), ...keys })
 
 const { cert, key } = createSelfSigned()
 const expired = new X509Certificate(cert).raw
@@ -21,8 +19,8 @@ expired.write('20200401000000Z', expired.indexOf('99991231235959Z'))
 await writeFile(join(node.dir, 'cfg/cert.pem'), new X509Certificate(expired).toString())
 await writeFile(join(node.dir, 'cfg/key.pem'), key)
 const adminport = await findFreePort()
-await configure(node.dir, { adminport, pubcert: 'cfg/cert.pem', pubkeyfile: 'cfg/key.pem' })
-await configure(other.dir, { history: 5000 })
+await editConfig(node.dir, { adminport, pubcert: 'cfg/cert.pem', pubkeyfile: 'cfg/key.pem' })
+await editConfig(other.dir, { history: 5000 })
 
 const probe = (path: string) => fetch(`http://${HOST}:${adminport}${path}`)
 const health = (...options: string[]) => callCli(['health', node.dir, ...options])
@@ -85,7 +83,7 @@ it('doctor names a half-renewed certificate, which would fail the next start', a
 
 it('a start from the cache of compiled code looks for the package of WebRTC, and says what it found', async () => {
   await other.stop()
-  await configure(other.dir, { webrtc: true })
+  await editConfig(other.dir, { webrtc: true })
   await other.start()
   await other.exited
   expect(other.tail()).toContain('ERR_MODULE_NOT_FOUND')

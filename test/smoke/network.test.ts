@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, it } from 'vitest'
-import { parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
 import type { PeerRow } from '../../src/operator/admin-api/index.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { runJson } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
+import { editConfig } from '../helpers/node-dir.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 
 const cluster = await Cluster.create({ contract: 'counter' })
@@ -14,7 +14,7 @@ const hpport = await findFreePort()
 describe('a counter on four validators', () => {
   beforeAll(async () => {
     const { dir } = cluster.node(0)
-    await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), hpport })
+    await editConfig(dir, { hpport })
     await cluster.startAll()
     return async () => void (await cluster.stopAll())
   })

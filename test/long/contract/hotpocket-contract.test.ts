@@ -1,12 +1,9 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { callJson } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { installScriptContract } from '../../helpers/hotpocket-script.js'
-import { NodeProcess } from '../../helpers/node-process.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
+import { joinBy } from '../../helpers/join.js'
 
 const CONFIG = {
   ...{ interface: 'hotpocket', unsignedinputs: 'on', hpport: 0, threshold: 80, contractkey: true },
@@ -30,14 +27,8 @@ it('a hotpocket contract changes its config, and makes a joined node a validator
   expect(await ask(settings)).toEqual(['second', 67])
   await ask(`fs.writeFileSync('kept', 'yes'); await user.send(1); process.exit(1)`)
 
-  const dir = join(cluster.dir, 'joined')
-  const ports = { pubport: await findFreePort(), peerport: await findFreePort(), tcpport: 0, hpport: 0 }
-  const flags = Object.entries(ports).flatMap(([key, port]) => [`--${key}`, String(port)])
-  const { multiaddrs } = await callJson<{ multiaddrs: [string] }>(['id', first.dir])
-  expect(await runCli(['join', dir, multiaddrs[0], '--no-start', ...flags])).toMatchObject({ code: 0 })
-  const { publicKey } = await callJson<{ publicKey: string }>(['id', dir])
-  const joined = new NodeProcess(dir, publicKey, `ws://${HOST}:${ports.pubport}`, ports)
-  cluster.nodes.push(joined)
+  const joined = await joinBy(cluster, 'joined', ['--hpport', '0'])
+  const { dir, publicKey } = joined
   await joined.start()
   await cluster.waitUntil('the state', () => existsSync(join(dir, 'state/kept')))
   await ask(update(`config.unl.push('ed${publicKey}')`))

@@ -2,7 +2,6 @@ import { connect, type Socket } from 'node:net'
 import { expect, it, vi } from 'vitest'
 import { checkOneChain } from '../../helpers/chain.js'
 import { Cluster, onCleanup } from '../../helpers/cluster.js'
-import { NodeProcess } from '../../helpers/node-process.js'
 import { HOST } from '../../helpers/ports.js'
 
 vi.setConfig({ testTimeout: 300_000 })
@@ -15,9 +14,8 @@ const ANSWERS = 10
 
 it('a node that may have few files open goes on while more sockets than that come to each of its ports', async () => {
   const cluster = await Cluster.create({ contract: 'obedient.sh' })
-  const { dir, publicKey, userUrl, ports } = cluster.node(0)
-  const launcher = ['sh', '-c', `ulimit -n ${FILES} && exec "$@"`, 'sh']
-  cluster.nodes[0] = new NodeProcess(dir, publicKey, userUrl, ports, launcher)
+  const { ports } = cluster.node(0)
+  cluster.node(0).launcher = ['sh', '-c', `ulimit -n ${FILES} && exec "$@"`, 'sh']
   await cluster.startAll()
   const users = await Promise.all(Array.from({ length: USERS }, () => cluster.connect(0)))
   const [user, other] = [users[0], await cluster.connect(1)]

@@ -6,6 +6,7 @@ import { errorCodeOf } from '../../../src/base/util/thrown.js'
 import { verifyReceipt } from '../../../src/client/index.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { needs } from '../../helpers/needs.js'
+import { editConfig } from '../../helpers/node-dir.js'
 import { ProjectNetwork, succeed } from '../../helpers/project-network.js'
 import { MISSING_LANGUAGES } from '../../helpers/projects.js'
 import { waitUntil } from '../../helpers/wait.js'
@@ -110,7 +111,7 @@ it('what the program has deleted leaves all files, and reaches no backup and no 
   const flags = { invite: ['--observer'], join: ['--history', '1 month'] }
   const joined = await network.start(await network.join('joined', founder, flags))
   expect(network.joinOutput).toMatch(/the last 31 days.*the other node erases data after 4 s/s)
-  expect(await network.configure(await network.join('heir', founder), {})).toMatchObject({ history: HISTORY })
+  expect(await editConfig(await network.join('heir', founder), {})).toMatchObject({ history: HISTORY })
   expect(await network.read(joined, 'get')).toBe('nothing')
   expect(search(network.dir, secret)).toEqual([])
 

@@ -4,7 +4,7 @@ import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 import { loadOrCreateKeyFile } from '../../../src/client/key-file.js'
-import { contractPaths, parseConfigText, writeConfig } from '../../../src/engine/config/index.js'
+import { contractPaths } from '../../../src/engine/config/index.js'
 import { verifyKept } from '../../../src/engine/ledger/index.js'
 import { proveRun } from '../../../src/engine/ledger/prepend.js'
 import { readHistoryRun } from '../../../src/engine/replication/fetch/history-runs.js'
@@ -16,8 +16,8 @@ import { Cluster, makeTempDir, onCleanup } from '../../helpers/cluster.js'
 import { addressOf } from '../../helpers/join.js'
 import { LoopDisk } from '../../helpers/loop-disk.js'
 import { skipFor } from '../../helpers/needs.js'
-import { NodeProcess } from '../../helpers/node-process.js'
-import { findFreePort, findFreeRow, HOST } from '../../helpers/ports.js'
+import { onFreePorts } from '../../helpers/node-dir.js'
+import { findFreePort, findFreeRow } from '../../helpers/ports.js'
 import { User } from '../../helpers/user.js'
 import { openAt, recentStore, startAt } from '../../integration/engine/ledger/recent-store.js'
 import { appendAll, makeChangingChain } from '../../unit/engine/ledger/changing-chain.js'
@@ -183,12 +183,9 @@ describe('a power cut of a real file system', skipFor(lack), () => {
   it('keeps a program that was put in by hand, a deployed program, and every answered write', async () => {
     const dir = join(disk.dir, 'running')
     const paths = contractPaths(dir)
-    const ports = { pubport: await findFreePort(), peerport: await findFreePort(), tcpport: 0 }
-    const { publicKey } = await callJson<{ publicKey: string }>(['new', dir, '--binary', 'bin/release.sh'])
-    const config = parseConfigText(fs.readFileSync(paths.config, 'utf8'))
-    await writeConfig(dir, { ...config, ...ports, ip: HOST, upnp: 'off', roundtime: 300, pubmaxcpm: 0 })
+    await callJson(['new', dir, '--binary', 'bin/release.sh'])
+    const node = await onFreePorts(dir, { upnp: 'off', roundtime: 300, pubmaxcpm: 0 })
     fs.copyFileSync(PROGRAM, join(paths.bin, 'release.sh'))
-    const node = new NodeProcess(dir, publicKey, `ws://${HOST}:${ports.pubport}`, ports)
     onCleanup(() => node.kill())
     const start = async () => {
       await node.start()

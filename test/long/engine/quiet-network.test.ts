@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { editConfig } from '../../helpers/node-dir.js'
 import { ProjectNetwork, succeed } from '../../helpers/project-network.js'
 import { waitUntil } from '../../helpers/wait.js'
 
@@ -28,11 +29,11 @@ it("a new project's network is quiet, and nothing waits for its idle ledgers", {
   await writeFile(join(network.project, 'bin/contract.mjs'), CONTRACT)
   const dir = await network.found('first')
   // `onLedger` gets a project the short round.
-  expect(await network.configure(dir, {})).toMatchObject({ roundtime: 1000 })
+  expect(await editConfig(dir, {})).toMatchObject({ roundtime: 1000 })
   // Whatever waits for an idle ledger now fails the test.
   const first = await network.start(dir, { roundtime: 3_600_000 })
   const second = await network.start(await network.join('second', first))
-  expect(await network.configure(second.dir, {})).toMatchObject({ history: 'full' })
+  expect(await editConfig(second.dir, {})).toMatchObject({ history: 'full' })
   await second.waitFor('its admission', ({ role }) => role === 'validator', 180_000)
 
   const rest = (what: string) =>

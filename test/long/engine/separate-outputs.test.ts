@@ -3,12 +3,12 @@ import { join } from 'node:path'
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { WIRE } from '../../../src/base/model/wire.js'
 import type { ReplayReport } from '../../../src/cli/debug/replay/replay.js'
-import { parseConfigText, readConfigText, writeConfig } from '../../../src/engine/config/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { runCli, runJson } from '../../helpers/cli.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { installScriptContract } from '../../helpers/hotpocket-script.js'
 import { HotPocket, HotPocketUser } from '../../helpers/hotpocket-user.js'
+import { editConfig } from '../../helpers/node-dir.js'
 import { findFreePort, HOST } from '../../helpers/ports.js'
 
 const WORDS = 'the inputs took effect, but the nodes did not agree on the outputs'
@@ -20,7 +20,7 @@ const [first, second, observer] = [cluster.node(0), cluster.node(1), cluster.nod
 const urls: string[] = []
 for (const { dir } of cluster.nodes) {
   const hpport = await findFreePort()
-  await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), hpport })
+  await editConfig(dir, { hpport })
   installScriptContract(join(dir, 'state'))
   urls.push(`ws://${HOST}:${hpport}`)
 }

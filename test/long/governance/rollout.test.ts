@@ -1,13 +1,12 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { parseConfigText, readConfigText, writeConfig } from '../../../src/engine/config/index.js'
 import type { UnlView } from '../../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { checkOneChain } from '../../helpers/chain.js'
 import { Cluster } from '../../helpers/cluster.js'
+import { onFreePorts } from '../../helpers/node-dir.js'
 import { NodeProcess } from '../../helpers/node-process.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
 
 const WAIT = ['--wait', '120']
 
@@ -34,11 +33,8 @@ async function fail(...args: string[]): Promise<string> {
 
 async function joinWith(name: string, invitation: string): Promise<NodeProcess> {
   const dir = join(cluster.dir, name)
-  const ports = { pubport: await findFreePort(), peerport: await findFreePort(), tcpport: 0 }
   await succeed('join', dir, invitation, '--no-start')
-  const config = parseConfigText((await readConfigText(dir)).text)
-  await writeConfig(dir, { ...config, ...ports, ip: HOST })
-  const node = new NodeProcess(dir, config.pubkey as string, `ws://${HOST}:${ports.pubport}`, ports)
+  const node = await onFreePorts(dir)
   cluster.nodes.push(node)
   return node
 }

@@ -9,13 +9,13 @@ import { promisify } from 'node:util'
 import { pino } from 'pino'
 import { afterEach, describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { parseConfigText, readConfigText, writeConfig } from '../../../src/engine/config/index.js'
 import { probeAccess } from '../../../src/governance/join/prepare.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { callJson } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { needs } from '../../helpers/needs.js'
-import { MAIN, NodeProcess } from '../../helpers/node-process.js'
+import { onFreePorts } from '../../helpers/node-dir.js'
+import { MAIN, type NodeProcess } from '../../helpers/node-process.js'
 import { buildRelease, hasCommit } from '../../helpers/old-release.js'
 import { findFreePort, HOST } from '../../helpers/ports.js'
 import { writeTree } from '../../helpers/trees.js'
@@ -42,10 +42,7 @@ async function run(words: string[], env: object = {}): Promise<string> {
 const hp = (...words: string[]) => run([MAIN, ...words])
 
 async function start(dir: string, keys: object = {}, main = MAIN): Promise<NodeProcess> {
-  const ports = { pubport: await findFreePort(), peerport: await findFreePort(), tcpport: 0, ...keys }
-  const config = parseConfigText((await readConfigText(dir)).text)
-  await writeConfig(dir, { ...config, ...ports, ip: HOST, upnp: 'off' })
-  const node = new NodeProcess(dir, config.pubkey as string, '', ports)
+  const node = await onFreePorts(dir, { ...keys, upnp: 'off' })
   node.main = main
   nodes.push(node)
   await node.start()

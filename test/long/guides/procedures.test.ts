@@ -5,9 +5,10 @@ import type { Absentee, DoctorReport } from '../../../src/operator/admin-api/ind
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { Section } from '../../helpers/manual.js'
+import { editConfig } from '../../helpers/node-dir.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 import { findFreePort, HOST } from '../../helpers/ports.js'
-import { editConfig, Rehearsal } from '../../helpers/rehearsal.js'
+import { Rehearsal } from '../../helpers/rehearsal.js'
 
 const cluster = await Cluster.create({ contract: 'obedient.sh' })
 const net = new Rehearsal(cluster)

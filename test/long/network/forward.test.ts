@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { parseConfigText, readConfigText, writeConfig } from '../../../src/engine/config/index.js'
 import { Cluster } from '../../helpers/cluster.js'
+import { editConfig } from '../../helpers/node-dir.js'
 import { HOST } from '../../helpers/ports.js'
 import { openSlowLink } from '../../helpers/slow-link.js'
 
@@ -14,8 +14,7 @@ it('a forward passes a relay without waiting for a reply, and runs once although
   const addressOf = (port: number) => [`/ip4/${HOST}/tcp/${port}/ws`]
   const behind = (port: number) => ({ peerport: 0, tcpport: 0, peers: addressOf(port) })
   const changes = [behind(relay.ports.peerport), { peers: [], reachability: 'public', relay: 'on' }, behind(link.port)]
-  for (const [index, { dir }] of cluster.nodes.entries())
-    await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), ...changes[index] })
+  for (const [index, { dir }] of cluster.nodes.entries()) await editConfig(dir, { ...changes[index] })
   await cluster.startAll()
   const [near, far] = [await cluster.connect(0), await cluster.connect(2)]
   expect(await far.ask('count\n')).toContain('0 notes')

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { parseConfigText, readConfigText, writeConfig } from '../../../src/engine/config/index.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
+import { editConfig } from '../../helpers/node-dir.js'
 import { MAIN } from '../../helpers/node-process.js'
 import { NAME, NEEDS_OFFICE, openOffice, PASSWORD, PROXY, SILENT, UNROUTED } from '../../helpers/office.js'
 import { waitUntil } from '../../helpers/wait.js'
@@ -19,7 +19,7 @@ const REQUEST = "import sys, hp_client; print(hp_client.Client(sys.argv[1]).requ
 const DIAL = `import hp_client; hp_client._connect_or_tunnel(('${UNROUTED}', 8080), 60)`
 
 async function configure(dir: string, keys: object): Promise<void> {
-  await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), upnp: 'off', mdns: false, ...keys })
+  await editConfig(dir, { upnp: 'off', mdns: false, ...keys })
 }
 
 describe('behind a real proxy', NEEDS_OFFICE, () => {

@@ -1,20 +1,18 @@
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { parseConfigText, readConfigText, writeConfig } from '../../../src/engine/config/index.js'
 import { checkOneChain } from '../../helpers/chain.js'
 import { Cluster, onCleanup } from '../../helpers/cluster.js'
-import { NodeProcess } from '../../helpers/node-process.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
+import { onFreePorts } from '../../helpers/node-dir.js'
+import type { NodeProcess } from '../../helpers/node-process.js'
+import { findFreePort } from '../../helpers/ports.js'
 
 const LEDGERS = 10
 
 /** A second node with the key and the directory of one that does not run, as who restores a copy of a machine has it. */
 async function copyNode(original: NodeProcess, dir: string): Promise<NodeProcess> {
   await cp(original.dir, dir, { recursive: true, filter: (path) => !path.endsWith('.sock') })
-  const ports = { pubport: await findFreePort(), peerport: await findFreePort(), tcpport: await findFreePort() }
-  await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), ...ports })
-  const twin = new NodeProcess(dir, original.publicKey, `ws://${HOST}:${ports.pubport}`, ports)
+  const twin = await onFreePorts(dir, { tcpport: await findFreePort() })
   onCleanup(async () => {
     await twin.stop()
     twin.killContract()

@@ -2,14 +2,15 @@ import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
-import { contractPaths, parseConfigText, readConfigText, writeConfig } from '../../../src/engine/config/index.js'
+import { contractPaths, parseConfigText, readConfigText } from '../../../src/engine/config/index.js'
 import type { StateDiffView } from '../../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { checkOneChain } from '../../helpers/chain.js'
 import { runJson } from '../../helpers/cli.js'
 import { Cluster, onCleanup } from '../../helpers/cluster.js'
-import { NodeProcess } from '../../helpers/node-process.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
+import { onFreePorts } from '../../helpers/node-dir.js'
+import type { NodeProcess } from '../../helpers/node-process.js'
+import { findFreePort } from '../../helpers/ports.js'
 import type { User } from '../../helpers/user.js'
 
 async function checkAll(cluster: Cluster, counter: string): Promise<void> {
@@ -218,17 +219,6 @@ describe('exported ledgers', () => {
   })
 })
 
-/** What a backup without keys was restored to, on ports of its own. */
-async function onOtherPorts(dir: string, publicKey: string): Promise<NodeProcess> {
-  const ports = { pubport: await findFreePort(), peerport: await findFreePort(), tcpport: await findFreePort() }
-  await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), ...ports })
-  const node = new NodeProcess(dir, publicKey, `ws://${HOST}:${ports.pubport}`, ports)
-  onCleanup(async () => {
-    await node.stop()
-  })
-  return node
-}
-
 describe('a running node', () => {
   it('gives its ledgers and a backup without its keys, which becomes an observer of another name', async () => {
     const cluster = await Cluster.start({ nodes: 2, contract: 'counter' })
@@ -249,7 +239,9 @@ describe('a running node', () => {
     const report = await runJson<{ publicKey: string }>(['restore', file, dir])
     expect(report).toMatchObject({ isValidator: false })
     expect(report.publicKey).not.toBe(source.publicKey)
-    const another = await onOtherPorts(dir, report.publicKey)
+    const another = await onFreePorts(dir, { tcpport: await findFreePort() })
+    onCleanup(async () => void (await another.stop()))
+    expect(another.publicKey).toBe(report.publicKey)
     await another.start()
     expect(await user.ask('add 1\n')).toBe('6\n')
     const { seq } = await cluster.node(0).waitFor('an answer', () => true)

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import type { LedgerSummary, LedgerView } from '../../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
+import { editConfig } from '../../helpers/node-dir.js'
 import { ProjectNetwork, succeed } from '../../helpers/project-network.js'
 import { unpackRelease } from '../../helpers/release.js'
 import { writeTree } from '../../helpers/trees.js'
@@ -25,7 +26,7 @@ it('a project of 0.4 keeps its budget, its round time, and the JSON of its ledge
   const [project, dir] = [join(sample, 'project'), join(network.dir, 'library')]
   writeFileSync(join(project, 'bin/contract.mjs'), CONTRACT)
   await succeed('new', dir, '--binary', project)
-  expect(await network.configure(dir, {})).toMatchObject({ roundtime: 1000, contractid: 'hotpocket' })
+  expect(await editConfig(dir, {})).toMatchObject({ roundtime: 1000, contractid: 'hotpocket' })
   const node = await network.start(dir)
   expect(await network.request(node, 'hello')).toBe('done')
   const [{ seq }] = (await callJson<LedgerSummary[]>(['ledger', 'ls', dir, '--count', '1000'])).filter(

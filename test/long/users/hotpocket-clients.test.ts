@@ -1,11 +1,11 @@
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { parseConfigText, readConfigText, writeConfig } from '../../../src/engine/config/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { runCli } from '../../helpers/cli.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { HotPocket, HotPocketUser } from '../../helpers/hotpocket-user.js'
+import { editConfig } from '../../helpers/node-dir.js'
 import { findFreePort, HOST } from '../../helpers/ports.js'
 
 const OBSERVER = 4
@@ -20,7 +20,7 @@ const ports = new Map<number, number>()
 // The other validators have no hpport, and must sign all the same.
 for (const index of [0, OBSERVER]) {
   const [{ dir }, hpport] = [cluster.node(index), await findFreePort()]
-  await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), hpport })
+  await editConfig(dir, { hpport })
   ports.set(index, hpport)
 }
 const urlOf = (index: number, scheme = 'wss'): string => `${scheme}://${HOST}:${ports.get(index)}`
