@@ -222,18 +222,24 @@ describe('a ledger that consensus closes while a peer sends it', () => {
     const certificate = { seq, round: 0, hash: ledger.hash, signatures }
     const blamed: string[] = []
     let tip = seq - 1
+    // What is in force once the ledger is closed here.
+    const link = vi.fn(async () => ({ link: ledger, config: ledger.config ?? config }))
+    const adopt = vi.fn()
     const catchUp = makeCatchUp({
       tip: () => tip,
       fetch: async function* () {
         tip = tipOf(ledger).seq
         yield encodeLedgerRecord(ledger, certificate, config.unl)
       },
-      // What is in force once the ledger is closed here.
-      link: async () => ({ link: ledger, config: ledger.config ?? config }),
+      link,
+      adopt,
       onBadLedger: (_, detail) => blamed.push(detail)
     })
     catchUp.hear(seq, 'honest')
     while (catchUp.target > 0) await new Promise((resolve) => setTimeout(resolve, 10))
+    expect(tip, 'the peer was asked').toBe(seq)
+    expect(link, 'its record reached verification').toHaveBeenCalled()
+    expect(adopt).not.toHaveBeenCalled()
     expect(blamed).toEqual([])
     await catchUp.stop()
   })
