@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { waitUntil } from '../../test/helpers/wait.js'
+import { Random } from '../../test/sim/random.js'
 import { ownPrefix, removeNamespace, sweepDeadRuns } from './namespaces.js'
 import { type HomeOptions, type NatKind, natRules, PORT_MAPPING_RULES, portMappingConfig } from './nat.js'
 import { ip, nft, run, setKernel } from './system.js'
@@ -44,6 +45,9 @@ export interface LinkQuality {
   kbits: number
   lossPercent: number
 }
+
+/** A link's losses repeat after this many packets. */
+const LOSS_PERIOD = 1000
 
 interface Site extends Host {
   /** The namespace that holds the public address: the host's own or its router's. */
@@ -162,8 +166,9 @@ export class Internet {
     )
   }
 
-  /** Makes a machine's links slow and lossy. Call it after `addIpv6`. */
-  async setLinkQuality(name: string, { kbits, lossPercent }: LinkQuality): Promise<void> {
+  /** Makes a machine's links slow and lossy. The seed picks the lost packets by their count. Call it after `addIpv6`. */
+  async setLinkQuality(name: string, { kbits, lossPercent }: LinkQuality, seed = 1): Promise<void> {
+    const random = new Random(seed)
     const { namespace, ip6 } = this.#site(name)
     const links = ip6 === undefined ? 1 : 2
     const ends = { [namespace]: ['eth0', 'eth6'], [this.#core]: [`to-${name}`, `v6-${name}`] }
@@ -174,12 +179,13 @@ export class Internet {
       )
       await run('tc', ['-n', where, '-batch', '-'], { input: lines.join('') })
       if (lossPercent === 0) continue
+      const lost = random.shuffle([...Array(LOSS_PERIOD).keys()]).slice(0, (LOSS_PERIOD * lossPercent) / 100)
       await nft(
         where,
         `table inet loss {
           chain arrival {
             type filter hook prerouting priority raw; policy accept;
-            iifname { ${devices.map((device) => `"${device}"`).join(', ')} } numgen random mod 100 < ${lossPercent} drop
+            iifname { ${devices.map((device) => `"${device}"`).join(', ')} } numgen inc mod ${LOSS_PERIOD} { ${lost.join(', ')} } drop
           }
         }`
       )

@@ -126,7 +126,7 @@ export class Story {
       if (ip6) await internet.addIpv6(name)
       if (sentry !== undefined) await internet.addPrivateNetwork(sentry, name)
       if (firewall !== undefined) await internet.setFirewall(name, firewall)
-      if (link !== undefined) await internet.setLinkQuality(name, link)
+      if (link !== undefined) await internet.setLinkQuality(name, link, topology.seed)
     }
     await internet.setDelay(topology.delayMs)
     await this.#publishNames()

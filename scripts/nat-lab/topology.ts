@@ -28,6 +28,8 @@ export interface Topology {
   isClosed: boolean
   /** Each way. */
   delayMs: number
+  /** Picks the packets that lossy links drop. */
+  seed?: number
   /** What happens once the network has formed. */
   event?: { kind: 'restart' | 'move'; name: string }
 }
@@ -118,7 +120,7 @@ export function drawTopology(seed: number): Topology {
   const event = { kind: canMove && random.chance(0.5) ? 'move' : 'restart', name: hit.name } as const
   const late = drawMachine(random, 'z', [])
   if (isStranded(late, machines)) machines.push({ ...late, inviter: 'a' })
-  return { machines, isClosed: random.chance(0.5), delayMs: random.pick([0, 0, 20, 150]), event }
+  return { machines, isClosed: random.chance(0.5), delayMs: random.pick([0, 0, 20, 150]), seed, event }
 }
 
 export function describeTopology({ machines, isClosed, delayMs, event }: Topology): string {

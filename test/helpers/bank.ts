@@ -13,6 +13,8 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { Random } from '../sim/random.js'
+import { FIRST_SEED } from './long.js'
 
 const PROGRAM = fileURLToPath(new URL('../../dist/cli/bin.cjs', import.meta.url))
 
@@ -56,6 +58,7 @@ interface Page {
 export class Books {
   transfers = 0
   readonly #pages: Page[] = []
+  readonly #random = new Random(FIRST_SEED)
 
   constructor(readonly accounts: number) {
     for (let first = 0; first < accounts; first += PAGE) {
@@ -106,7 +109,7 @@ export class Books {
   }
 
   #anyAccount(): number {
-    return Math.floor(Math.random() * this.accounts)
+    return this.#random.between(0, this.accounts - 1)
   }
 
   #book(account: number, amount: number): void {

@@ -4,6 +4,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { type RawData, WebSocket } from 'ws'
 import { createKeyPair, type KeyPair, Signer } from '../../src/base/crypto/index.js'
 import { encodeHelo, readChallenge } from '../../src/client/messages.js'
+import { Random } from '../sim/random.js'
+import { FIRST_SEED } from './long.js'
 import type { User } from './user.js'
 
 const UPGRADE =
@@ -161,9 +163,10 @@ export async function measurePace(
   isOver: () => boolean = () => true
 ): Promise<Pace> {
   const endMs = performance.now() + durationMs
+  const random = new Random(FIRST_SEED)
   const times: number[] = []
   do {
-    await delay(Math.random() * THINK_MS)
+    await delay(random.fraction() * THINK_MS)
     const askedMs = performance.now()
     await user.ask(`honest ${times.length}\n`)
     times.push(performance.now() - askedMs)

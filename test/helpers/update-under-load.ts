@@ -1,5 +1,5 @@
 /** Four validators of the last release are updated one by one, while users move money in a database of several megabytes. */
-import { randomBytes, randomInt } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -7,9 +7,11 @@ import { expect } from 'vitest'
 import { WIRE, wireOf } from '../../src/base/model/wire.js'
 import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { GalleryNetwork } from '../gallery/network.js'
+import { Random } from '../sim/random.js'
 import { Books } from './bank.js'
 import { checkOneChain } from './chain.js'
 import { makeTempDir, onCleanup } from './cluster.js'
+import { FIRST_SEED } from './long.js'
 import { MAIN } from './node-process.js'
 import { buildRelease, PREVIOUS_RELEASE } from './old-release.js'
 import { startDevnet } from './release.js'
@@ -21,6 +23,7 @@ const USERS = 16
 const ACCOUNTS = 30_000
 /** So many transfers are answered while a node is away, and again after its return. */
 const TRANSFERS = 100
+const random = new Random(FIRST_SEED)
 const WAIT = { timeoutMs: 180_000 }
 export const BANK = readFileSync(new URL('../fixtures/bank/db.py', import.meta.url), 'utf8')
 
@@ -29,7 +32,7 @@ async function request(network: GalleryNetwork, path: string, body: string): Pro
   const drawKey = () => `${Math.floor(Date.now() / 1000)}-${randomBytes(16).toString('hex')}`
   for (let key = drawKey(); ; await delay(200)) {
     const sent = { method: 'POST', body, headers: { 'idempotency-key': key } }
-    const answer = await fetch(network.originOf(randomInt(NODES)) + path, sent)
+    const answer = await fetch(network.originOf(random.between(0, NODES - 1)) + path, sent)
       .then(async (response) => ({ isDone: response.ok, text: await response.text() }))
       .catch(() => null)
     if (answer?.isDone) return JSON.parse(answer.text)

@@ -5,7 +5,9 @@ import { HotPocketClient } from '../../../src/client/node.js'
 import { inputIdOf } from '../../../src/engine/mempool/input-id.js'
 import { readChain } from '../../helpers/chain.js'
 import { Cluster } from '../../helpers/cluster.js'
+import { FIRST_SEED } from '../../helpers/long.js'
 import { waitUntil } from '../../helpers/wait.js'
+import { Random } from '../../sim/random.js'
 
 // Nodes start several times here, on machines that may be slow.
 vi.setConfig({ testTimeout: 240_000 })
@@ -54,13 +56,14 @@ it('a user of several nodes loses nothing that was promised, and nothing is done
       describe: async () => `${settled.size} settled, ${problems.slice(0, 5)}\n${await cluster.describe()}`
     })
 
+  const random = new Random(FIRST_SEED)
   for (const end of ['kill', 'stop'] as const) {
     const node = cluster.nodes.find(({ userUrl }) => userUrl === client.url)
     if (node === undefined) throw new Error('not connected')
     await settle(sendBurst(`before-${end}`))
     // Of these some are in ledgers and some are not; none may be there twice.
     sendBurst(end, 300)
-    await delay(Math.random() * 200)
+    await delay(random.between(0, 200))
     await node[end]()
     await waitUntil('another node', () => client.url !== null && client.url !== node.userUrl)
     refusable.clear()

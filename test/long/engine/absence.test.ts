@@ -4,8 +4,10 @@ import { checkOneChain, expectOutputsKept, inputsOf, readChain } from '../../hel
 import { runCli, runJson } from '../../helpers/cli.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { expectNoDoubleVotes } from '../../helpers/double-votes.js'
+import { FIRST_SEED } from '../../helpers/long.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 import { Talker } from '../../helpers/talker.js'
+import { Random } from '../../sim/random.js'
 
 /** Ledgers that the node misses. */
 const MISSED = 300
@@ -82,10 +84,11 @@ describe('a validator that is killed during executions', () => {
     const users = await Promise.all([0, 1].map((index) => cluster.connect(index)))
     const talkers = users.map((user, index) => new Talker(user, `user${index}`))
     const node = cluster.node(3)
+    const random = new Random(FIRST_SEED)
     for (let round = 0; round < 12; round++) {
       const settled = (await node.status())?.lastExecution?.seq ?? 0
       await node.waitFor('an execution', ({ lastExecution }) => (lastExecution?.seq ?? 0) > settled)
-      await delay(Math.random() * 400)
+      await delay(random.between(0, 400))
       await node.kill()
       await node.start()
     }

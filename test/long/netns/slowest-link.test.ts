@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { makeTempDir } from '../../helpers/cluster.js'
+import { FIRST_SEED } from '../../helpers/long.js'
 import { MAIN, NodeProcess } from '../../helpers/node-process.js'
 import { succeed } from '../../helpers/project-network.js'
 import { createInternet, describeLab, onCleanup } from '../../netns/setup.js'
@@ -51,7 +52,7 @@ describeLab('256 kbit/s, a round trip of 2 s and 2 % loss, to a name with an IPv
     await writeFile(hosts, `127.0.0.1 localhost\n${address} far.example\n2001:db8::1 far.example\n`)
     for (const name of ['js', 'python', 'new']) {
       await internet.addHost(name)
-      await internet.setLinkQuality(name, { kbits: 256, lossPercent: 2 })
+      await internet.setLinkQuality(name, { kbits: 256, lossPercent: 2 }, FIRST_SEED)
     }
     await internet.setDelay(1000)
     await succeed('init', project)
