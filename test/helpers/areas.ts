@@ -82,11 +82,11 @@ export const AREAS: Area[] = [
   area('test/fuzz/', PARSED),
   area('test/differential/', 'differential oracle step:differential step:drawn-servers'),
   area('test/fixtures/releases/', 'releases'),
-  area('scripts/nat-lab/', 'netns/ step:topologies'),
+  area('scripts/nat-lab/', 'netns/ alone/delay step:topologies'),
 
   area('src/base/logs/', 'base/ operator/ stalled-output daily-life pipes service/life'),
   area('src/base/compat/', 'base/ releases libraries/ old- programs templates new-project'),
-  area('src/base/net/', 'base/ network/ netns/', SERVED),
+  area('src/base/net/', 'base/ network/ netns/ alone/delay', SERVED),
   area('src/base/codec/events/ src/base/codec/receipts/', 'base/', SERVED, REPLICATED),
   area(
     'src/consensus/',
@@ -97,7 +97,7 @@ export const AREAS: Area[] = [
   ),
   area(
     'src/network/',
-    'network/ netns/ governance/ closed-network floods accidents examples containers/ step:topologies',
+    'network/ netns/ alone/delay governance/ closed-network floods accidents examples containers/ step:topologies',
     REPLICATED,
     PARSED
   ),
@@ -156,7 +156,7 @@ export const AREAS: Area[] = [
     GOVERNED,
     PARSED,
     'users/ network/ netns/partition cli/replay floods',
-    'client/ sdk/ netns/delay'
+    'client/ sdk/ alone/delay'
   ),
   // Backups and deploys use these too.
   area(

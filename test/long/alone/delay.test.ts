@@ -1,3 +1,4 @@
+/** Compares latencies with and without a delay, so the load on the machine must not change in between. */
 import { expect, it } from 'vitest'
 import {
   formatFigures,
