@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process'
+import { availableParallelism, loadavg } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
@@ -16,6 +17,12 @@ import { Talker } from '../helpers/talker.js'
 const USERS = 3
 /** Busy users take the CPU from the node that is starting, and so prolong each update. */
 const USER_PAUSE_MS = IS_LONG ? PAUSE_MS : 1500
+
+/**
+ * Users slow down as much as the machine does. With a fixed pause they would keep a starved network closing ledgers
+ * back to back, and a returning node, which gets no more CPU than the others, would hardly gain on it.
+ */
+const scaledPauseMs = () => Math.max(USER_PAUSE_MS, (PAUSE_MS * loadavg()[0]!) / availableParallelism())
 
 const runOld = (args: string[]) => promisify(execFile)(process.execPath, args)
 
@@ -39,7 +46,7 @@ it.for(UPDATED)(
     /** Returns once the users of another node have had answers during the node's absence, and after `isDone`. */
     const update = async (index: number, userAt: number, isDone = async () => true): Promise<void> => {
       const connect = async (_: unknown, user: number) =>
-        new Talker(await cluster.connect(userAt), `during-${index}-${user}`, USER_PAUSE_MS)
+        new Talker(await cluster.connect(userAt), `during-${index}-${user}`, scaledPauseMs())
       const talkers = await Promise.all(Array.from({ length: USERS }, connect))
       const awaitAnswers = () =>
         Promise.all(talkers.map(({ user, name, sent }) => user.waitForText(`noted ${name}-${sent.length}\n`)))
