@@ -30,16 +30,16 @@ export const KNOWN_SEEDS: Record<string, KnownSeeds> = {
       6_061_288, 8_000_450
     ],
     options: '--whole --count 1',
-    minutes: 2
+    minutes: 5
   },
-  fuzz: { seeds: [398_260], options: '--no-coverage --target consensus-journal --seconds 600', minutes: 1 },
+  fuzz: { seeds: [398_260], options: '--no-coverage --target consensus-journal --seconds 600', minutes: 2 },
   'fuzz-ports': { seeds: [906_062], options: '--minutes 0', minutes: 5 },
   chaos: { seeds: [3, 7, 3001, 621_455], options: '--count 1 --seconds 45', minutes: 6 },
   topologies: { seeds: [10, 22], options: '--seeds 1', minutes: 6 },
-  'drawn-servers': { seeds: [884_702], options: '--seeds 1', minutes: 1 },
+  'drawn-servers': { seeds: [884_702], options: '--seeds 1', minutes: 2 },
   core: {
     seeds: [9, 11, 49, 193, 342, 451, 10_026, 10_813, 16_846, 552_111, 689_792],
     options: '--count 1',
-    minutes: 1
+    minutes: 2
   }
 }

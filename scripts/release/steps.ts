@@ -24,9 +24,13 @@ const onNode = (version: string, command: string): string =>
   export PATH="$SCRATCH/node/bin:$PATH"
   ${command}`
 
-/** Packing builds anew, which would take the program away from the step beside this one. */
+/**
+ * Packing builds anew, which would take the program away from the step beside this one.
+ * The copy leaves out the caches in node_modules, because `cp` fails if another step removes a file there meanwhile.
+ */
 const CHECK_INSTALL = `git clone --quiet . "$SCRATCH/checkout"
-  cp -a node_modules "$SCRATCH/checkout"
+  mkdir "$SCRATCH/checkout/node_modules"
+  cp -a node_modules/{*,.bin,.package-lock.json} "$SCRATCH/checkout/node_modules"
   (cd "$SCRATCH/checkout" && tsx scripts/check-install.ts)`
 
 interface Workers {
@@ -62,6 +66,7 @@ const PLANS: Plan[] = [
     name: 'newest-node',
     minutes: 8,
     isConcurrent: true,
+    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '8' },
     command: onNode('24', `${CHECK_INSTALL}\n  HP_BUILT=1 vitest run ${SQLITE_TESTS.join(' ')}`),
     needs: [MICROMAMBA, COMMITTED]
   },
