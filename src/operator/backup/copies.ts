@@ -163,7 +163,8 @@ class Copying {
       throw new Error('the destination has that file before it was sent, and so leads to the folder itself')
     this.record.verified = this.record.verified.filter((name) => there.has(name))
     const names = [...new Set([...there.keys(), ...here.keys()])].map((name) => ({ name }))
-    // What release 0.10 has copied has no label, and need not be read for one.
+    // Release 0.10 records no labels. Its own backups have none, but after a rollback it may have kept some that do.
+    const unsure = this.record.labels ? [] : this.record.verified.toSorted().reverse().slice(0, rotation.keep)
     const known = this.record.labels ?? Object.fromEntries(this.record.verified.map((name) => [name, '']))
     const labels = Object.fromEntries(Object.entries(known).filter(([name]) => there.has(name)))
     this.record.labels = labels
@@ -172,6 +173,7 @@ class Copying {
       const label = labels[name] || (await readLabel(path))
       if (label || (label === '' && !there.has(name))) labels[name] = label
     }
+    for (const name of unsure) if (!here.has(name)) labels[name] = (await this.#fetchLabel(name)) ?? ''
     const labelOf = async (name: string) => {
       const label = labels[name] ?? (await this.#fetchLabel(name))
       if (label !== null) labels[name] = label

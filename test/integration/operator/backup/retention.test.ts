@@ -347,6 +347,18 @@ it('deletes a backup in cold storage only if its label is on record', async () =
   expect([await site.night(1)]).toEqual(site.list())
 })
 
+it('reads the labels again that release 0.10 has dropped from the record', async () => {
+  const site = await new Site('rclone').create()
+  await site.grow(10)
+  const full = await site.night(2)
+  fs.rmSync(site.folder, { recursive: true })
+  await site.beginAnew()
+  const { lastCopy } = contractPaths(site.dir)
+  fs.writeFileSync(lastCopy, JSON.stringify({ ...JSON.parse(fs.readFileSync(lastCopy, 'utf8')), labels: undefined }))
+  await site.night(2)
+  expect([full, await site.night(1)]).toEqual(site.list())
+})
+
 it('does not take the unmarked backup of a new directory for a substitute of one of release 0.10', async () => {
   const site = await new Site('folder').create()
   await site.grow(20)
