@@ -24,6 +24,8 @@ export const PACKAGES: ReadonlyMap<string, unknown> = new Map<string, unknown>([
   ['range-parser', {}],
   // Only the operator's list of requests needs it.
   ['bson', {}],
+  // A simulated node writes only to the log that it is given.
+  ['pino', { pino: () => ({}) }],
   ['snappyjs', { ...snappyjs }],
   ['uint8arraylist', { ...uint8arraylist }],
   ['valibot', { ...valibot }]

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { basename, join, relative } from 'node:path'
 import { compileFunction } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
@@ -20,7 +19,7 @@ import { TrackedAbortSignal } from './joined-signals.js'
 import { PACKAGES } from './packages.js'
 import { runningProcess, runningWire } from './running.js'
 import { STAND_INS, watchExecutor, watchPool } from './stand-ins.js'
-import { GLOBALS, SYSTEM_MODULES } from './surroundings.js'
+import { GLOBALS, requireSystemModule } from './surroundings.js'
 
 interface Exports {
   openNode: typeof openNode
@@ -71,7 +70,7 @@ const OLDER_RELEASES: Replacement = {
   to: `get newest() { return runningWire() ?? ${WIRE.newest} },`
 }
 
-/** The engine hands out no part, but limits.ts counts the collections of them all. */
+/** limits.ts counts the collections of all parts. A hook for that in src would let any layer reach into the engine. */
 const COUNTED_PARTS: Replacement = {
   file: 'engine/replication/open.ts',
   from: '...createEngine(parts),',
@@ -140,8 +139,5 @@ async function compile(changed: ReadonlyMap<string, string>): Promise<string> {
 }
 
 function requireModule(name: string): unknown {
-  const known = STAND_INS.get(name) ?? SYSTEM_MODULES.get(name) ?? PACKAGES.get(name)
-  if (known !== undefined) return known
-  if (name.startsWith('node:')) return createRequire(import.meta.url)(name)
-  throw new Error(`the simulator does not know the package ${name}: add it to packages.ts`)
+  return STAND_INS.get(name) ?? PACKAGES.get(name) ?? requireSystemModule(name)
 }

@@ -20,6 +20,7 @@ const FLAGS: Record<string, number> = {
   'a+': constants.O_RDWR | constants.O_CREAT | constants.O_APPEND
 }
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
+export const MANIFEST = '/package/package.json'
 
 const textOf = (path: Path): string => path.toString()
 
@@ -246,6 +247,8 @@ class SyncCalls {
 
   readFileSync = (path: Path | number, encoding?: BufferEncoding): Buffer | string => {
     if (path === BOOT_ID) return runningProcess().machine.bootId
+    // The sources read this while they load, before any machine runs. A new version must not change a seed's run.
+    if (path === MANIFEST) return '{"version":"simulated"}'
     const inode = typeof path === 'number' ? this.#handle(path).inode : this.#files.get(textOf(path), 'open')
     const bytes = Buffer.from(inode.data.view)
     // As a read from the start, after which the handle stands at the end.

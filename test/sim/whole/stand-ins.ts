@@ -1,4 +1,9 @@
-import { contractPaths } from '../../../src/engine/config/paths.js'
+/**
+ * The parts of the node that the simulator replaces or watches.
+ *
+ * Timers, files, LevelDB and threads are replaced below the node instead, in surroundings.ts. As arguments they would
+ * pass through hundreds of files, and a file that called Node.js directly would escape the simulation unnoticed.
+ */
 import type { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.js'
 import type { Executor } from '../../../src/engine/replication/execution/executor.js'
 import type { NetworkOptions } from '../../../src/network/index.js'
@@ -45,38 +50,14 @@ export function createPlatform(program: Program): Platform {
   return platform as Platform
 }
 
-const isDeployed = async (dir: string): Promise<boolean> =>
-  runningProcess().machine.files.find(contractPaths(dir).deployedMark) !== undefined
-const findOriginalRoot = async (dir: string): Promise<string> =>
-  (await isDeployed(dir)) ? contractPaths(dir).originalProgram : dir
-
-/** The modules that are replaced, by path below src. */
-export const STAND_INS: ReadonlyMap<string, object> = new Map(
-  Object.entries({
-    // The real one works here, but draws a disk latency, which changes the run of every recorded seed.
-    'engine/config/deployed': { isDeployed, findOriginalRoot },
-    // pino is not loaded.
-    'base/logs/command-log': { commandLog: () => ({}) },
-    // Real cryptography would take most of a run's time, and threads are not deterministic.
-    'base/crypto/blake3-library': { BLAKE3: QUICK_HASH, BLAKE3_WARNINGS: [] },
-    'base/crypto/keys': SIM_KEYS,
-    'base/crypto/verifier-pool': { verifyOnThreads: async () => SIM_KEYS.verifySignature },
-    'base/crypto/verifier-thread': {
-      VerifierThread: class {
-        isUsable = false
-        stop(): void {}
-      }
-    },
-    // No scene uses these, and they bring in servers and probes of the real machine.
-    'users/hotpocket/service/port': {},
-    'operator/diagnosis/conditions': { runChecks: () => [] },
-    'operator/diagnosis/running': { examineNode: async () => ({}) },
-    'operator/monitoring/index': {},
-    'operator/operations': { createOperations: () => ({}) },
-    // It reads package.json while it loads, when no simulated machine is running.
-    'base/util/package': { VERSION: 'simulated', PACKAGE_DIR: '/package' }
-  })
-)
+/**
+ * The modules that are replaced, by path below src. Real cryptography would take most of a run's time. It is no part of
+ * `Platform`, because pure functions of every layer hash and verify, and a real node must have no way to turn that off.
+ */
+export const STAND_INS: ReadonlyMap<string, object> = new Map<string, object>([
+  ['base/crypto/blake3-library', { BLAKE3: QUICK_HASH, BLAKE3_WARNINGS: [] }],
+  ['base/crypto/keys', SIM_KEYS]
+])
 
 /** The executor hears of each closed ledger once it is in the store, and passes it on to the checks. */
 export function watchExecutor({ prototype }: typeof Executor): void {

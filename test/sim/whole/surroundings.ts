@@ -1,7 +1,8 @@
 import * as childProcess from 'node:child_process'
 import * as crypto from 'node:crypto'
+import { createRequire } from 'node:module'
 import { runIn, runningProcess } from './running.js'
-import { createFs } from './sim-fs.js'
+import { createFs, MANIFEST } from './sim-fs.js'
 import { createLevelClass } from './sim-level.js'
 
 interface Timer {
@@ -72,7 +73,7 @@ function createGlobals(): Record<string, unknown> {
   }
 }
 
-/** Files, databases and randomness, in place of the modules of these names. */
+/** Files, databases, threads and randomness, in place of the modules of these names. */
 function createModules(): Map<string, unknown> {
   const { fs, promises } = createFs()
   const wait = <T>(ms: number, value?: T, options?: { signal?: AbortSignal }): Promise<T | undefined> =>
@@ -96,6 +97,10 @@ function createModules(): Map<string, unknown> {
     const done = args.at(-1) as (error: Error) => void
     runningProcess().after(1, () => done(new Error('no such program')))
   }
+  // Threads are not deterministic. A node that cannot start one verifies all signatures itself.
+  function Worker(): never {
+    throw new Error('a simulated machine has no threads')
+  }
   return new Map<string, unknown>([
     ['node:fs', fs],
     ['node:fs/promises', promises],
@@ -104,10 +109,19 @@ function createModules(): Map<string, unknown> {
     // A node's own work takes no virtual time.
     ['node:perf_hooks', { performance: { eventLoopUtilization: () => ({ active: 0 }) } }],
     ['node:child_process', { ...childProcess, execFile }],
+    ['node:worker_threads', { isMainThread: true, Worker }],
+    ['node:module', { createRequire: () => Object.assign(requireSystemModule, { resolve: () => MANIFEST }) }],
     ['classic-level', { ClassicLevel: createLevelClass() }]
   ])
 }
 
 /** What a program is given in place of the globals of a process. */
 export const GLOBALS = createGlobals()
-export const SYSTEM_MODULES = createModules()
+const SYSTEM_MODULES = createModules()
+
+/** Loads no package: native code would reach the real kernel with simulated paths and file descriptors. */
+export function requireSystemModule(name: string): unknown {
+  if (SYSTEM_MODULES.has(name)) return SYSTEM_MODULES.get(name)
+  if (name.startsWith('node:')) return createRequire(import.meta.url)(name)
+  throw new Error(`the simulator does not know the package ${name}: add it to packages.ts`)
+}
