@@ -12,7 +12,7 @@ jobs:
   long:
     name: ${{ matrix.step }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 240
     strategy:
       fail-fast: false
       matrix:
