@@ -164,16 +164,16 @@ class Copying {
     this.record.verified = this.record.verified.filter((name) => there.has(name))
     const names = [...new Set([...there.keys(), ...here.keys()])].map((name) => ({ name }))
     // Release 0.10 records no labels. Its own backups have none, but after a rollback it may have kept some that do.
-    const unsure = this.record.labels ? [] : this.record.verified.toSorted().reverse().slice(0, rotation.keep)
-    const known = this.record.labels ?? Object.fromEntries(this.record.verified.map((name) => [name, '']))
+    // So the labels of its newest copies count as unknown until they have been read, here or there.
+    const recordedByOld = this.record.labels ? [] : this.record.verified.toSorted().reverse()
+    const known = this.record.labels ?? Object.fromEntries(recordedByOld.slice(rotation.keep).map((name) => [name, '']))
     const labels = Object.fromEntries(Object.entries(known).filter(([name]) => there.has(name)))
     this.record.labels = labels
     for (const { name, path } of here.values()) {
-      // A file here may be damaged, so only the copy can show that there is no label.
+      // A file here may be damaged, so only the copy can show that there is no label, unless 0.10 has made it.
       const label = labels[name] || (await readLabel(path))
-      if (label || (label === '' && !there.has(name))) labels[name] = label
+      if (label || (label === '' && (!there.has(name) || recordedByOld.includes(name)))) labels[name] = label
     }
-    for (const name of unsure) if (!here.has(name)) labels[name] = (await this.#fetchLabel(name)) ?? ''
     const labelOf = async (name: string) => {
       const label = labels[name] ?? (await this.#fetchLabel(name))
       if (label !== null) labels[name] = label

@@ -4,6 +4,7 @@
  * A newer backup need not hold more. After a quick restore or a join, it lacks old ledgers. After the restore of an old
  * backup, or in a new directory, it lacks recent ones. To spare every backup that has any of them would fill the disk.
  * So besides the newest backups, the one that has most of what they lack is spared, and so is the last with the key.
+ * One is not enough while the node awaits old ledgers: after two quick restores, two backups each hold a part of them.
  *
  * Ledgers that the node has pruned on purpose are not lacking. Ledgers are compared by the backups' labels, and
  * a whole backup is read only if the decision rests on it, which on an ordinary night it does not.
@@ -81,26 +82,52 @@ export async function findSpared(
   const adds = (name: string) => findExtra(made, rangesOf, kept, name).answers.length > 0
   if (outdated.some(adds))
     for (const name of [...newest, ...spared.keys()]) if (adds(name) && (await place.isGood(name))) kept.push(name)
-  const best = await pick(rank(made, rangesOf, kept, outdated.filter(adds)))
-  if (best !== undefined) {
+  const mark = readMark(made.name)
+  const hasAwaited = (name: string) =>
+    readMark(name) < mark && findExtra(made, rangesOf, kept, name).answers.some(({ first }) => first < mark)
+  for (let left = outdated.filter(adds); left.length > 0; left = left.filter(hasAwaited)) {
+    const best = (await pick(rank(made, rangesOf, kept, left))) as string
     const { ledgers } = findExtra(made, rangesOf, kept, best)
     const what = ledgers.length > 0 ? `has the ledgers ${describeRanges(ledgers)}` : 'may have old answers and events'
     spare(best, `it ${what}, which the newer backups lack`)
+    kept.push(best)
   }
 
   // The backups of release 0.10 have only the mark in their names, and so cannot compete by their ledgers.
-  const mark = readMark(made.name)
   // A backup of a node that was far behind has no mark either, and yet is no substitute.
-  const fuller = all
+  let fuller = all
     .filter((name) => ranges.has(name))
     .filter((name) => readMark(name) < mark && (lastOf(rangesOf(name)) ?? mark) >= Math.max(1, mark - 1))
     .sort(byMark)
-  if (fuller.some((name) => rangesOf(name) === null)) {
+  while (fuller.some((name) => rangesOf(name) === null)) {
     const fullest = (await pick(fuller)) as string
-    if (rangesOf(fullest) === null) spare(fullest, 'it may have old ledgers, which the newer backups lack')
+    if (rangesOf(fullest) !== null) break
+    spare(fullest, 'it may have old ledgers, which the newer backups lack')
+    fuller = await findContinuations(fullest, fuller, all, mark, place)
   }
   spare(await pick(await findAhead(made, rangesOf, all, place)), 'it has later ledgers than the new backup')
   return spared
+}
+
+/**
+ * Returns those of `names` that may hold ledgers between the end of `fullest` and `mark`. Where that end cannot be read,
+ * these are the newer ones that have begun later. `all` begins with the newest.
+ */
+async function findContinuations(
+  fullest: string,
+  names: string[],
+  all: string[],
+  mark: number,
+  place: Place
+): Promise<string[]> {
+  const endOf = async (name: string) => (await place.readSeq?.(name)) ?? 0
+  const end = await endOf(fullest)
+  const found: string[] = []
+  for (const name of names) {
+    const isLater = byMark(name, fullest) > 0 && all.indexOf(name) < all.indexOf(fullest)
+    if (name !== fullest && (isLater || (end > 0 && end < mark - 1 && (await endOf(name)) > end))) found.push(name)
+  }
+  return found
 }
 
 const lastOf = (ranges: KeptRange[] | null): number | undefined => ranges?.at(-1)?.last

@@ -16,7 +16,7 @@ import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { StateStore } from '../../../../src/engine/state/store.js'
 import { backUpAndCopy, type CopySteps } from '../../../../src/operator/backup/copies.js'
 import { backUp, restoreBackup } from '../../../../src/operator/backup/index.js'
-import * as label from '../../../../src/operator/backup/label.js'
+import { findSpared } from '../../../../src/operator/backup/retention.js'
 import { backUpToRepository, type Snapshot } from '../../../../src/operator/backup/snapshots.js'
 import { FIRST_SEED, IS_LONG } from '../../../helpers/long.js'
 import { quickDir } from '../../../helpers/quick-dir.js'
@@ -43,6 +43,13 @@ afterEach(() => {
   vi.useRealTimers()
 })
 
+interface Made {
+  seqs: Set<number>
+  history: number | 'full'
+  givenUpBefore: number
+  awaitedBefore: number
+}
+
 /** A node with its folder of backups, and the place to which it copies them. */
 class Site {
   readonly root = fs.mkdtempSync(join(quickDir(), 'hp-retention-'))
@@ -59,7 +66,7 @@ class Site {
   beforeCopy: string[] = []
   /** The destination lists these, but refuses to read them. */
   readonly cold = new Set<string>()
-  readonly made = new Map<string, { seqs: Set<number>; history: number | 'full'; givenUpBefore: number }>()
+  readonly made = new Map<string, Made>()
   readonly #snapshots = new Map<string, Snapshot>()
   #genesis: Genesis | undefined
 
@@ -104,6 +111,10 @@ class Site {
     const { history, ledgers } = this
     const start = history === 'full' ? 1 : ledgers.tip().seq - history + 1
     return Math.max(this.givenUpBefore, Math.min(start, ledgers.first()))
+  }
+
+  get awaitedBefore(): number {
+    return this.ledgers.older.incompleteBefore ?? 0
   }
 
   sizeOf = (names: string[]) => names.reduce((sum, name) => sum + fs.statSync(join(this.folder, name)).size, 0)
@@ -164,7 +175,8 @@ class Site {
     const name = basename((await this.#backUp(keep)).path)
     // Operators' scripts and release 0.10 match these names.
     expect(name).toMatch(/^\d{8}T\d{6}Z-[0-9a-f]{8}(-from-\d+)?(\.hpb|\.[0-9a-f]{16}\.hpb\.age)$/)
-    this.made.set(name, { seqs: this.listLedgers(), history: this.history, givenUpBefore: this.givenUpBefore })
+    const { history, givenUpBefore, awaitedBefore } = this
+    this.made.set(name, { seqs: this.listLedgers(), history, givenUpBefore, awaitedBefore })
     return name
   }
 
@@ -208,10 +220,18 @@ class Site {
 function predict(site: Site, before: string[], count: number): string[][] {
   const newest = before.slice(Math.max(0, before.length - count))
   const seqsOf = (name: string) => [...(site.made.get(name)?.seqs ?? [])]
-  const [held, from] = [new Set([...site.listLedgers(), ...newest.flatMap(seqsOf)]), site.wantedFrom]
-  const worths = before.map((name) => seqsOf(name).filter((seq) => seq >= from && !held.has(seq)).length)
-  const best = before.filter((_, at) => worths[at] === Math.max(1, ...worths))
-  return best.length === 0 ? [newest] : best.map((name) => [name, ...newest])
+  const { wantedFrom, awaitedBefore } = site
+  const spareMore = (kept: string[]): string[][] => {
+    const held = new Set([...site.listLedgers(), ...kept.flatMap(seqsOf)])
+    const worths = before.map((name) => {
+      const extra = seqsOf(name).filter((seq) => seq >= wantedFrom && !held.has(seq))
+      const isFuller = (site.made.get(name)?.awaitedBefore ?? 0) < awaitedBefore
+      return kept === newest || (isFuller && extra.some((seq) => seq < awaitedBefore)) ? extra.length : 0
+    })
+    const best = before.filter((_, at) => worths[at] === Math.max(1, ...worths))
+    return best.length === 0 ? [kept] : best.flatMap((name) => spareMore([name, ...kept].sort()))
+  }
+  return spareMore(newest)
 }
 
 const SEEDS = Array.from({ length: IS_LONG ? 12 : 1 }, (_, at) => FIRST_SEED + at)
@@ -315,9 +335,49 @@ it('spares one backup of release 0.10, and only while old ledgers are lacking', 
   expect([await site.night(1)]).toEqual(site.list())
 })
 
-/** Release 0.10 wrote no label. */
+it.for([...KINDS, 'of release 0.10'] as const)('spares both backups after two quick restores: %s', async (kind) => {
+  const site = await new Site(kind === 'of release 0.10' ? 'folder' : kind).create()
+  const parts: string[] = []
+  while (parts.length < 2) {
+    await site.grow(400)
+    parts.push(await (kind === 'of release 0.10' ? nightOf0_10(site, 3) : site.night(3)))
+    await site.restore(parts.at(-1) as string, true)
+  }
+  for (let count = 0; count < 2; count++) expect([...parts, await site.night(1)]).toEqual(site.list())
+})
+
+it('spares the long backup of release 0.10 beside a newer, short one', async () => {
+  const site = await new Site('folder').create()
+  await site.grow(400)
+  const long = await nightOf0_10(site, 3)
+  await site.beginAnew()
+  await site.grow(10)
+  await nightOf0_10(site, 3)
+  await site.restore(long, true)
+  await site.night(1)
+  expect(site.list()).toContain(long)
+})
+
+it('spares both backups while their ledgers are back, but not their answers', async () => {
+  const labels: Record<string, string> = { 'b-from-400': '400to800', a: '1to400' }
+  const ledgers = { ranges: [{ first: 1, last: 900 }], prunedBefore: 1, lacksOutputs: true }
+  const place = {
+    holdsKey: () => true,
+    readLabel: async (name: string) => labels[name] ?? '',
+    isGood: async () => true
+  }
+  const spared = await findSpared({ name: 'c-from-800', holdsKeys: true, ledgers }, [], Object.keys(labels), place)
+  expect([...spared.keys()].sort()).toEqual(['a', 'b-from-400'])
+})
+
+/** Release 0.10 wrote no label into the manifest. The built modules cannot be replaced, so it is dropped on its way there. */
 async function nightOf0_10(site: Site, keep: number): Promise<string> {
-  const spy = vi.spyOn(label, 'formatLabel').mockReturnValue('')
+  const { stringify } = JSON
+  const spy = vi
+    .spyOn(JSON, 'stringify')
+    .mockImplementation((value, ...rest) =>
+      stringify(typeof value?.ledgers === 'string' ? { ...value, ledgers: undefined } : value, ...rest)
+    )
   return await site.night(keep).finally(() => spy.mockRestore())
 }
 
@@ -347,17 +407,22 @@ it('deletes a backup in cold storage only if its label is on record', async () =
   expect([await site.night(1)]).toEqual(site.list())
 })
 
-it('reads the labels again that release 0.10 has dropped from the record', async () => {
-  const site = await new Site('rclone').create()
-  await site.grow(10)
-  const full = await site.night(2)
-  fs.rmSync(site.folder, { recursive: true })
-  await site.beginAnew()
-  const { lastCopy } = contractPaths(site.dir)
-  fs.writeFileSync(lastCopy, JSON.stringify({ ...JSON.parse(fs.readFileSync(lastCopy, 'utf8')), labels: undefined }))
-  await site.night(2)
-  expect([full, await site.night(1)]).toEqual(site.list())
-})
+it.for([false, true])(
+  'reads the labels again that 0.10 has dropped from the record; a read fails: %s',
+  async (fails) => {
+    const site = await new Site('rclone').create()
+    await site.grow(10)
+    const full = await site.night(2)
+    fs.rmSync(site.folder, { recursive: true })
+    await site.beginAnew()
+    const { lastCopy } = contractPaths(site.dir)
+    fs.writeFileSync(lastCopy, JSON.stringify({ ...JSON.parse(fs.readFileSync(lastCopy, 'utf8')), labels: undefined }))
+    if (fails) site.cold.add(full)
+    await site.night(2)
+    site.cold.clear()
+    expect([full, await site.night(1)]).toEqual(site.list())
+  }
+)
 
 it('does not take the unmarked backup of a new directory for a substitute of one of release 0.10', async () => {
   const site = await new Site('folder').create()
