@@ -67,10 +67,14 @@ export class PartyLineWaits {
     let last: PartyLineWait | undefined
     const isUsed = () => line.sentMessages > 0 || line.hasHeardHonest || hasMarkedWait
     // On a busy machine, short stalls add up during a long wait, which they have not caused.
-    const hasStalled = () => stalledSoFarMs() - this.#stalledMs >= Math.max(STALL_MS, (activeNow() - beganMs) / 2)
+    const hasStalled = (beforeMs: number) =>
+      stalledSoFarMs() - beforeMs >= Math.max(STALL_MS, (activeNow() - beganMs) / 2)
+    // They also add up while the node is idle. That is no reason to kill an execution that has begun in time.
+    const stalledBeforeMs = beganLate ? this.#stalledMs : stalledSoFarMs()
     // In a ledger in which nobody uses the line, no node announces its end.
     const hasMissedNothing = () => line.hasHeardAll || (continues && !isUsed() && !line.hasHeard)
-    const mayFinish = () => !clock?.isWaiting && (continues || !this.#wasLate) && !hasStalled() && hasMissedNothing()
+    const mayFinish = () =>
+      !clock?.isWaiting && (continues || !this.#wasLate) && !hasStalled(stalledBeforeMs) && hasMissedNothing()
     return {
       poll: (idleMs) => {
         const nowMs = activeNow()
@@ -85,7 +89,7 @@ export class PartyLineWaits {
         return isWaiting && isOverdue && line.hasOthers && !isUntimed && !mayFinish() ? ABANDONED : null
       },
       finish: (failure) => {
-        const wasStalled = hasStalled()
+        const wasStalled = hasStalled(this.#stalledMs)
         this.#stalledMs = stalledSoFarMs()
         if (failure === ABANDONED) {
           // More time does not help a contract that has spoken and heard nobody.

@@ -153,3 +153,18 @@ it.for([
   onTestFinished(() => clock.mockRestore())
   expect(play({ ...ON_TIME, runMs })).toMatchObject({ isLate })
 })
+
+it.for([
+  ['in time', 100, false],
+  ['late', 0, true]
+] as const)(
+  'after a stall while idle, a contract that has missed nothing begins %s',
+  ([, agreedAfterMs, isAbandoned]) => {
+    onTestFinished(startActiveClock())
+    const play = openNode()
+    const now = performance.now.bind(performance)
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + 2000)
+    onTestFinished(() => clock.mockRestore())
+    expect(play({ ...HEARD_ALL, agreedAfterMs })).toMatchObject({ isAbandoned })
+  }
+)
