@@ -240,6 +240,17 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
     expect(await alone.request('pay')).not.toEqual(await alone.request('pay'))
   })
 
+  it('keeps the links and the modes of private files', async () => {
+    const source = `import * as fs from 'node:fs'
+      import { serve } from './hp-contract.mjs'
+      serve(() => {
+        if (fs.mkdirSync('keys', { mode: 0o700, recursive: true })) fs.symlinkSync('1', 'keys/current')
+        return [fs.statSync('keys').mode & 0o777, fs.readlinkSync('keys/current')].join()
+      })`
+    const alice = (await startNetwork(write('bin/keys.mjs', source), { validators: 4 })).user('alice')
+    expect([await alice.request('first'), await alice.request('second')]).toEqual(['448,1', '448,1'])
+  })
+
   it("repeats a job without the private files of the job's first run", async () => {
     const source = `import { mkdirSync } from 'node:fs'
       import { serve } from './hp-contract.mjs'
@@ -273,7 +284,7 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 16 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 17 tests.*OK/s)
   expect(status).toBe(0)
 })
 

@@ -41,7 +41,7 @@ def _read_files(folder: Path, parent: Path = Path()) -> dict[str, tuple]:
 
 def _write_entry(place: Path, entry: tuple) -> None:
     if entry[0] == "folder":
-        place.mkdir()
+        place.mkdir(*entry[1:])
     elif entry[0] == "link":
         place.symlink_to(entry[1])
     else:
@@ -60,14 +60,16 @@ def _read_variables(program: Path) -> dict[str, str]:
 def _read_private_files(folder: Path) -> dict[str, tuple]:
     """The files and folders that a contract has put beside `state/`, such as its node's signing key."""
     files: dict[str, tuple] = {}
-    places = [place for place in folder.iterdir() if place.name != "state"]
+    places = [place for place in folder.iterdir() if place.name not in ("state", "bin")]
     while places:
         place = places.pop()
         path, mode = str(place.relative_to(folder)), place.lstat().st_mode
         if stat.S_ISREG(mode):
             files[path] = ("file", place.read_bytes(), mode & 0o777)
+        elif stat.S_ISLNK(mode):
+            files[path] = ("link", os.readlink(place))
         elif stat.S_ISDIR(mode):
-            files[path] = ("folder",)
+            files[path] = ("folder", mode & 0o777 | 0o700)
             places.extend(place.iterdir())
     return files
 

@@ -16,7 +16,8 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-type Entry = { kind: 'folder' } | { kind: 'link'; target: string } | { kind: 'file'; content: Buffer; mode: number }
+type Entry =
+  { kind: 'folder'; mode?: number } | { kind: 'link'; target: string } | { kind: 'file'; content: Buffer; mode: number }
 
 /** What a node keeps of each path (protocols/state.md). A folder comes before what it holds. */
 export type Files = Map<string, Entry>
@@ -55,7 +56,7 @@ export function readFiles(folder: string): Files {
 }
 
 function writeEntry(place: string, entry: Entry): void {
-  if (entry.kind === 'folder') mkdirSync(place)
+  if (entry.kind === 'folder') mkdirSync(place, entry.mode)
   else if (entry.kind === 'link') symlinkSync(entry.target, place)
   else writeFileSync(place, entry.content, { mode: entry.mode })
 }
@@ -63,13 +64,14 @@ function writeEntry(place: string, entry: Entry): void {
 /** The files and folders that a contract has put beside `state/`, such as its node's signing key. */
 function readPrivateFiles(folder: string): Files {
   const files: Files = new Map()
-  const paths = readdirSync(folder).filter((name) => name !== 'state')
+  const paths = readdirSync(folder).filter((name) => name !== 'state' && name !== 'bin')
   for (const path of paths) {
     const place = join(folder, path)
     const stat = lstatSync(place)
     if (stat.isFile()) files.set(path, { kind: 'file', content: readFileSync(place), mode: stat.mode & 0o777 })
+    if (stat.isSymbolicLink()) files.set(path, { kind: 'link', target: readlinkSync(place) })
     if (!stat.isDirectory()) continue
-    files.set(path, { kind: 'folder' })
+    files.set(path, { kind: 'folder', mode: (stat.mode & 0o777) | 0o700 })
     for (const name of readdirSync(place)) paths.push(join(path, name))
   }
   return files
