@@ -4,13 +4,11 @@
  * writes, so no vote or answer depends on this timer.
  */
 
-import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import type { LevelFileGuard } from '../../base/leveldb/file-guard.js'
 import { RememberedFile } from '../../base/system/remembered-file.js'
 import type { FileLoss } from '../../base/system/watched-file.js'
-import { isWithin } from '../../base/util/is-within.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import { genesisFileOf } from '../ledger/genesis-file.js'
@@ -36,9 +34,6 @@ interface Parts {
   log: Logger
 }
 
-const isStoredIn = (file: string, dir: string): boolean =>
-  isWithin(file, dir) && lstatSync(file, { throwIfNoEntry: false })?.isFile() === true
-
 export class FileWatch {
   /** The newest losses, oldest first. */
   rescued: (FileLoss & { atMs: number })[] = []
@@ -55,12 +50,8 @@ export class FileWatch {
     const integrations = new RememberedFile(paths.integrations)
     // An older content would bring a revoked token back.
     parts.integrations.onChange(() => integrations.refresh())
-    const small = [
-      paths.config,
-      // A key elsewhere is managed by something else, which may remove it on purpose.
-      ...(config.keyFile !== undefined && isStoredIn(config.keyFile, paths.cfg) ? [config.keyFile] : []),
-      genesisFileOf(paths.ledgers)
-    ]
+    // `seckeyfile` is left out: a script may decrypt the key for the start, and then delete it on purpose.
+    const small = [paths.config, genesisFileOf(paths.ledgers)]
     this.#parts = parts
     this.#hist = new DirectoryWatch(paths.hist)
     this.#owners = new Map<string, FileOwner>([

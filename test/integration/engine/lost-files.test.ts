@@ -246,8 +246,7 @@ describe('what an operator does on purpose', () => {
     const dir = join(makeBox().dir, 'node')
     const at = (name: string) => join(dir, name)
     for (const name of ['cfg', 'hist']) fs.mkdirSync(at(name), { recursive: true })
-    for (const name of ['cfg/hp.cfg', 'hist/ledgers.genesis', '../key']) fs.writeFileSync(at(name), config)
-    fs.symlinkSync(at('../key'), at('cfg/key'))
+    for (const name of ['cfg/hp.cfg', 'hist/ledgers.genesis', 'cfg/key']) fs.writeFileSync(at(name), config)
     const files = { rescue: () => [], findLostTables: () => lostTables, emptyLog() {} }
     const stores = {
       disk: { ledgers: { files }, state: files, journalFile: files },
@@ -290,8 +289,8 @@ describe('what an operator does on purpose', () => {
     expect(fs.readdirSync(dir)).toEqual([])
   })
 
-  it('a key that cfg/ only links to stays removed', async () => {
-    const dir = await runNode('{}', (at) => fs.rmSync(at('../key')))
-    expect(fs.existsSync(join(dir, '../key'))).toBe(false)
+  it('a key file that a script deletes after the start stays deleted', async () => {
+    const dir = await runNode('{}', (at) => fs.rmSync(at('cfg/key')))
+    expect(fs.existsSync(join(dir, 'cfg/key'))).toBe(false)
   })
 })
