@@ -1,3 +1,5 @@
+import { backoffAfter, pause } from '../base/util/pause.js'
+
 /** A connection that lasts this long resets the backoff. */
 const GOOD_CONNECTION_MS = 5_000
 /** The factor by which the reconnect delay grows. */
@@ -23,17 +25,8 @@ export class ReconnectBackoff {
 
   /** Resolves after the next delay, or at the abort. */
   wait(signal: AbortSignal): Promise<void> {
-    const { minDelayMs, maxDelayMs } = this.delays
-    const delayMs = Math.min(maxDelayMs, minDelayMs * DELAY_GROWTH ** Math.min(this.#attempts, 40))
-    this.#attempts += 1
-    return new Promise((resolve) => {
-      const finish = (): void => {
-        clearTimeout(timer)
-        signal.removeEventListener('abort', finish)
-        resolve()
-      }
-      const timer = setTimeout(finish, delayMs / 2 + (Math.random() * delayMs) / 2)
-      signal.addEventListener('abort', finish)
-    })
+    const { minDelayMs: firstMs, maxDelayMs: mostMs } = this.delays
+    const delayMs = backoffAfter(Math.min(this.#attempts++, 40), { firstMs, mostMs, factor: DELAY_GROWTH })
+    return pause(delayMs / 2 + (Math.random() * delayMs) / 2, signal)
   }
 }

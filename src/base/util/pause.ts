@@ -12,9 +12,9 @@ export function pause(ms: number, signal: AbortSignal): Promise<void> {
   })
 }
 
-/** Exponential backoff: the pause is `firstMs` after no retry, and doubles with each. */
-export function backoffAfter(retries: number, backoff: { firstMs: number; mostMs?: number }): number {
-  return Math.min(backoff.firstMs * 2 ** retries, backoff.mostMs ?? Number.POSITIVE_INFINITY)
+/** Exponential backoff: the pause is `firstMs` after no retry, and grows by `factor` with each. That is 2 by default. */
+export function backoffAfter(retries: number, backoff: { firstMs: number; mostMs?: number; factor?: number }): number {
+  return Math.min(backoff.firstMs * (backoff.factor ?? 2) ** retries, backoff.mostMs ?? Number.POSITIVE_INFINITY)
 }
 
 /** The pause that keeps background work to 1 / (1 + `factor`) of the time. Unlike `TimeShare`, it allows no burst. */

@@ -10,6 +10,7 @@
  * signed again, because both batches could run. The exception is one whose receipt says that it was not run.
  */
 import { Changes } from '../../base/util/collections/changes.js'
+import { backoffAfter } from '../../base/util/pause.js'
 import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'
@@ -314,7 +315,8 @@ export class Outbox {
     this.#watched = this.#flights.oldest
     if (this.#cancelFailover !== undefined) return
     const { patienceMs, nodes } = this.options
-    const waitMs = patienceMs * (nodes > 1 ? 1 : SINGLE_NODE_TIMEOUT_FACTOR) * 2 ** Math.floor(this.#failovers / nodes)
+    const firstMs = patienceMs * (nodes > 1 ? 1 : SINGLE_NODE_TIMEOUT_FACTOR)
+    const waitMs = backoffAfter(Math.floor(this.#failovers / nodes), { firstMs })
     this.#cancelFailover = this.line.transfers.setTimeout(
       () => {
         const hasLeft = this.line.leave(`it did not answer a request within ${waitMs} ms`)

@@ -12,12 +12,12 @@ import type { PublicKey } from '../../base/model/index.js'
 import { activeNow } from '../../base/util/active-clock.js'
 import { PeerRates } from '../../base/util/rates/peer-rates.js'
 import type { TimeShare } from '../../base/util/rates/time-share.js'
+import { KeyedSemaphore, Semaphore } from '../../base/util/semaphore.js'
 import { toError } from '../../base/util/thrown.js'
 import { RequestError } from '../errors.js'
 import { slackOf } from '../peers/delay.js'
 import { Deadline, raceAbort } from '../wire/deadline.js'
 import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, FrameReader, finishStream } from '../wire/frames.js'
-import { KeyedSemaphore, Semaphore } from './semaphore.js'
 import { MAX_STREAMS, MAX_WORDS, protocolId, type RequestParts, sendFrame } from './shared.js'
 
 /**

@@ -1,13 +1,12 @@
 /** Picks, for requests and for reads, the condition that a user's failed call names. */
 
+import { restAfter } from '../../base/util/pause.js'
 import type { PublicConditions, UserDuty } from '../../users/server/conditions.js'
 import type { Condition } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 
-const KEPT_MS = 500
 /** Any user can ask, and a status of a large network takes milliseconds. This keeps them to 1 % of the node's time. */
-const KEPT_PER_COST = 100
-const KEPT_MAX_MS = 5000
+const KEPT = { factor: 100, leastMs: 500, mostMs: 5000 }
 
 /** A connected user has accepted the certificate, a start only delays a call, and a failed request has its own error. */
 const UNTOLD = ['certificate-invalid', 'starting', 'requests-fail']
@@ -35,11 +34,7 @@ export function cacheForUsers({ engine, reads, log }: NodeView, list: () => Cond
       log.debug({ err }, 'the conditions cannot be listed')
     }
     const endMs = performance.now()
-    kept = {
-      found,
-      failures,
-      untilMs: endMs + Math.min(KEPT_MAX_MS, Math.max(KEPT_MS, KEPT_PER_COST * (endMs - startMs)))
-    }
+    kept = { found, failures, untilMs: endMs + restAfter(endMs - startMs, KEPT) }
     return found
   }
 }

@@ -9,6 +9,7 @@
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../base/model/index.js'
 import { FairQueue } from '../../base/util/collections/fair-queue.js'
+import { TimeShare } from '../../base/util/rates/time-share.js'
 import type { UserLimits } from '../../engine/config/user-limits.js'
 import { Chunks } from './chunks.js'
 import type { EventLog } from './event-log.js'
@@ -57,8 +58,8 @@ export class EventHub implements SubscriptionHost {
   readonly #earlyTurns = new FairQueue<string, ServedSubscription>()
   #answered: ReadonlySet<PublicKey> = new Set()
   #isEarlyTurn = false
-  /** The time until which pauses would have lasted, had each slice been followed by one. */
-  #restedAtMs = 0
+  /** Half of the time at work counts towards the share. */
+  readonly #share = new TimeShare(1 / 2, BURST_MS / 2)
   readonly #scheduled = new Set<ServedSubscription>()
   readonly #slotsOf = new Map<string, number>()
   #slots = 0
@@ -206,12 +207,10 @@ export class EventHub implements SubscriptionHost {
       subscription.step()
     } while (hasTime())
     this.#isWorking = false
-    const endMs = performance.now()
-    const spentMs = endMs - startMs
-    const owedMs = Math.max(this.#restedAtMs - startMs, 0) + spentMs
-    this.#restedAtMs = endMs + Math.min(owedMs, BURST_MS + spentMs)
+    const spentMs = performance.now() - startMs
+    const isSpent = this.#share.spend(spentMs, spentMs) > 0
     if (this.#scheduled.size === 0 && this.head.seq === this.log.head.seq) return
-    this.#workSoon(owedMs > BURST_MS && this.#options.isBusy() ? spentMs : 0)
+    this.#workSoon(isSpent && this.#options.isBusy() ? spentMs : 0)
   }
 
   /**

@@ -34,11 +34,11 @@ export class TimeShare {
     return this.spend(0) > 0
   }
 
-  /** Counts `ms` of work. Returns how many ms the next work has to wait. */
-  spend(ms: number): number {
+  /** Counts `ms` of work. Returns how many ms the next work has to wait. Debt beyond `waitMaxMs` is forgiven. */
+  spend(ms: number, waitMaxMs = WAIT_MAX_MS): number {
     const nowMs = this.#now()
     const spentMs = Math.max(0, this.#spentMs - (nowMs - this.#lastMs) * this.#share) + ms
-    this.#spentMs = Math.min(spentMs, this.#burstMs + WAIT_MAX_MS * this.#share)
+    this.#spentMs = Math.min(spentMs, this.#burstMs + waitMaxMs * this.#share)
     this.#usedMs += ms
     this.#lastMs = nowMs
     return Math.max(0, this.#spentMs - this.#burstMs) / this.#share

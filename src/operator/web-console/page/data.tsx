@@ -1,6 +1,7 @@
 /** The console's Data view: tables, SQL, keys, files and jobs of the agreed state, as a table or as a download. */
 import { useEffect, useState } from 'preact/hooks'
 import { formatCount } from '../../../base/util/format.js'
+import { Mutex } from '../../../base/util/mutex.js'
 import { type Cell, DEFAULT_DATABASE, type QueryHead, type QueryRequest } from '../../admin-api/query.js'
 import { createExporter, distinctNames, type ExportFormat, textOfCell } from '../../admin-api/query-export.js'
 import type { Snapshot } from '../types.js'
@@ -77,7 +78,7 @@ function Exports({ request }: { request: QueryRequest }) {
 }
 
 /** The node runs few queries at once, so quick clicks wait for each other here, and only the last one is asked. */
-let turn: Promise<unknown> = Promise.resolve()
+const queries = new Mutex()
 
 /** Fetches the rows of a request whenever it, or `attempt`, changes. The last rows stay until then. */
 function useRows(request: QueryRequest | null, attempt = 0): Found | Error | null {
@@ -85,7 +86,7 @@ function useRows(request: QueryRequest | null, attempt = 0): Found | Error | nul
   useEffect(() => {
     let isActive = true
     const show = (value: Found | Error) => isActive && setFound(value)
-    turn = turn.then(() => isActive && request !== null && fetchRows(request).then(show, show))
+    void queries.run(async () => isActive && request !== null && fetchRows(request).then(show, show))
     return () => {
       isActive = false
     }

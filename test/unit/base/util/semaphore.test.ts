@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { KeyedSemaphore, Semaphore } from '../../../src/network/requests/semaphore.js'
+import { KeyedSemaphore, Semaphore } from '../../../../src/base/util/semaphore.js'
 
 const signal = new AbortController().signal
 

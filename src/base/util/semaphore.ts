@@ -1,4 +1,4 @@
-/** First-in, first-out semaphores with abortable waits, with which server.ts limits concurrent answers. */
+/** First-in, first-out semaphores with abortable waits. */
 
 /** Grants at most `max` permits at a time, in order of arrival. */
 export class Semaphore {
