@@ -19,7 +19,7 @@ const REASONS = [
 /** `other` stands for the bits of a later release. */
 export type NonVotingReason = (typeof REASONS)[number] | 'other'
 
-/** The lowest bit distinguishes a node that has no such reason from an older release that reports none. */
+/** The lowest bit distinguishes a node that has no such reason from one that does not report them. */
 const IS_REPORTED = 1
 const bitOf = (index: number): number => 2 << index
 

@@ -32,13 +32,13 @@ export interface SelfDescription {
   lcl: Hash
   /** The recoveries that the operator has named. One that is not in the ledgers yet has the number 0. */
   recoveries?: { hash: Hash; seq: number }[]
-  /** What keeps the node from voting, or would if it were a validator. Releases before wire version 6 omit it. */
+  /** What keeps the node from voting, or would if it were a validator. */
   nonVotingReasons?: NonVotingReason[]
-  /** The node has every ledger, and deletes none. Those releases omit this too. */
+  /** The node has every ledger, and deletes none. */
   fullHistory?: boolean
   /** It cannot give an adapted program the agreed world. Only its status tells that. */
   lacksWorld?: boolean
-  /** The node erases what is older than this, or has no such limit if it is 0. Releases up to 0.5 omit it. */
+  /** The node erases what is older than this, or has no such limit if it is 0. */
   historyMs?: number
   /** What the node calls itself. Nothing proves it. */
   name?: string

@@ -53,7 +53,7 @@ function describeWrites({
   hasOpenInputs
 }: Pick<BackupResult, 'seq' | 'timeMs' | 'hasOpenInputs'>): string {
   if (seq === 0) return 'This is the initial state, with no writes.'
-  const held = `The state has every write of the ledgers before ${seq}${timeMs ? ` (${formatTime(timeMs)})` : ''}.`
+  const held = `The state has every write of the ledgers before ${seq} (${formatTime(timeMs)}).`
   return hasOpenInputs ? `${held} The inputs of ledger ${seq} will run again, and their results may differ.` : held
 }
 

@@ -131,7 +131,6 @@ async function runList(dir: string, options: ListOptions): Promise<void> {
 /** A ledger's own `result` is that of the ledger before it, and must not be shown as its outcome. */
 function formatOutcome({ seq, outcome }: Pick<LedgerSummary, 'seq' | 'outcome'>): string {
   if (seq === 0) return '-'
-  if (outcome === undefined) return 'unknown'
   if (outcome === null) return 'pending'
   return outcome.isRepeated ? `${outcome.status}, retried` : outcome.status
 }

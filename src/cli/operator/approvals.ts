@@ -246,7 +246,7 @@ function describeLate(approval: ConfigApproval, view: ConfigView, timeoutMs: num
 
 /** A question would block the scripts that run in a terminal, so a person gets a pause in which to cancel. */
 async function warnOfLosses(dirs: string[], key: string, { force, json }: ApprovalOptions): Promise<string[]> {
-  // The node may be of an older release. The approval itself reports any other failure, and repeats the warning.
+  // The approval itself reports any failure, and repeats the warning.
   const preview = (dir: string) => adminRequest(dir, `/v1/unl/removals/${key}`).catch(() => ({ notes: [] }))
   const notes: string[] = []
   for (const note of (await Promise.all(dirs.map(preview))).flatMap((answer) => answer.notes))

@@ -24,9 +24,9 @@ export interface LedgerSummary {
   support: string
   /**
    * What the next ledger agreed on about the execution of this one, or null if that ledger is not here. With
-   * `isRepeated`, a later ledger runs the inputs again. Older nodes do not send this field.
+   * `isRepeated`, a later ledger runs the inputs again.
    */
-  outcome?: { status: string; support: string; isRepeated: boolean } | null
+  outcome: { status: string; support: string; isRepeated: boolean } | null
   /** null for the genesis. */
   certificate: { attempt: number; signers: number } | null
 }

@@ -109,7 +109,7 @@ function withoutTip({ seq, lcl, relays = [], ...rest }: PeerStatus): string {
 
 /**
  * The peer has read its clock at some moment of the request. A slow answer therefore says little, and the known offset
- * changes only as far as the answer disproves it. Releases before 0.6 tell no time.
+ * changes only as far as the answer disproves it.
  */
 function compareClock(peer: Peer, timeMs: number | undefined, tookMs: number): void {
   if (timeMs === undefined || !Number.isSafeInteger(timeMs)) return

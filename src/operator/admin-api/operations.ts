@@ -70,8 +70,8 @@ export interface BackupResult {
   bytes: number
   /** The newest ledger whose header names the root of the saved state. */
   seq: number
-  /** The time of that ledger. The state has the effects of all earlier ledgers. Releases before 0.6 do not report it. */
-  timeMs?: number
+  /** The time of that ledger. The state has the effects of all earlier ledgers. */
+  timeMs: number
   /** True if that ledger has inputs, which a restored network executes anew. */
   hasOpenInputs?: boolean
   /** The last ledger in the backup. It is later than `seq` if the node had ledgers that it had not executed. */

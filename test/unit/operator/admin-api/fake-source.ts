@@ -59,6 +59,7 @@ export function summaryOf(seq: number): LedgerSummary {
     inputBytes: 6,
     result: { status: 'ok', stateRoot: HASH, outputsRoot: HASH, configHash: HASH },
     support: '1/1',
+    outcome: null,
     certificate: seq === 0 ? null : { attempt: 0, signers: 1 }
   }
 }
@@ -183,7 +184,7 @@ export function createFakeSource(change: Partial<AdminSource> = {}): AdminSource
       total: 0,
       fetchedBytes: 0
     }),
-    backup: async ({ path }) => ({ path, bytes: 1, seq: TIP, tip: TIP, stateRoot: HASH, notes: [] }),
+    backup: async ({ path }) => ({ path, bytes: 1, seq: TIP, timeMs: 0, tip: TIP, stateRoot: HASH, notes: [] }),
     ping: async (_peer, count) => ({ publicKey: KEY, roundTripsMs: Array(count).fill(1.5), error: null }),
     ledger: async (ref) => {
       if (ref === 'latest' || ref === HASH) return viewOf(TIP)
