@@ -3,7 +3,9 @@
  * restore and a raised `history` leave them to the backfill. Until they have arrived, nothing may report them as lost,
  * or the history as complete.
  *
- * Three things change independently, and one record holds them (older-record.ts).
+ *     1 ... pruned (pruned.ts) ... | ... wanted ... | first() ... in the store ... tip()
+ *
+ * Three things change independently. One record holds them, and older-record.ts explains its fields.
  *
  * The ledgers (`state`):
  * - none: nothing is left to fetch. Any save enters this state once the store reaches back to `from`, or as far as
@@ -31,6 +33,7 @@ import { covers, isRaised } from './history-window.js'
 import { KEYS } from './keys.js'
 import type { WriteOp } from './leveldb/db.js'
 import { encodeRecord, META, type OlderRecord, type Pending, readRecord } from './older-record.js'
+import { findPrunedBefore, prunedUnderEarlierHistory } from './pruned.js'
 import type { KeptRange } from './ranges.js'
 import type { LedgerReader } from './reader.js'
 
@@ -79,41 +82,20 @@ export class OlderLedgers {
     const first = this.store.first()
     const lacksLedgers = this.wanted !== null
     if (this.lacksOutputs) return Math.max(lacksLedgers ? first : 1, this.#stored?.restoredFrom ?? 1)
-    const werePrunedOnPurpose = this.#prunedEarlier === first
+    const werePrunedOnPurpose = prunedUnderEarlierHistory(this.store, this.#stored) === first
     return lacksLedgers && !werePrunedOnPurpose ? first : undefined
   }
 
-  /** Ledgers that have come back no longer count as pruned. */
-  get #prunedEarlier(): number | undefined {
-    const prunedBefore = this.#stored?.prunedBefore
-    return prunedBefore && Math.min(prunedBefore, this.store.first())
-  }
-
-  /** The node does without the ledgers before this one on purpose, under its `history` or an earlier, shorter one. */
-  async findPrunedBefore(): Promise<number> {
-    const { store } = this
-    const first = store.first()
-    if (this.#stored === null) return first
-    const { history } = this.#stored
-    const [base, tip] = [await orNull(store.header(first - 1)), store.tipLink().header]
-    if (base !== null && !covers(history, tip, base)) return first
-    return Math.min(first, Math.max(this.#windowStart(history, tip.seq), this.#prunedEarlier ?? 1))
-  }
-
-  /** The oldest ledger that `history` may cover. */
-  #windowStart(history: History, tipSeq: number): number {
-    if (history === 'full') return 1
-    if (typeof history === 'number') return tipSeq - history + 1
-    // Only the missing ledgers could say where a time begins. A complete backup has begun no later.
-    const wasBackupComplete = this.#stored?.restoredFrom === undefined
-    return wasBackupComplete ? (this.backupFrom ?? 1) : 1
+  /** The node does without the ledgers before this one on purpose. */
+  findPrunedBefore(): Promise<number> {
+    return findPrunedBefore(this.store, this.#stored && { ...this.#stored, backupFrom: this.backupFrom })
   }
 
   /** What is still to come as of now, for a backup or a new wait. */
   get pending(): Pending {
     const from = this.wanted === null ? this.store.first() : (this.#stored?.from ?? 1)
     const { pruningPeer, backupId, restoredFrom, lacksOutputs } = this.#stored ?? {}
-    const prunedBefore = this.#prunedEarlier
+    const prunedBefore = prunedUnderEarlierHistory(this.store, this.#stored)
     return { from, pruningPeer, backupFrom: this.backupFrom, backupId, restoredFrom, prunedBefore, lacksOutputs }
   }
 
@@ -128,8 +110,9 @@ export class OlderLedgers {
   }
 
   #expecting(history: History, pending: Pending): OlderRecord {
-    const isNew = this.#stored?.isNew
-    return { ...this.pending, from: 1, pruningPeer: undefined, ...pending, history, isNew, state: 'awaited' }
+    // A new wait keeps what is known of a backup and of pruning, but not what a peer has said about the last wait.
+    const kept = { ...this.pending, from: 1, pruningPeer: undefined }
+    return { ...kept, ...pending, history, isNew: this.#stored?.isNew, state: 'awaited' }
   }
 
   /** Moves the outputs to the state "lacking" or "settled". */

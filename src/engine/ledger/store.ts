@@ -578,5 +578,8 @@ export type SharedLedgers = KeptLedgers &
   Pick<LedgerStore, 'history' | 'earlier' | 'oldest' | 'settledRanges' | 'rangeOf' | 'activity'> &
   Pick<LedgerStore, 'holdFrom' | 'putMeta' | 'setAsideMeta' | 'putOutputs'> & {
     readonly executions: Pick<Executions, 'get' | 'outputs'>
-    readonly older: Omit<OlderLedgers, 'load' | 'expect' | 'expectOp' | 'noteOutputs' | 'noteSetting' | 'review'>
+    readonly older: Pick<
+      OlderLedgers,
+      'wanted' | 'awaited' | 'lacksOutputs' | 'backupFrom' | 'pending' | 'incompleteBefore' | 'findPrunedBefore'
+    >
   }
