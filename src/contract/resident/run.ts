@@ -5,7 +5,7 @@
  * An execution has four steps:
  * 1. Obtain the process: the kept one, or a new one (keeper.ts).
  * 2. Send it the frames, and read its answers up to the last `done`, within the limits (supervised.ts).
- * 3. Suspend it, and apply the writes that it has asked for.
+ * 3. Suspend it (supervised.ts), which then calls `write` to apply the writes that the program has asked for.
  * 4. Keep it for the next execution. After any failure it is killed instead, as its memory may differ from the state.
  */
 
@@ -84,6 +84,7 @@ function exchangeFrames(
 ): Promise<Exit> {
   const { options, execution, supervisor, partyLine, spec, clock } = context
   const isRead = options.readOnly !== undefined
+  // Only an adapter needs the ledger's secret, from which it derives its program's random bytes.
   const hidesSecret = execution.secret !== undefined && adapterOf(execution.program ?? options) === null
   const shown = hidesSecret ? { ...execution, secret: undefined } : execution
   clock?.follow(...process.resetMarks())
@@ -106,6 +107,7 @@ function exchangeFrames(
 function findFailure(exit: Exit, last: AnswerReader, { supervisor, spec, clock }: RunContext): RunResult | null {
   const reason = supervisor.failure ?? (last.isDone ? null : (checkExit(exit, spec.binary) ?? EARLY_EXIT))
   if (reason === null) return null
+  // The program has ended the execution to undo a failed request. The next try gets its note, and skips that request.
   const note = reason === UNDO ? last.undoNote?.toString('base64') : undefined
   const undo = note !== undefined && clock !== null && { undo: { note, limitMs: clock.undoMs } }
   return { ...exit, reason, outputs: [], ...undo }

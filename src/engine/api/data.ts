@@ -108,7 +108,7 @@ export type RejectionReason =
 
 // Answers
 
-/** The agreed outcome of a ledger's execution. */
+/** The outcome of a ledger's execution, once it is agreed or no other can be. */
 export type Settlement =
   | { status: 'ok'; ledger: Ledger; outputs: UserOutput[]; stateRoot: Hash }
   | { status: 'state-only'; ledger: Ledger; stateRoot: Hash }
@@ -165,11 +165,14 @@ export interface StateVersion extends Position {
   ledger: { seq: number; lcl: Hash; timeMs: number }
 }
 
-/** A read's hold on a copy of the agreed state. `stateDir` contains `version` until the lease is released. */
+/**
+ * A read's hold on the agreed state. `stateDir` is usually a copy, which contains `version` until the lease is released.
+ * While a large state is first copied, it is the store's own snapshot, which a commit may overtake.
+ */
 export interface Lease {
   stateDir: string
   version: StateVersion
-  /** @returns false if the read has changed the files */
+  /** @returns false if the read has changed the files, and its answer must be withheld */
   release(): Promise<boolean>
   /** `release` sets this if a commit has changed the files during the read, which must then run again. */
   isOvertaken?: boolean

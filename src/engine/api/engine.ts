@@ -59,7 +59,7 @@ export interface Engine {
 
   /**
    * Verifies and queues a batch: requests that one user has signed together. A batch runs at most once, however often
-   * and wherever it is submitted.
+   * and wherever it is submitted. For a resend, the result names the ledger, which `findSettlement` takes.
    */
   submitBatch(batch: BatchOffer): OfferResult
   /** Reports what becomes of the queued batches. */
@@ -68,7 +68,7 @@ export interface Engine {
   submitInput(sender: InputSource, content: Uint8Array): QueueAdmission
   /** Queues an input in HotPocket's signed format. Returns false if it is rejected at once. */
   submitHotPocketInput(input: HotPocketInput, onStatus: (status: InputStatus) => void): boolean
-  /** Starts the next ledger now, even without inputs. */
+  /** Starts the next ledger now, even without inputs. A receipt needs it, because its certificate proves the result. */
   requestLedger(): void
 
   // Read the state. Reads need no ledger, and no ledger waits for them.
@@ -123,7 +123,12 @@ export interface Engine {
 
 /** What the engine needs from the layer that serves users. */
 export interface UserLayer {
-  /** Takes a ledger's outcome, and answers its signed requests. A ledger may come again, and out of order. */
+  /**
+   * Takes a ledger's outcome, and answers its signed requests. A ledger may come again, and out of order.
+   *
+   * @param answers the settlement's outputs, split by request. Null if the execution has failed, or has no such answers.
+   * @param outputs the same by user, with the state root that validators sign
+   */
   settled(settlement: Settlement, answers: RecordedAnswers | null, outputs: SettledOutputs): void
   /** The connections, to which the engine itself sends other outputs, at most once. Null while no server listens. */
   connections(): ConnectedUsers | null
@@ -186,7 +191,7 @@ export function forPart<Context extends { log: Logger }>(context: Context, part:
 export interface AgreedChain {
   /** The config in force for the next ledger. */
   readonly agreed: ConsensusConfig
-  readonly dates: Omit<ConfigDates, 'note'>
+  readonly dates: Readonly<Omit<ConfigDates, 'note'>>
   isValidator(key: PublicKey): boolean
   /** Calls the listeners for each closed ledger, after those that this stage already has. Each is awaited. */
   follow(stage: LedgerStage, ...listeners: LedgerListener[]): void

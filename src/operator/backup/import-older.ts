@@ -3,6 +3,7 @@
  *
  * A file ascends and may be encrypted, but the store grows downwards. So an import has two phases:
  * 1. Stacking reads the whole file, and pushes the runs that the store lacks onto a stack on the store's own disk.
+ *    It also adds the missing outputs of ledgers that the store has.
  * 2. Prepending pops them, newest first. It stops early at a gap, or where `history` ends.
  *
  * Invariant: the file is not trusted. The store verifies each run as it does a peer's, and outputs must match the root
@@ -88,8 +89,10 @@ async function prependRuns(
       if (leavesGap) return
       const proven = await proveRun(store, run, history)
       if (proven === null) return
+      // This fails after an abort, or if the store's first ledger has moved. The loop's next turn sees either.
       if (await store.prepend(proven, signal)) result.added += proven.ledgers.length
     }
+    // Outputs that could not be proven before may be now, such as those of the last ledger before a closed gap.
     result.filled += await fillHoles(store, run)
     onProgress?.(run.first, null, (total - stack.length) / total)
   }

@@ -65,9 +65,11 @@ export class Gathering {
     for (let round = 0, deadlocks = 0; round < CONFIRM_LIMITS.rounds; round++) {
       if (this.#isHopeless || !isWanted() || performance.now() >= this.#endMs) break
       const [startMs, startSeq] = [performance.now(), headSeq()]
+      // The question's price covers two rounds.
       if (round > 1) this.#options.charge()
       await this.#round(query, round === 0 ? needed : validators.length)
       if (this.#tally.find(STANDARD_BY_ROUND[round] ?? ANY) !== undefined) break
+      // If validators still lack the requested events after two rounds, they are told where to end the gap.
       const gapEnd = round === 0 ? 0 : this.#tally.chooseGapEnd()
       query = { ...query, ...this.#chooseTarget(startMs, startSeq), gapEnd, hashOnly: false }
       if (this.#isDeadlocked && ++deadlocks === DEADLOCKS_MAX) break
@@ -107,6 +109,7 @@ export class Gathering {
       }
       if (this.#pending.size === 0) return
       const answered = able.filter((key) => asked.has(key) && !this.#pending.has(key))
+      // Signatures on a hash are of no use without the answer itself, which takes longer to arrive.
       const graceMs = query.hashOnly && this.#awaitsOnlyBytes ? CONFIRM_LIMITS.bytesMs : nowMs - startMs + SLACK_MS
       if (answered.length >= needed) endMs = Math.min(endMs, nowMs + graceMs)
       await this.#changes.next(isHedging ? endMs : Math.min(endMs, hedgeAtMs))
@@ -138,7 +141,7 @@ export class Gathering {
     return this.#pending.size === 0 && seqs[0] === seqs.at(-1)
   }
 
-  /** Too few validators are left, or the read has crashed an honest one's program, and must not reach the others. */
+  /** Too few validators are left, or the read has crashed the programs of `needed`, one of which is honest. */
   get #isHopeless(): boolean {
     const { validators, needed } = this.#options
     const failures = [...this.#refused.values()].filter((refusal) => refusal === 'failed')
