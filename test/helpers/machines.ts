@@ -6,8 +6,8 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
-import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { needs } from './needs.js'
 import { run } from './pack.js'
@@ -31,13 +31,12 @@ const ip = (words: string) => run('/', 'ip', ...words.split(' '))
 export async function bootstrap(): Promise<string> {
   const tree = `/var/cache/hp-p2p-tests/${SUITE}-${createHash('sha256').update(PACKAGES).digest('hex').slice(0, 8)}`
   if (existsSync(tree)) return tree
-  const partial = `${tree}.${process.pid}`
-  await mkdir(partial, { recursive: true })
-  await run('/', 'debootstrap', '--variant=minbase', `--include=${PACKAGES}`, SUITE, partial)
-  // Another test may have made the tree meanwhile.
-  await rename(partial, tree).catch((error) =>
-    existsSync(tree) ? rm(partial, { recursive: true }) : Promise.reject(error)
-  )
+  await mkdir(dirname(tree), { recursive: true })
+  // Several test files begin together, and the work takes minutes, so one does it for all.
+  const script = `[ ! -e "$0" ] || exit 0
+    debootstrap --variant=minbase --include=${PACKAGES} ${SUITE} "$0.$$"
+    mv "$0.$$" "$0"`
+  await run('/', 'flock', `${tree}.lock`, 'sh', '-ec', script, tree)
   return tree
 }
 
