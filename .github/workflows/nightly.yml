@@ -43,6 +43,8 @@ jobs:
             long-containers,
             long-1,
             long-2,
+            long-3,
+            long-4,
             long-alone,
           ]
     steps:

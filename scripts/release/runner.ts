@@ -52,6 +52,8 @@ export interface Step {
   files?: Record<string, DependsOn>
   /** It may run beside other such steps. All others run alone. */
   isConcurrent?: boolean
+  /** How many test files it runs at once. The default is 1. */
+  workers?: number
   needs?: Need[]
   /** For commands whose exit code can be 0 although they have left something out. */
   mustPrint?: RegExp
@@ -85,7 +87,7 @@ export interface RunnerOptions {
   cache: string
   /** The seed of all steps. Without one, they explore: each draws its own. */
   seed?: number
-  /** How many concurrent steps run at a time. */
+  /** How many workers the concurrent steps have together. With more, their networks starve and time out. */
   concurrency: number
   say(line: string): void
   signal: AbortSignal
@@ -137,15 +139,18 @@ export class Runner {
   /** Starts the steps in their order. A failure does not stop the others. */
   async run(steps: readonly Step[]): Promise<void> {
     mkdirSync(join(this.dir, 'passes'), { recursive: true })
-    const running = new Set<Promise<unknown>>()
+    const running = new Map<Promise<unknown>, number>()
     for (const step of steps) {
-      while (running.size >= (step.isConcurrent ? this.#options.concurrency : 1)) await Promise.race(running)
+      const { isConcurrent, workers = 1 } = step
+      const fits = () =>
+        isConcurrent && [...running.values()].reduce((a, b) => a + b, workers) <= this.#options.concurrency
+      while (running.size > 0 && !fits()) await Promise.race(running.keys())
       if (this.#options.signal.aborted) break
       const done: Promise<unknown> = this.#record(step).finally(() => running.delete(done))
-      running.add(done)
-      if (!step.isConcurrent) await done
+      running.set(done, workers)
+      if (!isConcurrent) await done
     }
-    await Promise.all(running)
+    await Promise.all(running.keys())
   }
 
   #pathOf({ name }: Step, extension: string): string {

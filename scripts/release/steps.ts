@@ -49,6 +49,7 @@ function longTests(name: string, minutes: number, files: string[], { count, firs
     name: `long-${name}`,
     minutes,
     isConcurrent: files !== SERIAL_PARTS.alone,
+    workers: count,
     env: {
       VITEST_MAX_WORKERS: `${count}`,
       ...(firstPortShare !== undefined && { HP_FIRST_PORT_SHARE: `${firstPortShare}` })
@@ -66,7 +67,7 @@ const PLANS: Plan[] = [
     name: 'newest-node',
     minutes: 8,
     isConcurrent: true,
-    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '8' },
+    env: { VITEST_MAX_WORKERS: '1', HP_FIRST_PORT_SHARE: '3' },
     command: onNode('24', `${CHECK_INSTALL}\n  HP_BUILT=1 vitest run ${SQLITE_TESTS.join(' ')}`),
     needs: [MICROMAMBA, COMMITTED]
   },
@@ -74,6 +75,7 @@ const PLANS: Plan[] = [
     name: 'heap-check',
     minutes: 5,
     isConcurrent: true,
+    workers: 2,
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '12' },
     // With this, glibc aborts at a write past a block, be it by our native code, a library or Node.js.
     command: onNode(
@@ -88,6 +90,7 @@ const PLANS: Plan[] = [
     name: 'node-26',
     minutes: 6,
     isConcurrent: true,
+    workers: 2,
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '14' },
     command: onNode(
       '26',
@@ -107,8 +110,8 @@ const PLANS: Plan[] = [
   longTests('libraries', 35, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
   longTests('releases', 55, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
   longTests('containers', 36, SERIAL_PARTS.containers, { count: 2 }),
-  ...dealOtherFiles(2).map((files, part) =>
-    longTests(`${part + 1}`, 110, files, { count: 2, firstPortShare: 4 + 2 * part })
+  ...dealOtherFiles(4).map((files, part) =>
+    longTests(`${part + 1}`, 40, files, { count: 2, firstPortShare: 4 + 2 * part })
   ),
   longTests('alone', 6, SERIAL_PARTS.alone, { count: 1, firstPortShare: 0 }),
   {

@@ -202,6 +202,15 @@ describe('the runner', needs('git', hasGit()), () => {
     ])
     expect(readFileSync(join(root, 'order'), 'utf8')).toBe('a-begins\nb-ends\nc-ends\na-ends\nalone-ends\nd-ends\n')
   })
+
+  it('counts each worker of a step', async () => {
+    const said: string[] = []
+    const steps = [1, 2, 1].map((workers, at) => step(`s${at}`, 'true', { isConcurrent: true, workers }))
+    await makeCheckout()
+      .open({ say: (line) => said.push(line.replace(/,.*/, '')) })
+      .run(steps)
+    expect(said).toEqual(steps.flatMap(({ name }) => [`${name}: begins`, `${name}: passed`]))
+  })
 })
 
 const longFilesOf = ({ command, files = {} }: Step): string[] => [
