@@ -25,8 +25,8 @@ export class Terms {
   readonly signedOnly: boolean
   readonly batchBytes: number
   readonly batchMessages: number
-  /** How many requests the node last advised to sign together. */
-  fits: number = REQUEST_BATCH.messages
+  /** How many requests the node last advised to sign together. It is null for a node of release 0.4 or older. */
+  fits: number | null = null
   #heard = { nodeMs: 0, wallMs: 0, steadyMs: 0 }
 
   private constructor({ network, timeMs, takesRequests, signedOnly, batchBytes, batchMessages, fits }: Notice) {
