@@ -1,6 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { User } from './user.js'
 
+const REST_MAX_MS = 10_000
+
 /**
  * Sends distinct notes to the contract obedient.sh one by one, across reconnects. A note that is unanswered when its
  * connection ends may or may not be in a ledger.
@@ -15,7 +17,9 @@ export class Talker {
     readonly user: User,
     readonly name: string,
     /** The pause between an answer and the next note. */
-    public pauseMs = 0
+    public pauseMs = 0,
+    /** The pause is at least this many times as long as the answer has taken. */
+    private readonly restFactor = 0
   ) {
     this.#done = this.#talk()
   }
@@ -37,8 +41,10 @@ export class Talker {
         continue
       }
       this.sent.push(note)
+      const sentMs = performance.now()
       while (this.user.closes.length === connections && !this.#isAnswered(note)) await this.user.waitForChange()
-      if (this.pauseMs > 0 && !this.#stopped) await delay(this.pauseMs)
+      const pauseMs = Math.max(this.pauseMs, Math.min(this.restFactor * (performance.now() - sentMs), REST_MAX_MS))
+      if (pauseMs > 0 && !this.#stopped) await delay(pauseMs)
     }
     for (const note of this.sent) this.#isAnswered(note)
   }

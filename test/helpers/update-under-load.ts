@@ -23,6 +23,11 @@ const USERS = 16
 const ACCOUNTS = 30_000
 /** So many transfers are answered while a node is away, and again after its return. */
 const TRANSFERS = 100
+/**
+ * On saturated cores, a returning node gets no more CPU than the others, and so never gains on them. After this time,
+ * the users therefore wait for it.
+ */
+const CATCH_UP_UNDER_LOAD_MS = 45_000
 const random = new Random(FIRST_SEED)
 const WAIT = { timeoutMs: 180_000 }
 export const BANK = readFileSync(new URL('../fixtures/bank/db.py', import.meta.url), 'utf8')
@@ -58,8 +63,12 @@ export async function updateUnderLoad(path: string, filesOf: (release: string) =
     const teller = { request: (body: string) => request(network, path, body), read: () => Promise.reject() }
     await books.open(teller)
     let isOver = false
+    let hold: Promise<unknown> | undefined
     const users = Array.from({ length: USERS }, async () => {
-      while (!isOver) await books.pay(teller)
+      while (!isOver) {
+        await books.pay(teller)
+        await hold
+      }
     })
     const awaitTransfers = (goal = books.transfers + TRANSFERS) =>
       Promise.race([...users, waitUntil('transfers', () => books.transfers >= goal, WAIT)])
@@ -71,7 +80,11 @@ export async function updateUnderLoad(path: string, filesOf: (release: string) =
         await node.stop()
         await awaitTransfers()
         node.main = MAIN
-        await network.startNode(index)
+        const started = network.startNode(index)
+        const timer = setTimeout(() => {
+          hold = started.catch(() => {})
+        }, CATCH_UP_UNDER_LOAD_MS)
+        await started.finally(() => clearTimeout(timer))
       }
       await waitUntil('the new wire version', async () => (await wireAt(nodeDirs[0] ?? '')) === WIRE.newest, WAIT)
       await awaitTransfers()

@@ -1,5 +1,4 @@
 import { execFile } from 'node:child_process'
-import { availableParallelism, loadavg } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
@@ -22,7 +21,7 @@ const USER_PAUSE_MS = IS_LONG ? PAUSE_MS : 1500
  * Users slow down as much as the machine does. With a fixed pause they would keep a starved network closing ledgers
  * back to back, and a returning node, which gets no more CPU than the others, would hardly gain on it.
  */
-const scaledPauseMs = () => Math.max(USER_PAUSE_MS, (PAUSE_MS * loadavg()[0]!) / availableParallelism())
+const REST_FACTOR = 2 * USERS
 
 const runOld = (args: string[]) => promisify(execFile)(process.execPath, args)
 
@@ -46,7 +45,7 @@ it.for(UPDATED)(
     /** Returns once the users of another node have had answers during the node's absence, and after `isDone`. */
     const update = async (index: number, userAt: number, isDone = async () => true): Promise<void> => {
       const connect = async (_: unknown, user: number) =>
-        new Talker(await cluster.connect(userAt), `during-${index}-${user}`, scaledPauseMs())
+        new Talker(await cluster.connect(userAt), `during-${index}-${user}`, USER_PAUSE_MS, REST_FACTOR)
       const talkers = await Promise.all(Array.from({ length: USERS }, connect))
       const awaitAnswers = () =>
         Promise.all(talkers.map(({ user, name, sent }) => user.waitForText(`noted ${name}-${sent.length}\n`)))
