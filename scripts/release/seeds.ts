@@ -22,7 +22,7 @@ const HISTORY = '--minutes 0 --operations backup,deploy,restore,webhooks --varia
  * A seed draws another scene once its generator has changed, so each bug needs a test of its own too.
  */
 export const KNOWN_SEEDS: Record<string, KnownSeeds> = {
-  'histories-python-db': { seeds: [98_375_318], options: `${HISTORY} python-db`, minutes: 5 },
+  'histories-python-db': { seeds: [98_375_318], options: `${HISTORY} python-db`, minutes: 14 },
   'histories-web-server': { seeds: [80_295_759], options: `${HISTORY} web-server`, minutes: 5 },
   'whole-nodes': {
     seeds: [
