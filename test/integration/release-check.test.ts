@@ -41,7 +41,7 @@ function makeCheckout() {
   onTestFinished(() => rmSync(base, { recursive: true, force: true }))
   const root = writeTree(join(base, 'checkout'), { 'src/a.ts': 'a', 'test/a.ts': 'a' })
   execFileSync('git', ['init', '--quiet'], { cwd: root })
-  const open = (options: { signal?: AbortSignal; seed?: number } = {}) =>
+  const open = (options: { signal?: AbortSignal; seed?: number; say?(line: string): void } = {}) =>
     new Runner({
       root,
       cache: join(base, 'cache'),
