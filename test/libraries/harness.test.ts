@@ -251,6 +251,18 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
     expect([await alice.request('first'), await alice.request('second')]).toEqual(['448,1', '448,1'])
   })
 
+  it('keeps an absolute link into its own folder alive', async () => {
+    const source = `import * as fs from 'node:fs'
+      import { serve } from './hp-contract.mjs'
+      serve((request) => {
+        if (fs.mkdirSync('links', { recursive: true })) fs.symlinkSync(process.cwd() + '/state', 'links/data')
+        fs.appendFileSync('links/data/log', request.text)
+        return fs.readFileSync('state/log', 'utf8')
+      })`
+    const alice = (await startNetwork(write('bin/links.mjs', source), { validators: 4 })).user('alice')
+    expect([await alice.request('a'), await alice.request('b')]).toEqual(['a', 'ab'])
+  })
+
   it("repeats a job without the private files of the job's first run", async () => {
     const source = `import { mkdirSync } from 'node:fs'
       import { serve } from './hp-contract.mjs'
@@ -284,7 +296,7 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 17 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 18 tests.*OK/s)
   expect(status).toBe(0)
 })
 

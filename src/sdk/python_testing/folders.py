@@ -57,6 +57,12 @@ def _read_variables(program: Path) -> dict[str, str]:
         return {}
 
 
+def _read_movable_link(folder: Path, path: str) -> str:
+    """A node's folder stays in its place, but here each execution has a new one, so an absolute link into it would dangle."""
+    root, target = folder.resolve(), os.readlink(folder / path)
+    return os.path.relpath(target, (root / path).parent) if f"{target}/".startswith(f"{root}/") else target
+
+
 def _read_private_files(folder: Path) -> dict[str, tuple]:
     """The files and folders that a contract has put beside `state/`, such as its node's signing key."""
     files: dict[str, tuple] = {}
@@ -67,7 +73,7 @@ def _read_private_files(folder: Path) -> dict[str, tuple]:
         if stat.S_ISREG(mode):
             files[path] = ("file", place.read_bytes(), mode & 0o777)
         elif stat.S_ISLNK(mode):
-            files[path] = ("link", os.readlink(place))
+            files[path] = ("link", _read_movable_link(folder, path))
         elif stat.S_ISDIR(mode):
             files[path] = ("folder", mode & 0o777 | 0o700)
             places.extend(place.iterdir())

@@ -9,12 +9,13 @@ import {
   readdirSync,
   readFileSync,
   readlinkSync,
+  realpathSync,
   rmSync,
   symlinkSync,
   writeFileSync
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 
 type Entry =
   { kind: 'folder'; mode?: number } | { kind: 'link'; target: string } | { kind: 'file'; content: Buffer; mode: number }
@@ -61,6 +62,12 @@ function writeEntry(place: string, entry: Entry): void {
   else writeFileSync(place, entry.content, { mode: entry.mode })
 }
 
+/** A node's folder stays in its place, but here each execution has a new one, so an absolute link into it would dangle. */
+function readMovableLink(folder: string, path: string): string {
+  const [root, target] = [realpathSync(folder), readlinkSync(join(folder, path))]
+  return `${target}/`.startsWith(`${root}/`) ? relative(dirname(join(root, path)), target) || '.' : target
+}
+
 /** The files and folders that a contract has put beside `state/`, such as its node's signing key. */
 function readPrivateFiles(folder: string): Files {
   const files: Files = new Map()
@@ -69,7 +76,7 @@ function readPrivateFiles(folder: string): Files {
     const place = join(folder, path)
     const stat = lstatSync(place)
     if (stat.isFile()) files.set(path, { kind: 'file', content: readFileSync(place), mode: stat.mode & 0o777 })
-    if (stat.isSymbolicLink()) files.set(path, { kind: 'link', target: readlinkSync(place) })
+    if (stat.isSymbolicLink()) files.set(path, { kind: 'link', target: readMovableLink(folder, path) })
     if (!stat.isDirectory()) continue
     files.set(path, { kind: 'folder', mode: (stat.mode & 0o777) | 0o700 })
     for (const name of readdirSync(place)) paths.push(join(path, name))
