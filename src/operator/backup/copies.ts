@@ -33,6 +33,8 @@ const OVERDUE_MS = 3_600_000
 
 /** Cold storage may hold thousands of backups, and refuses each slowly. */
 const FAILED_READS_MAX = 3
+/** A destination with more than these beyond `keep` refuses deletions, and to read all their labels could take hours. */
+const SPARED_MAX = 8
 
 export interface CopyOrder {
   folder: string
@@ -166,7 +168,8 @@ class Copying {
     // Release 0.10 records no labels. Its own backups have none, but after a rollback it may have kept some that do.
     // So the labels of its newest copies count as unknown until they have been read, here or there.
     const recordedByOld = this.record.labels ? [] : this.record.verified.toSorted().reverse()
-    const known = this.record.labels ?? Object.fromEntries(recordedByOld.slice(rotation.keep).map((name) => [name, '']))
+    const unread = recordedByOld.slice(rotation.keep + SPARED_MAX)
+    const known = this.record.labels ?? Object.fromEntries(unread.map((name) => [name, '']))
     const labels = Object.fromEntries(Object.entries(known).filter(([name]) => there.has(name)))
     this.record.labels = labels
     for (const { name, path } of here.values()) {

@@ -102,17 +102,19 @@ export async function findSpared(
   while (fuller.some((name) => rangesOf(name) === null)) {
     const fullest = (await pick(fuller)) as string
     if (rangesOf(fullest) !== null) break
-    spare(fullest, 'it may have old ledgers, which the newer backups lack')
-    fuller = await findContinuations(fullest, fuller, all, mark, place)
+    // Where its end cannot be read, it may be the shortest of all. No new backup lacks a label, so these do not grow.
+    const isEndKnown = (await readEnd(fullest, place)) > 0
+    for (const name of isEndKnown ? [fullest] : fuller.filter((each) => rangesOf(each) === null))
+      spare(name, 'it may have old ledgers, which the newer backups lack')
+    fuller = isEndKnown ? await findContinuations(fullest, fuller, all, mark, place) : []
   }
   spare(await pick(await findAhead(made, rangesOf, all, place)), 'it has later ledgers than the new backup')
   return spared
 }
 
-/**
- * Returns those of `names` that may hold ledgers between the end of `fullest` and `mark`. Where that end cannot be read,
- * these are the newer ones that have begun later. `all` begins with the newest.
- */
+const readEnd = async (name: string, place: Place): Promise<number> => (await place.readSeq?.(name)) ?? 0
+
+/** Returns those of `names` that may hold ledgers between the end of `fullest` and `mark`. `all` begins with the newest. */
 async function findContinuations(
   fullest: string,
   names: string[],
@@ -120,12 +122,12 @@ async function findContinuations(
   mark: number,
   place: Place
 ): Promise<string[]> {
-  const endOf = async (name: string) => (await place.readSeq?.(name)) ?? 0
-  const end = await endOf(fullest)
+  const end = await readEnd(fullest, place)
+  const mayEndLater = async (name: string) => ((await readEnd(name, place)) || Number.POSITIVE_INFINITY) > end
   const found: string[] = []
   for (const name of names) {
     const isLater = byMark(name, fullest) > 0 && all.indexOf(name) < all.indexOf(fullest)
-    if (name !== fullest && (isLater || (end > 0 && end < mark - 1 && (await endOf(name)) > end))) found.push(name)
+    if (name !== fullest && (isLater || (end < mark - 1 && (await mayEndLater(name))))) found.push(name)
   }
   return found
 }
@@ -137,7 +139,7 @@ async function findAhead(made: Successor, rangesOf: RangesOf, names: string[], p
   if (made.ledgers === undefined) return []
   const last = Math.max(...[made.name, ...names].map((name) => lastOf(rangesOf(name)) ?? 0))
   const found: { name: string; seq: number }[] = []
-  for (const name of names) if (rangesOf(name) === null) found.push({ name, seq: (await place.readSeq?.(name)) ?? 0 })
+  for (const name of names) if (rangesOf(name) === null) found.push({ name, seq: await readEnd(name, place) })
   return found.sort((a, b) => b.seq - a.seq).flatMap(({ name, seq }) => (seq > last ? name : []))
 }
 

@@ -358,6 +358,22 @@ it('spares the long backup of release 0.10 beside a newer, short one', async () 
   expect(site.list()).toContain(long)
 })
 
+it.for([
+  ['all are encrypted', { short: 0, long: 0 }],
+  ['only the long one is', { short: 10, long: 0 }]
+] as const)('spares the long backup of release 0.10 although its end cannot be read: %s', async ([, ends]) => {
+  const ledgers = { ranges: [{ first: 800, last: 900 }], prunedBefore: 1, lacksOutputs: false }
+  const place = {
+    holdsKey: () => true,
+    readLabel: async () => '',
+    isGood: async () => true,
+    readSeq: async (name: string) => ends[name as keyof typeof ends]
+  }
+  const sparedFor = (name: string) => findSpared({ name, holdsKeys: true, ledgers }, [], Object.keys(ends), place)
+  expect((await sparedFor('c-from-800')).has('long')).toBe(true)
+  expect((await sparedFor('c')).size).toBe(0)
+})
+
 it('spares both backups while their ledgers are back, but not their answers', async () => {
   const labels: Record<string, string> = { 'b-from-400': '400to800', a: '1to400' }
   const ledgers = { ranges: [{ first: 1, last: 900 }], prunedBefore: 1, lacksOutputs: true }
@@ -423,6 +439,18 @@ it.for([false, true])(
     expect([full, await site.night(1)]).toEqual(site.list())
   }
 )
+
+it('goes on sparing a remote backup whose label 0.10 has dropped from the record', async () => {
+  const site = await new Site('rclone').create()
+  await site.grow(10)
+  const full = await site.night(1)
+  fs.rmSync(site.folder, { recursive: true })
+  await site.beginAnew()
+  await site.night(1)
+  const { lastCopy } = contractPaths(site.dir)
+  fs.writeFileSync(lastCopy, JSON.stringify({ ...JSON.parse(fs.readFileSync(lastCopy, 'utf8')), labels: undefined }))
+  expect([full, await site.night(1)]).toEqual(site.list())
+})
 
 it('does not take the unmarked backup of a new directory for a substitute of one of release 0.10', async () => {
   const site = await new Site('folder').create()
