@@ -33,7 +33,7 @@ const OVERDUE_MS = 3_600_000
 
 /** Cold storage may hold thousands of backups, and refuses each slowly. */
 const FAILED_READS_MAX = 3
-/** A destination with more than these beyond `keep` refuses deletions, and to read all their labels could take hours. */
+/** Few backups with a label are ever spared, but a destination that refuses deletions holds too many to read them all. */
 const SPARED_MAX = 8
 
 export interface CopyOrder {

@@ -104,9 +104,10 @@ export async function findSpared(
     if (rangesOf(fullest) !== null) break
     // Where its end cannot be read, it may be the shortest of all. No new backup lacks a label, so these do not grow.
     const isEndKnown = (await readEnd(fullest, place)) > 0
-    for (const name of isEndKnown ? [fullest] : fuller.filter((each) => rangesOf(each) === null))
+    const unlabelled = fuller.filter((name) => rangesOf(name) === null)
+    for (const name of isEndKnown ? [fullest] : unlabelled)
       spare(name, 'it may have old ledgers, which the newer backups lack')
-    fuller = isEndKnown ? await findContinuations(fullest, fuller, all, mark, place) : []
+    fuller = isEndKnown ? await findContinuations(fullest, unlabelled, all, mark, place) : []
   }
   spare(await pick(await findAhead(made, rangesOf, all, place)), 'it has later ledgers than the new backup')
   return spared
