@@ -284,7 +284,7 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect(readMarks(answer)).toMatchObject({ cause: STATE, hasAnswer: true, written: ['state/seen'] })
     expect([String(answer.body), answer.headers]).toEqual([
       '1 page',
-      expect.arrayContaining([['hp-adapter', 'writes']])
+      expect.arrayContaining([['hp-adapter', 'wrote state']])
     ])
   })
 
