@@ -222,12 +222,12 @@ describe('a failed request', () => {
   })
 
   it('that has written nothing costs its ledger no second run', async () => {
-    const { send } = await openAdapted(SHELL, {})
-    const adapterOf = async (...messages: string[]) => (await send([...messages, 'cat /tmp/runs-$PPID'])).answers.at(-1)
-    // /tmp is never undone, and a new process has another one or another name in it.
-    await send(['echo first > /tmp/runs-$PPID'])
-    expect(await adapterOf(...Array<string>(20).fill('exit 1'))).toBe('first')
-    await send(['rm /tmp/runs-$PPID'])
+    const { send, dir } = await openAdapted(SHELL, {})
+    // The log is never undone.
+    await send(['echo harmless >&2', ...Array<string>(20).fill('exit 1')])
+    await send(['echo undone >&2', 'echo x > file; exit 1'])
+    const readLog = () => readFileSync(join(dir, 'log/contract.stderr.log'), 'utf8').match(/harmless|undone/g)
+    await expect.poll(readLog).toEqual(['harmless', 'undone', 'undone'])
   })
 
   it('of a server keeps its status, and takes back what the server remembers', async () => {
