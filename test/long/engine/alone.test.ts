@@ -69,10 +69,13 @@ describe('a validator that is alone', () => {
     await cluster.waitForSeq(4)
     await node.stop()
     const { ledgers } = contractPaths(node.dir)
-    const write = async (...names: string[]): Promise<void> => {
+    /** Returns the number of tables that await a merge. */
+    const write = async (...names: string[]): Promise<number> => {
       const db = new ClassicLevel<string, Uint8Array>(ledgers, { keyEncoding: 'utf8', valueEncoding: 'view' })
       for (const name of names) await db.put(`/other/${name}`, Buffer.alloc(60_000))
+      const tables = Number(db.getProperty('leveldb.num-files-at-level0'))
       await db.close()
+      return tables
     }
     // Each opening makes a table of what was written before it. The fourth table has them merged.
     await write('a', 'b')
@@ -82,7 +85,7 @@ describe('a validator that is alone', () => {
       const at = bytes.lastIndexOf('fe0100'.repeat(100), undefined, 'hex')
       if (name.endsWith('.ldb') && at >= 0) await writeFile(join(ledgers, name), bytes.fill(0, at, at + 300))
     }
-    await write('a')
+    for (let tables = 0; tables < 3; ) tables = await write('a')
     await cluster.startAll()
     await node.waitFor('a new start', () => node.log().some(({ msg }) => msg.includes('cannot continue')))
     const { seq } = await node.waitFor('an answer', () => true)
