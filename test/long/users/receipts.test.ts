@@ -76,7 +76,9 @@ it('gives each resend the same answers, with receipts that hold across a change 
     { seq: missedReply.seq, answer: { payload: '7' } }
   ])
 
-  for (const { dir } of [first, second]) expect((await runCli(['unl', 'add', dir, observer.publicKey])).code).toBe(0)
+  // The validators may not have heard yet that the restarted observer is in sync.
+  const added = await runCli(['unl', 'add', first.dir, second.dir, observer.publicKey, '--wait'])
+  expect(added.code, added.stderr).toBe(0)
   await observer.waitFor('its place in the UNL', ({ role }) => role === 'validator')
   const fullId = /^network id +(\S+)$/m.exec((await runCli(['status', observer.dir])).stdout)?.[1] as string
   const prefixes = cluster.nodes.map(({ publicKey }) => publicKey.slice(0, 24)).sort()
