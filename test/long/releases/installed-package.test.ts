@@ -36,7 +36,8 @@ describe('the package, installed from its tarball', {
 
   it('takes less than 35 MB', async () => {
     const files = await Promise.all((await readdir(app, { recursive: true })).map((path) => stat(join(app, path))))
-    expect(files.reduce((sum, { size }) => sum + size, 0)).toBeLessThan(35e6)
+    // The size of a folder depends on the file system.
+    expect(files.reduce((sum, file) => sum + (file.isFile() ? file.size : 0), 0)).toBeLessThan(35e6)
   })
 
   it('has every file that its pages link to', async () => {
