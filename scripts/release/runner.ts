@@ -136,19 +136,27 @@ export class Runner {
     for (const file of Object.keys(step.files ?? {})) rmSync(this.#pathOfPass(file), { force: true })
   }
 
-  /** Starts the steps in their order. A failure does not stop the others. */
+  /**
+   * Starts the steps in their order. If too few workers are free for the next one, a later step that needs fewer goes
+   * first. A failure does not stop the others.
+   */
   async run(steps: readonly Step[]): Promise<void> {
     mkdirSync(join(this.dir, 'passes'), { recursive: true })
+    const { concurrency, signal } = this.#options
+    const workersOf = ({ isConcurrent, workers = 1 }: Step) => (isConcurrent ? workers : concurrency)
+    const waiting = [...steps]
     const running = new Map<Promise<unknown>, number>()
-    for (const step of steps) {
-      const { isConcurrent, workers = 1 } = step
-      const fits = () =>
-        isConcurrent && [...running.values()].reduce((a, b) => a + b, workers) <= this.#options.concurrency
-      while (running.size > 0 && !fits()) await Promise.race(running.keys())
-      if (this.#options.signal.aborted) break
+    while (waiting.length > 0 && !signal.aborted) {
+      const free = [...running.values()].reduce((left, workers) => left - workers, concurrency)
+      // No step overtakes one that runs alone.
+      const step = waiting.find((each) => running.size === 0 || !each.isConcurrent || workersOf(each) <= free)
+      if (step === undefined || (running.size > 0 && !step.isConcurrent)) {
+        await Promise.race(running.keys())
+        continue
+      }
+      waiting.splice(waiting.indexOf(step), 1)
       const done: Promise<unknown> = this.#record(step).finally(() => running.delete(done))
-      running.set(done, workers)
-      if (!isConcurrent) await done
+      running.set(done, workersOf(step))
     }
     await Promise.all(running.keys())
   }

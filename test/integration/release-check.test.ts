@@ -205,11 +205,26 @@ describe('the runner', needs('git', hasGit()), () => {
 
   it('counts each worker of a step', async () => {
     const said: string[] = []
-    const steps = [1, 2, 1].map((workers, at) => step(`s${at}`, 'true', { isConcurrent: true, workers }))
+    const steps = [2, 1, 2].map((workers, at) => step(`s${at}`, 'true', { isConcurrent: true, workers }))
     await makeCheckout()
       .open({ say: (line) => said.push(line.replace(/,.*/, '')) })
       .run(steps)
     expect(said).toEqual(steps.flatMap(({ name }) => [`${name}: begins`, `${name}: passed`]))
+  })
+
+  it('gives a free worker to a later step, but not to one behind a step that runs alone', async () => {
+    const begun: string[] = []
+    const isConcurrent = true
+    await makeCheckout()
+      .open({ concurrency: 3, say: (line) => begun.push(...(line.match(/^\w+(?=: begins)/) ?? [])) })
+      .run([
+        step('first', 'true', { isConcurrent }),
+        step('wide', 'true', { isConcurrent, workers: 3 }),
+        step('narrow', 'true', { isConcurrent }),
+        step('alone', 'true'),
+        step('last', 'true', { isConcurrent })
+      ])
+    expect(begun).toEqual(['first', 'narrow', 'wide', 'alone', 'last'])
   })
 })
 
