@@ -374,6 +374,18 @@ it.for([
   expect((await sparedFor('c')).size).toBe(0)
 })
 
+it('spares the long backup of release 0.10 behind a short one and a labelled one', async () => {
+  const ends: Record<string, number> = { short: 10, labelled: 850, long: 790 }
+  const ledgers = { ranges: [{ first: 800, last: 900 }], prunedBefore: 1, lacksOutputs: false }
+  const spared = await findSpared({ name: 'c-from-800', holdsKeys: true, ledgers }, [], Object.keys(ends), {
+    holdsKey: () => true,
+    readLabel: async (name) => (name === 'labelled' ? '700to850' : ''),
+    isGood: async () => true,
+    readSeq: async (name) => ends[name]!
+  })
+  expect([...spared.keys()]).toContain('long')
+})
+
 it('spares both backups while their ledgers are back, but not their answers', async () => {
   const labels: Record<string, string> = { 'b-from-400': '400to800', a: '1to400' }
   const ledgers = { ranges: [{ first: 1, last: 900 }], prunedBefore: 1, lacksOutputs: true }
