@@ -1,9 +1,9 @@
 /** Follows docs/containers.md with cfg/container on Docker's engine. The tests build on each other. */
 import { appendFile, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { CLI, type Docker, startDocker } from './docker.js'
-import { Lab, NEEDS_LAB } from './lab.js'
+import { failAfterFailure, Lab, NEEDS_LAB } from './lab.js'
 import { ALL, Validators } from './network.js'
 
 const FOLDER = 'cfg/container/validators'
@@ -46,6 +46,8 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     docker = await startDocker()
     lab = docker.lab
   }, 1_800_000)
+
+  beforeEach(failAfterFailure)
 
   afterAll(() => lab?.remove(), 300_000)
 

@@ -1,12 +1,12 @@
 /** Follows docs/containers.md with cfg/kubernetes on a real kubelet. The tests build on each other. */
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { createContractDir, keyFieldsOf } from '../../../src/engine/config/index.js'
 import { importImages, pathOfClaim, startCluster } from './cluster.js'
 import { CLI, type Docker, startDocker } from './docker.js'
-import { Lab, NEEDS_LAB } from './lab.js'
+import { failAfterFailure, Lab, NEEDS_LAB } from './lab.js'
 import { ALL, Validators } from './network.js'
 
 const IMAGE = 'registry.example.org/my-project'
@@ -71,6 +71,8 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
       volume: (index) => pathOfClaim(lab, `data-hp-p2p-${index}`)
     })
   }, 2_400_000)
+
+  beforeEach(failAfterFailure)
 
   afterAll(async () => {
     await lab?.remove()

@@ -8,6 +8,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import type { TestContext } from 'vitest'
 import { needs } from '../../helpers/needs.js'
 import { run } from '../../helpers/pack.js'
 import { waitUntil } from '../../helpers/wait.js'
@@ -25,6 +26,12 @@ export const NEEDS_LAB = existsSync('/sys/fs/cgroup/memory')
 export const LONG = { timeoutMs: 600_000, everyMs: 2000 }
 /** The lab's own address, which exists only in its namespace. */
 export const ADDRESS = '10.200.0.1'
+
+/** In a lab that a failed test has left half changed, each later test would wait for minutes and report a false cause. */
+export function failAfterFailure({ task }: TestContext): void {
+  const failed = task.suite?.tasks.find(({ result }) => result?.state === 'fail')
+  if (failed) throw new Error(`not run, because it builds on the failed test "${failed.name}"`)
+}
 
 export interface Outcome {
   code: number
