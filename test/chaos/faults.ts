@@ -19,6 +19,21 @@ const WORDS_MS = 60_000
 /** A node that was started answers its operator by then. */
 const START_MS = 60_000
 
+/** What an operator does about a node that refuses to start with these words. */
+interface Remedy {
+  words: RegExp
+  apply(node: NodeProcess): Promise<void>
+}
+
+const MOVE_LEDGERS: Remedy = {
+  words: /ledger store .*see .{1,2}A damaged ledger store/s,
+  apply: ({ dir }) => rename(contractPaths(dir).ledgers, `${contractPaths(dir).ledgers}.damaged-${Date.now()}`)
+}
+const REMOVE_JOURNAL: Remedy = {
+  words: /journal \(hist\/journal\) (is damaged|was written by another version|belongs to another)/,
+  apply: async ({ dir }) => rmSync(contractPaths(dir).journal)
+}
+
 /** Hurts one node as planned, and heals it. What was done is told in the timeline and counted. */
 export class Faults {
   readonly counts = new Map<string, number>()
@@ -77,10 +92,12 @@ export class Faults {
     await node.kill()
   }
 
-  async #begin(index: number, node: NodeProcess, kind: string | null): Promise<void> {
+  async #begin(index: number, node: NodeProcess, kind: FaultKind): Promise<void> {
+    // Damage may show only at a later start: after two kills, a node checks all tables and drops each damaged block.
+    if (this.damagedStores.has(index)) return this.#startSpoilt(index, node, kind, [MOVE_LEDGERS])
     const startMs = performance.now()
     await node.start()
-    this.watch.expectBack(index, kind !== null && this.isMeasured() ? kind : null, startMs)
+    this.watch.expectBack(index, this.isMeasured() ? kind : null, startMs)
   }
 
   async #kill({ node: index, holdMs }: FaultPlan, node: NodeProcess): Promise<void> {
@@ -98,6 +115,7 @@ export class Faults {
     for (const waitMs of waits) {
       await node.start()
       await delay(waitMs)
+      if (!node.isRunning && this.damagedStores.has(index) && MOVE_LEDGERS.words.test(node.tail(3))) break
       if (!node.isRunning) throw new Violation(`node ${index} ended by itself: ${node.tail(3)}`)
       await node.kill()
     }
@@ -241,21 +259,11 @@ export class Faults {
     if (kind === 'journal-damaged') this.watch.excused.add(node.publicKey)
     this.#tell(index, what ?? 'nothing to damage')
     await delay(holdMs)
-    await this.#startSpoilt(index, node, kind)
+    await this.#startSpoilt(index, node, kind, [MOVE_LEDGERS, REMOVE_JOURNAL])
   }
 
   /** It starts, or says what its operator has to do; then that is done. */
-  async #startSpoilt(index: number, node: NodeProcess, kind: FaultKind): Promise<void> {
-    const remedies: { words: RegExp; apply: () => Promise<void> }[] = [
-      {
-        words: /ledger store .*see .{1,2}A damaged ledger store/s,
-        apply: () => rename(contractPaths(node.dir).ledgers, `${contractPaths(node.dir).ledgers}.damaged-${Date.now()}`)
-      },
-      {
-        words: /journal \(hist\/journal\) (is damaged|was written by another version|belongs to another)/,
-        apply: async () => rmSync(contractPaths(node.dir).journal)
-      }
-    ]
+  async #startSpoilt(index: number, node: NodeProcess, kind: FaultKind, remedies: Remedy[]): Promise<void> {
     for (let tries = 0; tries < 3; tries++) {
       const startMs = performance.now()
       await node.start()
@@ -272,7 +280,7 @@ export class Faults {
         throw new Violation(`node ${index} does not start (${how}) and does not say what helps: ${said}`)
       }
       this.#tell(index, `refused to start: ${said.trim().split('\n').at(-1)?.slice(0, 300)}`)
-      await remedy.apply()
+      await remedy.apply(node)
     }
     throw new Violation(`node ${index} does not start although what it asked for was done: ${node.tail(3)}`)
   }
