@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { inRunningOrder, Runner, type Step } from '../../scripts/release/runner.js'
+import { inRunningOrder, Runner, type RunnerOptions, type Step } from '../../scripts/release/runner.js'
 import { SEARCHES } from '../../scripts/release/searches.js'
 import { KNOWN_SEEDS } from '../../scripts/release/seeds.js'
 import { RELEASE_STEPS, STEPS } from '../../scripts/release/steps.js'
@@ -41,7 +41,7 @@ function makeCheckout() {
   onTestFinished(() => rmSync(base, { recursive: true, force: true }))
   const root = writeTree(join(base, 'checkout'), { 'src/a.ts': 'a', 'test/a.ts': 'a' })
   execFileSync('git', ['init', '--quiet'], { cwd: root })
-  const open = (options: { signal?: AbortSignal; seed?: number; say?(line: string): void } = {}) =>
+  const open = (options: Partial<RunnerOptions> = {}) =>
     new Runner({
       root,
       cache: join(base, 'cache'),
