@@ -3,9 +3,10 @@
  * or else the only node directory at or directly below the working directory, or else the machine's only service.
  * A service's name also stands for its directory.
  */
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync, readdirSync, statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { Command, type Help, type ParseOptionsResult } from 'commander'
+import { pidPath } from '../base/system/directory-lock.js'
 import { PathWalk } from '../base/system/path-walk.js'
 import { contractPaths } from '../engine/config/index.js'
 import { CliError } from './errors.js'
@@ -26,7 +27,11 @@ const WITHOUT_NAMES = new Set([...CREATING, 'install', 'remove', 'rekey'])
 const NAMED_MAX = 5
 const DEV_NODE = join(DEV_NETWORK, 'node1')
 
-export const hasConfig = (dir: string): boolean => existsSync(contractPaths(dir).config)
+/** A stop empties the file. */
+const hasPid = (dir: string): boolean => existsSync(pidPath(dir)) && statSync(pidPath(dir)).size > 0
+
+/** A running node counts even if it has lost its hp.cfg. */
+export const hasConfig = (dir: string): boolean => existsSync(contractPaths(dir).config) || hasPid(dir)
 
 /** Anybody can leave a node in a folder such as /tmp, and root must not take that for the one that it means. */
 function isStrangers(dir: string): boolean {

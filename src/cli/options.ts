@@ -6,6 +6,7 @@ import { basename, join } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { NETWORK_ID_RULE } from '../base/model/network-id.js'
 import { hasLeftRoot } from '../base/system/credentials.js'
+import { findNodeProcess } from '../base/system/directory-lock.js'
 import { asOwnerOf, closedError } from '../base/system/directory-owner.js'
 import { shellWord } from '../base/util/shell-word.js'
 import { errorCodeOf } from '../base/util/thrown.js'
@@ -104,8 +105,10 @@ export function markAsNoNode(path: string): void {
 
 export const isMarkedAsNoNode = (path: string): boolean => noNodes.has(path)
 
+/** A running node that has lost its hp.cfg counts too, because `status` and `backup` must reach it. */
 export async function requireContractDir(dir: string): Promise<void> {
-  if (noNodes.has(dir) || !(await asOwnerOf(dir, () => isContractDir(dir)))) throw await explainNoNode(dir)
+  const isNode = async () => (await isContractDir(dir)) || (await findNodeProcess(dir).catch(() => null)) !== null
+  if (noNodes.has(dir) || !(await asOwnerOf(dir, isNode))) throw await explainNoNode(dir)
 }
 
 /** Returns the error for a path at which this user finds no node. */

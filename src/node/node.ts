@@ -56,7 +56,7 @@ export async function openNode(
 
     // Governance, and the engine, which takes it as an argument
     const governance = await openGovernance(context, membership)
-    const engine = await disk.openEngine(network, governance, integrations)
+    const engine = await disk.openEngine(network, governance)
     const replica = { ...context, ...governance, engine, integrations, nonVotingReasons, startedAtMs, strayErrors }
 
     // Users

@@ -146,7 +146,8 @@ async function backup(
   return await writeFile(node, target, asking, async (signal) => {
     const observers = node.network.connected().filter((peer) => !node.chain.isValidator(peer))
     const options = { ...order, keys, observers, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
-    const result = await backUp({ dir: config.dir, ledgers, state }, target, options)
+    const running = { config, integrations: node.integrations.format() }
+    const result = await backUp({ dir: config.dir, ledgers, state, running }, target, options)
     node.log.info({ path: result.path, bytes: result.bytes, seq: result.seq }, 'a backup is written')
     return result
   })

@@ -84,7 +84,7 @@ export class LevelFileGuard {
       await this.#checkManifest()
       await this.#checkLog(false)
       this.#dropOldSpares()
-      if (fs.existsSync(this.#dir)) this.#losses.push(...(await this.#current.rescue(true)))
+      if (fs.existsSync(this.#dir)) this.#losses.push(...(await this.#current.rescue()))
       return this.#losses.splice(0)
     })
   }

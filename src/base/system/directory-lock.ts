@@ -39,7 +39,7 @@ export interface NodeLock {
   release(): Promise<void>
 }
 
-function pidPath(dir: string): string {
+export function pidPath(dir: string): string {
   return resolve(dir, 'hist', 'node.pid')
 }
 

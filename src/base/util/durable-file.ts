@@ -5,8 +5,9 @@
 
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
-import { lstat, open, readdir, realpath, stat } from 'node:fs/promises'
+import { lstat, open, readdir, readlink, realpath, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { NodeError } from './node-error.js'
 import { errorCodeOf } from './thrown.js'
 
 /** Syncs that run together share a commit of the file system's journal. */
@@ -43,6 +44,30 @@ export async function replaceFile(
     throw error
   }
   if (durable) await syncDir(dirname(path))
+}
+
+/**
+ * Like `replaceFile`, but a symbolic link stays, and its target is replaced. An operator may have put a secret on another
+ * volume, so nothing is written beside the link, not even a temporary file.
+ *
+ * @throws NodeError if the target cannot be replaced
+ */
+export async function replaceLinkedFile(path: string, content: string, options?: ReplaceOptions): Promise<void> {
+  const target = await readlink(path).catch(() => null)
+  if (target === null) return await replaceFile(path, content, options)
+  try {
+    await replaceFile(await realpath(path), content, options)
+  } catch (error) {
+    throw explainLinked(path, target, error)
+  }
+}
+
+/** Words a failed write to the target of a link. */
+export function explainLinked(path: string, target: string, error: unknown): unknown {
+  const code = errorCodeOf(error)
+  if (code === undefined) return error
+  const remedy = 'mount its volume, and let this user write to its folder'
+  return new NodeError(`${path} is a link to ${target}, which cannot be replaced (${code}): ${remedy}`)
 }
 
 /** Makes the names in a directory survive a power cut. Syncing a file covers only its content. */

@@ -57,15 +57,16 @@ function describeWrites({
   return hasOpenInputs ? `${held} The inputs of ledger ${seq} will run again, and their results may differ.` : held
 }
 
-type BackupFlags = JsonOption & RecipientOptions & { keys: boolean; keep?: number; copyTo?: string; restic?: boolean }
+type BackupFlags = JsonOption &
+  RecipientOptions & { keys: boolean; keep?: number; copyTo?: string; restic?: boolean; allowMissingProgram?: boolean }
 type BackupOptions = BackupFlags & { recipients: string[] | undefined }
 type Backup = BackupResult & { copy?: string }
 
 const isCopied = ({ copyTo, restic }: BackupOptions): boolean => copyTo !== undefined || restic === true
 
 function writeTo(dir: string, target: ArchiveTarget, options: BackupOptions, signal?: AbortSignal): Promise<Backup> {
-  const { keys, keep, recipients, json } = options
-  const body = { keys, keep, recipients, prune: isCopied(options) ? false : undefined }
+  const { keys, keep, recipients, allowMissingProgram, json } = options
+  const body = { keys, keep, recipients, allowMissingProgram, prune: isCopied(options) ? false : undefined }
   const write = orderArchive({ dir, route: '/v1/backup', body, json }, async (to, task) => {
     const { backupDirectory } = await loadBackup()
     const { isProgramWhole } = await loadPrograms()
@@ -136,6 +137,8 @@ async function writeBackup(dir: string, file: string, options: BackupOptions): P
 async function runBackup(dir: string, file: string, flags: BackupFlags): Promise<void> {
   const options = { ...flags, recipients: await readRecipients(flags) }
   await checkCopyOptions(options)
+  if (options.allowMissingProgram && options.keep !== undefined)
+    throw usageError('--allow-missing-program takes no --keep, because whole backups would give way: name a file')
   await requireContractDir(dir)
   await noteIfCutOff(dir)
   const result = await writeBackup(dir, file, options)
@@ -265,6 +268,7 @@ export function addBackupCommands(program: Command): void {
       wholeNumber(1, 100_000)
     )
     .option('--no-keys', 'leave out the key pair and the private files: the restored node gets a new key')
+    .option('--allow-missing-program', 'write the backup even if the program is missing or damaged')
   addRecipientOptions(backup)
     .option(
       '--copy-to <remote:path>',

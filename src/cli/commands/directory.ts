@@ -236,6 +236,12 @@ async function runRekey(dir: string, options: JsonOption): Promise<void> {
     const result = await (await loadRekey()).rekeyContractDir(dir)
     const config = await loadConfig(dir, { checkFiles: false })
     const id = identify(config)
+    if (result.linkedTo !== undefined)
+      printNote(
+        printable(
+          `note: cfg/hp.cfg now links to ${result.linkedTo}. Its former target stays, since another node may use it.`
+        )
+      )
     if (await exists(contractPaths(dir).integrations))
       printNote(
         'note: the node keeps its integrations, with their tokens and webhooks. In a copy, remove those that the original serves: see `hp-p2p integration ls`.'

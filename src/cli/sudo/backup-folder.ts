@@ -10,13 +10,13 @@ import { asUser, currentUser, ROOT } from '../../base/system/credentials.js'
 import { type PathWalk, withWalk } from '../../base/system/path-walk.js'
 import type { Send } from '../../base/util/send.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { loadConfig } from '../../engine/config/index.js'
 import type { BackupResult } from '../../operator/admin-api/index.js'
 import { withCopyLock } from '../../operator/backup/copies.js'
 import { requireMounted } from '../../operator/backup/mounts.js'
 import { checkBackupFolder } from '../../operator/backup/place.js'
 import { readBackupStatus } from '../../operator/backup/record.js'
 import { type NewBackup, rotateBackups } from '../../operator/backup/rotation.js'
+import { findBackupKeys } from '../../operator/backup/saved-settings.js'
 import { CliError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
 import { showFolder, writeForCaller } from './operator-files.js'
@@ -54,7 +54,7 @@ function inFolder(folder: string, work: (held: string) => Promise<BackupResult>)
 /** Call this as the node's owner. */
 export async function rotateAsRoot(nodeDir: string, { folder, keep, holdsKeys, write }: Order): Promise<BackupResult> {
   const owner = currentUser()
-  const { publicKey, secretKey } = (await loadConfig(nodeDir, { checkFiles: false, needsKey: false })).keys
+  const { publicKey, secretKey } = await findBackupKeys(nodeDir)
   const latest = readBackupStatus(nodeDir).last?.path
   if (holdsKeys) await checkBackupFolder(nodeDir, folder)
   const ofDisk = await asUser(ROOT, () => requireMounted(folder, nodeDir, (work) => asUser(owner, work)))

@@ -89,13 +89,16 @@ const kindOf = ({ isWhole, last }: Way): Ownership['found'] =>
 export function findNodeOwner(walk: PathWalk, dir: string): Ownership {
   const way = walk.follow(resolve(dir))
   const config = kindOf(way) === 'folder' ? walk.follow('cfg/hp.cfg', way) : null
-  if (!config?.isWhole) return settle(walk, way, kindOf(way) === 'file' ? 'file' : 'absent', way.last.uid)
+  // A running node may have lost its hp.cfg.
+  if (config === null || !(config.isWhole || walk.follow('hist/node.pid', way).isWhole))
+    return settle(walk, way, kindOf(way) === 'file' ? 'file' : 'absent', way.last.uid)
   const [cfg, hist, ...others] = ['cfg', 'hist', 'bin', 'state'].map((name) => walk.follow(name, way))
-  const parts = [cfg, hist, config, ...others].filter((part): part is Way => part?.isWhole === true)
+  // Whoever could supply a missing hp.cfg would choose the program, so its way always counts.
+  const parts = [cfg, hist, config, ...others].filter((part): part is Way => part === config || part?.isWhole === true)
   const isAllRoots = parts.every(({ last }) => last.uid === 0)
   const isRunByRoot = hist?.isWhole && [way.last, hist.last].flatMap(writersOf).every((uid) => uid === 0)
   if (isRunByRoot && isFixed(hist)) return settle(walk, way, 'folder', 0, parts)
-  const owner = cfg?.last.uid || (hist?.isWhole && hist.last.uid) || (isAllRoots ? 0 : way.last.uid)
+  const owner = (cfg?.isWhole && cfg.last.uid) || (hist?.isWhole && hist.last.uid) || (isAllRoots ? 0 : way.last.uid)
   return settle(walk, way, 'folder', owner, parts)
 }
 

@@ -3,11 +3,13 @@
  * commands such as `rekey`. A configuration is validated before it is written.
  */
 
-import { mkdir } from 'node:fs/promises'
+import { randomUUID } from 'node:crypto'
+import { lstat, mkdir, realpath, rename, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createKeyPair, type KeyPair } from '../../base/crypto/index.js'
-import { makeDurable, replaceFile } from '../../base/util/durable-file.js'
+import { explainLinked, makeDurable, replaceFile, replaceLinkedFile, syncDir } from '../../base/util/durable-file.js'
 import { isFile, listIfThere, makeDirs, removeAll } from '../../base/util/files.js'
+import { isWithin } from '../../base/util/is-within.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { crossCheck } from './cross-checks.js'
@@ -91,10 +93,36 @@ function checkConfig(value: Record<string, unknown>, variables: Variables): void
   problems.throwIfAny()
 }
 
-/** Writes <dir>/cfg/hp.cfg, and refuses a configuration that would not load. */
+const formatConfig = (value: Record<string, unknown>): string => `${JSON.stringify(value, null, 2)}\n`
+
+/** Writes <dir>/cfg/hp.cfg, or its target if it is a link. Refuses a configuration that would not load. */
 export async function writeConfig(dir: string, value: Record<string, unknown>, variables?: Variables): Promise<void> {
   checkConfig(value, variables ?? (await findVariables(dir)))
-  await replaceFile(contractPaths(dir).config, `${JSON.stringify(value, null, 2)}\n`, { concurrent: true })
+  await replaceLinkedFile(contractPaths(dir).config, formatConfig(value), { concurrent: true })
+}
+
+/**
+ * A copy of a node directory shares the target of a linked hp.cfg with the original, whose key must survive. So a new key
+ * goes into a new file beside that target.
+ *
+ * @returns that file, or null if hp.cfg is the directory's own
+ */
+async function writeBesideShared(dir: string, value: Record<string, unknown>): Promise<string | null> {
+  const { config } = contractPaths(dir)
+  const target = await realpath(config)
+  if (!(await lstat(config)).isSymbolicLink() || isWithin(target, await realpath(dir))) return null
+  const own = join(dirname(target), `hp-${String(value.pubkey).slice(0, 16)}.cfg`)
+  await replaceFile(own, formatConfig(value)).catch((error: unknown) => {
+    throw explainLinked(config, target, error)
+  })
+  return own
+}
+
+async function redirectLink(path: string, target: string): Promise<void> {
+  const draft = `${path}.${randomUUID()}.tmp`
+  await symlink(target, draft)
+  await rename(draft, path)
+  await syncDir(dirname(path))
 }
 
 /** Creates the missing folders that a node writes to. The node's private folders are closed to other users. */
@@ -151,6 +179,8 @@ export interface RekeyResult {
   dropped: string[]
   /** The key was not made here, but comes from its own file or variable. It may thus have signed before. */
   isGiven?: boolean
+  /** The new file to which a linked hp.cfg leads now. */
+  linkedTo?: string
 }
 
 /**
@@ -182,11 +212,20 @@ export async function replaceKey(dir: string): Promise<RekeyResult> {
   const { seckey: _, ...withoutKey } = value
   const next = given ? { ...withoutKey, ...publicFieldsOf(keys), unl } : { ...value, ...keyFieldsOf(keys), unl }
   checkConfig(next, variables)
+  const linkedTo = await writeBesideShared(dir, next)
   // The journal is removed first, so that a crash never leaves the new key with the old key's journal.
   const dropped = history.filter((name) => name.startsWith('journal'))
   for (const name of dropped) await removeAll(join(contractPaths(dir).hist, name))
-  await writeConfig(dir, next)
-  return { oldPublicKey, publicKey: keys.publicKey, unl, dropped, ...(given && { isGiven: true }) }
+  if (linkedTo === null) await writeConfig(dir, next)
+  else await redirectLink(contractPaths(dir).config, linkedTo)
+  return {
+    oldPublicKey,
+    publicKey: keys.publicKey,
+    unl,
+    dropped,
+    ...(given && { isGiven: true }),
+    ...(linkedTo && { linkedTo })
+  }
 }
 
 /**

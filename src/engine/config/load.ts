@@ -301,6 +301,8 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
   const config = normalise({ ...raw, name, contractmemory: memory.memoryBytes, concurrentreads }, paths.dir, warnings)
   // A small machine lacks memory, and not address space. Node.js 24 would not even start within its share.
   if (memory.memoryBytes < raw.contractmemory) config.contract.limits.dataBytes = raw.contractmemory
+  const { seckey: _, ...settings } = given
+  config.settings = { ...settings, pubkey: publicKeyAlone ?? given.pubkey }
   if (keyFile !== undefined) config.keyFile = keyFile
   if (overridden.length > 0) config.overridden = overridden
   if (publicKeyAlone !== undefined) config.keys = { publicKey: publicKeyAlone, secretKey: new Uint8Array() }

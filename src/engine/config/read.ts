@@ -3,7 +3,7 @@
  * position, and a remedy. load.ts goes on from the result.
  */
 
-import { open, readdir, readlink, stat } from 'node:fs/promises'
+import { constants, open, readdir, readlink, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { exists, statOrNull, withOpen } from '../../base/util/files.js'
 import { shellWord } from '../../base/util/shell-word.js'
@@ -83,9 +83,11 @@ export async function refuseHalfMoved(dir: string): Promise<void> {
   throw configError('file-missing', null, message)
 }
 
-/** Explains a missing hp.cfg, if the directory has ledgers. */
+/** Explains a missing hp.cfg, if it is a link or the directory has ledgers. */
 export async function refuseLostConfig(dir: string): Promise<void> {
   const { config, ledgers } = contractPaths(dir)
+  const target = await readlink(config).catch(() => null)
+  if (target !== null) throw configError('file-missing', null, describeDeadLink(config, target))
   if ((await statOrNull(ledgers)) === null) return
   throw configError('file-missing', null, `${config} does not exist, though the node has run: ${LOST_HINT}`)
 }
@@ -95,7 +97,8 @@ export async function readConfigText(dir: string): Promise<{ text: string; mode:
   await checkDirectory(dir)
   const path = contractPaths(dir).config
   try {
-    return await withOpen(open(path, 'r'), async (file) => {
+    // Opening a named pipe would otherwise wait for a writer.
+    return await withOpen(open(path, constants.O_RDONLY | constants.O_NONBLOCK), async (file) => {
       const info = await file.stat()
       if (!info.isFile()) throw configError('dir-broken', null, `${path} is not a file`)
       if (info.size > MAX_FILE_BYTES) {

@@ -99,6 +99,8 @@ export interface NodeConfig {
   keys: KeyPair
   /** Absolute path of the secret key's own file, if it has one. */
   keyFile?: string
+  /** The keys of hp.cfg as they were loaded, with the environment's, and without the secret key. */
+  settings?: Record<string, unknown>
   /** The keys of hp.cfg that come from the environment; absent if there are none. */
   overridden?: string[]
   contractId: string

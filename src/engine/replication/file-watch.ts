@@ -2,6 +2,8 @@
  * Has a running node's files checked for deletion and truncation, each second and when the node stops, and keeps the
  * findings for `status`. Each part rescues its own files. The ledger store and the journals also check after their
  * writes, so no vote or answer depends on this timer.
+ *
+ * Nothing in cfg/ is written back, because it holds secrets. operator/diagnosis/saved-keys.ts reports their loss.
  */
 
 import { join } from 'node:path'
@@ -21,7 +23,7 @@ const LOSSES_KEPT = 16
 
 interface FileOwner {
   /** Saves what was lost, and returns the losses since the last call. */
-  rescue(isLastChance: boolean): Promise<FileLoss[]>
+  rescue(): Promise<FileLoss[]>
 }
 
 interface Parts {
@@ -29,7 +31,6 @@ interface Parts {
   disk: Pick<Disk, 'ledgers' | 'state' | 'journalFile'>
   delivered: FileOwner
   network: { files: LevelFileGuard }
-  integrations: { onChange(listener: () => void): unknown }
   lifecycle: Lifecycle
   log: Logger
 }
@@ -47,16 +48,11 @@ export class FileWatch {
   constructor(parts: Parts) {
     const { config, disk, network, lifecycle } = parts
     const paths = contractPaths(config.dir)
-    const integrations = new RememberedFile(paths.integrations)
-    // An older content would bring a revoked token back.
-    parts.integrations.onChange(() => integrations.refresh())
-    // `seckeyfile` is left out: a script may decrypt the key for the start, and then delete it on purpose.
-    const small = [paths.config, genesisFileOf(paths.ledgers)]
+    const genesis = genesisFileOf(paths.ledgers)
     this.#parts = parts
     this.#hist = new DirectoryWatch(paths.hist)
     this.#owners = new Map<string, FileOwner>([
-      ...small.map((path) => [path, new RememberedFile(path)] as const),
-      [paths.integrations, integrations],
+      [genesis, new RememberedFile(genesis)],
       [paths.ledgers, disk.ledgers.files],
       [paths.journal, disk.journalFile],
       [paths.delivered, parts.delivered],
@@ -65,14 +61,14 @@ export class FileWatch {
     ])
     let polling: Promise<void> | null = null
     const timer = setInterval(() => {
-      polling ??= this.#poll(false).finally(() => {
+      polling ??= this.#poll().finally(() => {
         polling = null
       })
     }, POLL_MS).unref()
     lifecycle.onStop('check of the files', async () => {
       clearInterval(timer)
       await polling
-      await this.#poll(true)
+      await this.#poll()
       if (this.#hist.problem === null) await Promise.all([disk.ledgers.files.emptyLog(), network.files.emptyLog()])
     })
   }
@@ -83,7 +79,7 @@ export class FileWatch {
     this.lostTables = tables
   }
 
-  async #poll(isLastChance: boolean): Promise<void> {
+  async #poll(): Promise<void> {
     const { disk, lifecycle, log } = this.#parts
     for (const [path, owner] of this.#owners) {
       // A directory that was moved or removed must not come back.
@@ -91,7 +87,7 @@ export class FileWatch {
       try {
         // Neither must one that was wiped: its key would start again without its votes.
         this.#hist.check()
-        for (const loss of await owner.rescue(isLastChance)) {
+        for (const loss of await owner.rescue()) {
           log.warn(`${loss.path} was ${loss.kind} while the node ran, and the node has saved its data`)
           this.rescued = [...this.rescued, { ...loss, atMs: Date.now() }].slice(-LOSSES_KEPT)
         }

@@ -32,12 +32,7 @@ export interface OpenedDisk {
   readonly stores: Stores
   /** What the network layer asks about the replica. */
   readonly forPeers: Required<Pick<NetworkOptions['node'], 'describe' | 'judgeBranch' | 'isBusy'>>
-  /** @param integrations reports rewrites of their file, which the engine guards against deletion like its own files */
-  openEngine(
-    network: Network,
-    governance: GovernanceLayer,
-    integrations: { onChange(listener: () => void): unknown }
-  ): Promise<Engine & EngineStart>
+  openEngine(network: Network, governance: GovernanceLayer): Promise<Engine & EngineStart>
 }
 
 interface EngineStart {
@@ -87,10 +82,10 @@ export async function openStores(
       judgeBranch: (theirs) => recoveries.judge(theirs),
       isBusy: () => users.isBusy
     },
-    async openEngine(network, governance, integrations) {
+    async openEngine(network, governance) {
       clock.connect(network)
       recoveries.connect(network)
-      const files = new platform.FileWatch({ config, disk, delivered, network, integrations, lifecycle, log })
+      const files = new platform.FileWatch({ config, disk, delivered, network, lifecycle, log })
       const peers = new PeerChoice(network, chain, log, signal)
       const parts = await assemble({ ...disk, ...stores, network, users, delivered, files, peers }, governance)
       return { ...createEngine(parts), servePeers: () => servePeers(parts), start: () => startParts(parts) }

@@ -49,6 +49,8 @@ export interface BackupRequest {
   keep?: number | undefined
   /** False leaves the key pair out; true unless given. */
   keys?: boolean | undefined
+  /** True writes the backup even if the program in force is missing. */
+  allowMissingProgram?: boolean | undefined
   /** The public keys of age to which the backup is encrypted. */
   recipients?: string[] | undefined
   /** With `keep`, false deletes older backups only if the new one needs their room; true unless given. */

@@ -103,6 +103,7 @@ const BACKUP = v.strictObject({
   keys: v.optional(v.boolean()),
   recipients: v.optional(v.pipe(v.array(v.string()), v.minLength(1))),
   prune: v.optional(v.boolean()),
+  allowMissingProgram: v.optional(v.boolean()),
   keep: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1)))
 })
 const EXPORT = v.strictObject({ path, from: v.optional(seq), to: v.optional(seq) })

@@ -29,7 +29,8 @@ export async function backUp(parts: BackupParts, path: ArchiveTarget, order: Bac
     if (keep === undefined) return await write(path)
     // The rotation makes the folder, and even an empty one would change the state.
     if (order.keys !== false) await checkBackupFolder(dir, path)
-    const { publicKey } = (await loadConfig(dir, { checkFiles: false, needsKey: false })).keys
+    const { publicKey } = (parts.running?.config ?? (await loadConfig(dir, { checkFiles: false, needsKey: false })))
+      .keys
     const rotation = { folder: resolve(path), nodeDir: dir, keep, publicKey, signal }
     const ofDisk = await requireMounted(rotation.folder, dir).catch((error: unknown) => {
       throw toArchiveError(error, `backups cannot be kept in ${rotation.folder}`)

@@ -17,7 +17,7 @@ import { withOpen } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
 import { Mutex } from '../../base/util/mutex.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { contractPaths, loadConfig } from '../../engine/config/index.js'
+import { contractPaths } from '../../engine/config/index.js'
 import type { BackupResult } from '../admin-api/index.js'
 import { ArchiveError } from './errors.js'
 import { findLabel, HEAD_BYTES } from './label.js'
@@ -26,6 +26,7 @@ import type { Destination } from './rclone.js'
 import { type CopyRecord, readBackupStatus, readCopyRecord, recordRoom, saveCopyRecord } from './record.js'
 import { askOnce, describeSpared, findSpared } from './retention.js'
 import { listBackups, pruneBackups, type Rotation, readLabel } from './rotation.js'
+import { findBackupKeys } from './saved-settings.js'
 import { collect, StalledToolError } from './tool.js'
 
 /** A nightly job that does start, as under cron, has this long to write its own backup. */
@@ -78,7 +79,7 @@ export async function withNewBackup(
   { write, untilSignal }: CopySteps,
   send: (rotation: Rotation & { signal: AbortSignal }, made: BackupResult) => Promise<CopiedBackup>
 ): Promise<CopiedBackup> {
-  const { publicKey } = (await loadConfig(dir, { checkFiles: false, needsKey: false })).keys
+  const { publicKey } = await findBackupKeys(dir)
   // `write` creates the folder, or explains what is wrong with it.
   const earlier = await readdir(folder).catch(() => [])
   const made = await write()

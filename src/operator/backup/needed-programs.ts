@@ -1,12 +1,19 @@
 /** A state is of use only with the program that its ledgers name, so a backup and a restore both look for that. */
 
+import { join, relative } from 'node:path'
 import type { Hash } from '../../base/model/index.js'
+import { statOrNull } from '../../base/util/files.js'
+import { findOriginalRoot, type NodeConfig } from '../../engine/config/index.js'
 import type { SharedLedgers } from '../../engine/ledger/index.js'
+import { ArchiveError } from './errors.js'
 
 export interface ProgramCheck {
   /** Compares a deployed program of a node directory with its hash. Without it, programs are not checked. */
   isProgramWhole?: ((dir: string, hash: Hash) => Promise<boolean>) | undefined
 }
+
+const describeFault = (hash: Hash): string =>
+  `program ${hash} is missing or damaged in the backup: the restored node needs a peer that has it`
 
 /** Names the deployed programs that `dir` lacks for executing ledger `seq`, and for going back if that is a trial. */
 export async function findProgramFaults(
@@ -19,7 +26,52 @@ export async function findProgramFaults(
   const faults: string[] = []
   for (const hash of new Set([config?.program, config?.fallback])) {
     if (hash === undefined || (await isProgramWhole?.(dir, hash)) !== false) continue
-    faults.push(`program ${hash} is missing or damaged in the backup: the restored node needs a peer that has it`)
+    faults.push(describeFault(hash))
   }
   return faults
+}
+
+/**
+ * The original program has no hash, so this looks for the files that its command starts: the executable or the script,
+ * and behind an adapter's `--` the adapted program. A later argument may name a file that need not exist.
+ */
+async function findMissingOriginal({ dir, contract, consensus }: NodeConfig): Promise<string | undefined> {
+  // Such a program lies in the state.
+  if (consensus.interface === 'hotpocket') return undefined
+  const words = [relative(dir, contract.binary), ...contract.args]
+  const isAdapted = contract.settings?.some((setting) => setting.startsWith('adapter=')) === true
+  const commands = isAdapted ? [words, words.slice(words.indexOf('--') + 1)] : [words]
+  const root = await findOriginalRoot(dir)
+  for (const command of commands) {
+    const path = command.find((word) => /^(\.\/)?bin\/./.test(word))
+    if (path !== undefined && (await statOrNull(join(root, path))) === null) return path
+  }
+  return undefined
+}
+
+/**
+ * Refuses a backup that lacks the program in force, because it would pass for a good one, and push those out of a folder.
+ *
+ * @returns notes on the programs that the backup may lack
+ * @throws ArchiveError 'missing'
+ */
+export async function requireProgram(
+  config: NodeConfig,
+  ledgers: SharedLedgers,
+  seq: number,
+  options: ProgramCheck & { allowMissingProgram?: boolean | undefined }
+): Promise<string[]> {
+  if (options.isProgramWhole === undefined) return []
+  const program = (await ledgers.configAt(seq + 1))?.program
+  const notes = await findProgramFaults(config.dir, ledgers, seq, options)
+  const file = program === undefined ? await findMissingOriginal(config) : undefined
+  const isWhole = program === undefined ? file === undefined : !notes.includes(describeFault(program))
+  if (isWhole) return notes
+  const lack = file === undefined ? `program ${program} is missing or damaged` : `the program's ${file} is missing`
+  if (options.allowMissingProgram) return file === undefined ? notes : [...notes, `${lack} in the backup`]
+  const remedy = file === undefined ? 'deploy it again, or let the node fetch it from a peer' : 'put it back'
+  throw new ArchiveError(
+    'missing',
+    `${lack}, so a restored node could not run: ${remedy}; --allow-missing-program saves the key and the data without it`
+  )
 }

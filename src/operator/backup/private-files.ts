@@ -79,10 +79,12 @@ export function listSome(paths: string[]): string {
 /** Lists a node's private files, and writes them into a backup. */
 export class PrivateFiles {
   /** Folders and links. A folder comes before what it holds. */
-  readonly #outline: PrivateEntry[] = []
-  readonly #files: { path: string; bytes: number; unpacker: Unpacker | undefined }[] = []
+  #outline: PrivateEntry[] = []
+  #files: { path: string; bytes: number; unpacker: Unpacker | undefined }[] = []
   /** The stamp that each saved file had before it was read. */
   readonly #saved = new Map<string, string>()
+  /** Files whose content comes from memory. */
+  readonly #given = new Map<string, Buffer>()
   /** The paths that are left out, by the reason. */
   readonly #omitted = new Map<string, string[]>()
 
@@ -107,13 +109,25 @@ export class PrivateFiles {
     return found
   }
 
+  /** Saves this content as a file of cfg/, in place of whatever is there. */
+  replace(path: string, content: Buffer): void {
+    const isOther = (other: string) => !`${other}/`.startsWith(`${path}/`)
+    this.#outline = this.#outline.filter((entry) => isOther(entry.path))
+    this.#files = this.#files.filter((file) => isOther(file.path))
+    for (const [why, paths] of this.#omitted) {
+      if (paths.some(isOther)) this.#omitted.set(why, paths.filter(isOther))
+      else this.#omitted.delete(why)
+    }
+    this.#given.set(path, content)
+  }
+
   get paths(): string[] {
-    return this.#files.map(({ path }) => path)
+    return [...this.#given.keys(), ...this.#files.map(({ path }) => path)]
   }
 
   /** Files, folders and links. */
   get count(): number {
-    return this.#outline.length + this.#files.length
+    return this.#outline.length + this.#files.length + this.#given.size
   }
 
   /** True if `write` has saved the file at this absolute path. */
@@ -130,6 +144,11 @@ export class PrivateFiles {
   /** @returns notes for the operator */
   async write(archive: ArchiveWriter): Promise<string[]> {
     for (const entry of this.#outline) await writeEntry(archive, entry)
+    for (const [path, content] of this.#given) {
+      await writeEntry(archive, { kind: 'file', path, executable: false })
+      for (let at = 0; at < content.length; at += PIECE_BYTES_MAX)
+        await archive.write(BACKUP_FRAMES.piece, content.subarray(at, at + PIECE_BYTES_MAX))
+    }
     for (const { path, bytes } of this.#files) {
       const file = await this.#attempt(path, () => this.#open(path))
       if (file === undefined) continue

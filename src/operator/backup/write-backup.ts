@@ -10,21 +10,13 @@ import { randomUUID } from 'node:crypto'
 import { open, readdir, readlink, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { isDeepStrictEqual } from 'node:util'
 import { hasWork } from '../../base/codec/index.js'
 import type { Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
 import { WEBHOOKS_META } from '../../base/model/webhook.js'
 import { listIfThere, readPieces, withOpen } from '../../base/util/files.js'
 import { VERSION } from '../../base/util/package.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
-import {
-  contractPaths,
-  findOriginalRoot,
-  loadConfig,
-  type NodeConfig,
-  readSetting,
-  readSettings
-} from '../../engine/config/index.js'
+import { contractPaths, findOriginalRoot, type NodeConfig } from '../../engine/config/index.js'
 import type { SharedLedgers } from '../../engine/ledger/index.js'
 import type { Pending } from '../../engine/ledger/older-record.js'
 import type { KeptRange } from '../../engine/ledger/ranges.js'
@@ -38,15 +30,17 @@ import { ArchiveError, toArchiveError } from './errors.js'
 import { formatLabel } from './label.js'
 import { findLastSound, type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
 import { OBSERVERS_MAX, savedMetas } from './metas.js'
-import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
+import { type ProgramCheck, requireProgram } from './needed-programs.js'
 import { checkBackupFolder } from './place.js'
 import { PrivateFiles } from './private-files.js'
 import type { Contents } from './retention.js'
+import { readSavedSettings } from './saved-settings.js'
 import { writeState } from './state-entries.js'
 
 /** This many ledgers below the tip are searched for the state's root. */
 const ROOTS_TRIED = 10_000
 const POLL_MS = 25
+const INTEGRATIONS = 'cfg/integrations.json'
 const NO_AGREED_STATE =
   'there is no agreed state of a kept ledger here: run the node until it is in sync, and try again'
 const DEPLOYED_MEANWHILE = 'a program was deployed during the backup: try again'
@@ -57,6 +51,8 @@ export interface BackupParts {
   dir: string
   ledgers: SharedLedgers
   state: SharedState
+  /** What a running node has in memory. Its files may have lost that. */
+  running?: { config: NodeConfig; integrations: string | null }
 }
 
 export interface BackupOptions extends LedgerProgress, ProgramCheck {
@@ -66,6 +62,8 @@ export interface BackupOptions extends LedgerProgress, ProgramCheck {
   keys?: boolean | undefined
   /** The public keys of age to which the file is encrypted. Without any, it is in the clear. */
   recipients?: string[] | undefined
+  /** True writes the backup even if the program in force is missing. */
+  allowMissingProgram?: boolean | undefined
   /** The observers that are connected to a running node. */
   observers?: PublicKey[] | undefined
   /** Is called even if the backup then turns out not to fit on its disk. */
@@ -151,7 +149,7 @@ async function awaitCommit({ ledgers, state }: BackupParts, seq: number, options
 
 /** @param closed the last ledger when the backup was asked for */
 async function writePinned(
-  { dir, ledgers, state }: BackupParts,
+  { dir, ledgers, state, running }: BackupParts,
   target: ArchiveTarget,
   options: BackupOptions,
   pinned: PinnedState,
@@ -178,9 +176,12 @@ async function writePinned(
     ...(awaitedBefore && { awaitedBefore })
   }
   const networkId = (await ledgers.header(0))?.networkId as Hash
-  const config = await loadConfig(dir, { checkFiles: false, needsKey: keys })
+  const settings = await readSavedSettings(dir, keys, running?.config)
+  const { config } = settings
+  const ofProgram = await requireProgram(config, ledgers, seq, options)
   // They are listed before the file exists, which may come to lie among them.
   const privateFiles = await PrivateFiles.list(config, options.signal)
+  if (running?.integrations) privateFiles.replace(INTEGRATIONS, Buffer.from(running.integrations))
   const write = async (archive: ArchiveWriter): Promise<string[]> => {
     const observers = (options.observers ?? []).slice(0, OBSERVERS_MAX)
     const manifest: Manifest = {
@@ -196,8 +197,9 @@ async function writePinned(
       ...((awaitedBefore || wanted) && { awaited: pending })
     }
     await archive.write(BACKUP_FRAMES.manifest, Buffer.from(JSON.stringify(manifest)))
-    await writeConfigEntry(archive, dir, keys)
-    const notes: string[] = []
+    const bytes = Buffer.from(settings.text)
+    await writeFileEntry(archive, { path: 'cfg/hp.cfg', bytes: bytes.length, executable: false }, [bytes])
+    const notes = [...settings.notes]
     const lacking = describeAwaited(wanted === null ? 1 : ledgers.first())
     if (awaitedBefore) notes.push(`it lacks ${lacking}: keep the backups that have them`)
     if (last > seq) {
@@ -205,7 +207,7 @@ async function writePinned(
         `this node has ledgers up to ${last}, but its state has only reached ledger ${seq}: a restore ends there, so make another backup when \`hp-p2p status\` says synced`
       )
     }
-    notes.push(...(await findProgramFaults(dir, ledgers, seq, options)))
+    notes.push(...ofProgram)
     const left = await writePrograms(archive, dir).catch((error: unknown) => {
       throw toArchiveError(error, 'bin/ cannot be read')
     })
@@ -265,18 +267,6 @@ async function findEarlier(ledgers: SharedLedgers, signal: AbortSignal | undefin
   return { ranges, notes }
 }
 
-/**
- * Saves the settings in force, with those from the environment and a key from its own file. A node that was restored
- * without its environment could otherwise open a closed network, or delete the history that it was meant to keep.
- */
-async function writeConfigEntry(archive: ArchiveWriter, dir: string, keys: boolean): Promise<void> {
-  const { file, values } = await readSettings(dir, { needsKey: keys })
-  const { pubkey: _, seckey: __, ...others } = values
-  const isAsWritten = keys && isDeepStrictEqual(values, file.values)
-  const bytes = Buffer.from(isAsWritten ? file.text : `${JSON.stringify(keys ? values : others, null, 2)}\n`)
-  await writeFileEntry(archive, { path: 'cfg/hp.cfg', bytes: bytes.length, executable: false }, [bytes])
-}
-
 /** Names the files that hp.cfg refers to, and that the backup lacks. */
 async function findFilesOutside(config: NodeConfig, saved: PrivateFiles): Promise<string[]> {
   const { tls } = config.users
@@ -288,7 +278,7 @@ async function findFilesOutside(config: NodeConfig, saved: PrivateFiles): Promis
   const isSaved = [bin, state].some((place) => binary.startsWith(`${place}/`)) || (await saved.holds(binary))
   if (config.consensus.interface !== 'hotpocket' && !isSaved) {
     // A bare name may be a program in PATH.
-    const written = String(await readSetting(config.dir, 'binary'))
+    const written = String(config.settings?.binary)
     notes.push(`the contract's executable, ${written.includes('/') ? binary : written}, is not in it`)
   }
   return notes

@@ -202,6 +202,8 @@ const LEDGERS = {
     'exclude cfg/, hist/ and state/ from cleanups and log rotation: only log/ holds logs'),
   'file-lost': problem('files', 'a file of the running node is lost, and cannot be written again',
     'remove the named cause before you stop the node, which may have the only copy and keeps trying'),
+  'key-missing': problem('files', 'a file no longer holds a key with which the node runs',
+    'before the node stops, put the file back, or run `hp-p2p backup`: see "A lost key" in docs/recovery.md'),
   'ledger-unreadable': problem('ledgers', 'the ledger store cannot be opened or read',
     'keep its files, and remove the named cause',
     { onDemand: true }),

@@ -27,6 +27,7 @@ import { examineMembers, examineSync } from './progress.js'
 import { examineQuorum } from './quorum.js'
 import { examineRisks } from './risks.js'
 import { examineSurroundings } from './sandbox.js'
+import { examineSavedKeys } from './saved-keys.js'
 import { examineSetup } from './setup-warnings.js'
 import { findStandstill } from './standstill.js'
 import { examineState } from './state.js'
@@ -58,6 +59,7 @@ export function runChecks(node: NodeView, status: NodeStatus, standstill = findS
     ...excuseBadInputs(examineProgram(node, status), node.engine.status.failsOnInputsSince, status.lastDifference?.seq),
     ...examineLost(node.engine.status.lostSeq),
     ...examineLostFiles(node),
+    ...examineSavedKeys(node.config, node.integrations.list()),
     ...examineOutputs(node.engine.status.history),
     ...examineGaps(node.ledgers),
     ...examineSurroundings(node.engine.status.contract),

@@ -111,8 +111,12 @@ export async function examineSetAside(dir: string): Promise<DoctorCheck[]> {
 export function recheckSecret({ dir, warnings }: Pick<NodeConfig, 'dir' | 'warnings'>): DoctorCheck[] {
   const found = warnings.find((warning) => warning.startsWith('others can read'))
   if (found === undefined) return []
-  const mode = statSync(contractPaths(dir).config, { throwIfNoEntry: false })?.mode ?? 0
-  return (mode & 0o077) === 0 ? [] : [raise('key-exposed', found)]
+  try {
+    return (statSync(contractPaths(dir).config).mode & 0o077) === 0 ? [] : [raise('key-exposed', found)]
+  } catch {
+    // `key-missing` reports that.
+    return []
+  }
 }
 
 /** Checks that only its owner can read the file that holds the secret key. */
@@ -126,7 +130,8 @@ export async function examineSecret(dir: string): Promise<DoctorCheck> {
     return raise('key-exposed', `every user can read ${keyFile}`, 'give it the mode 0400 or 0440')
   if (settings !== null && !('seckey' in settings.file.values))
     return check('secret key', 'ok', `it comes from ${keyFile ?? variableOf('seckey')}`)
-  const { mode } = await stat(config)
+  const mode = (await statOrNull(config))?.mode
+  if (mode === undefined) return check('secret key', 'note', 'not checked, because hp.cfg cannot be reached')
   if ((mode & 0o077) === 0) return check('secret key', 'ok', 'only its owner can read it')
   return raise('key-exposed', `others can read ${config}`, `\`chmod 600 ${shellWord(config)}\``)
 }

@@ -6,10 +6,10 @@
  * change is on the disk before it takes effect, and before its token is shown.
  */
 import { hash, randomBytes } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
-import { resolve } from 'node:path'
+import { readdir, readFile } from 'node:fs/promises'
+import { basename, dirname, resolve } from 'node:path'
 import { createKeyPair } from '../../base/crypto/index.js'
-import { replaceFile } from '../../base/util/durable-file.js'
+import { replaceLinkedFile } from '../../base/util/durable-file.js'
 import { Mutex } from '../../base/util/mutex.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { shellWord } from '../../base/util/shell-word.js'
@@ -33,6 +33,9 @@ const WEBHOOKS_MAX = 200
 /** A token has 224 random bits, so a fast hash protects it, and the time of a lookup by hash reveals nothing. */
 const hashOf = (token: string): string => hash('sha256', token)
 const createSecret = (): string => `whsec_${randomBytes(32).toString('base64')}`
+
+const formatRecords = (all: readonly Integration[]): string =>
+  `${JSON.stringify({ integrations: all.map(toRecord) }, null, 2)}\n`
 
 /** `before` is missing after `add`, and `after` after `remove`. */
 export type IntegrationListener = (change: { before?: Integration; after?: Integration }) => void
@@ -59,6 +62,8 @@ export interface Edit {
 export class IntegrationStore {
   #all: readonly Integration[] = []
   #byTokenHash = new Map<string, Integration>()
+  #hasFile = false
+  #wasMounted = false
   readonly #listeners = new Set<IntegrationListener>()
   readonly #mutex = new Mutex()
 
@@ -71,8 +76,10 @@ export class IntegrationStore {
   /** @param dir the node's directory */
   static async open(dir: string): Promise<IntegrationStore> {
     const store = new IntegrationStore(dir)
+    store.#wasMounted = await store.#isMounted()
     try {
       store.#use(parseRecords(await readFile(store.path, 'utf8')))
+      store.#hasFile = true
     } catch (error) {
       if (errorCodeOf(error) === 'ENOENT') return store
       const why = error instanceof IntegrationError ? error.message : errorCodeOf(error)
@@ -85,6 +92,11 @@ export class IntegrationStore {
 
   list(): readonly Integration[] {
     return this.#all
+  }
+
+  /** What the file should hold, for a backup. It is null if the store has never had a file. */
+  format(): string | null {
+    return this.#hasFile ? formatRecords(this.#all) : null
   }
 
   /** @throws IntegrationError */
@@ -189,9 +201,22 @@ export class IntegrationStore {
   }
 
   async #save(all: Integration[], change: Parameters<IntegrationListener>[0]): Promise<void> {
-    await replaceFile(this.path, `${JSON.stringify({ integrations: all.map(toRecord) }, null, 2)}\n`)
+    if (this.#wasMounted && !(await this.#isMounted()))
+      throw new IntegrationError(
+        `${dirname(this.path)} has lost its files, so no key is written there: mount its volume, or put hp.cfg back.`
+      )
+    await replaceLinkedFile(this.path, formatRecords(all)).catch((error: unknown) => {
+      throw error instanceof NodeError ? new IntegrationError(`${error.message}.`) : error
+    })
+    this.#hasFile = true
     this.#use(all)
     for (const listener of [...this.#listeners]) listener(change)
+  }
+
+  /** A volume that is closed leaves an empty cfg/ on the disk beneath it. */
+  async #isMounted(): Promise<boolean> {
+    const names = await readdir(dirname(this.path)).catch((): string[] => [])
+    return names.includes('hp.cfg') || names.includes(basename(this.path))
   }
 
   #use(all: Integration[]): void {

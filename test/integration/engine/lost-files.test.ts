@@ -138,15 +138,15 @@ describe.each(Object.entries(HARMS))('a file that is %s', (_, harm) => {
     await Promise.all([mark.close(), again.close()])
   })
 
-  it('gets its last edit back, with its mode, once an editor has had time', async () => {
-    const path = join(makeBox().dir, 'hp.cfg')
-    fs.writeFileSync(path, '{ "name": "a long name" }\n', { mode: 0o600 })
+  it('gets its last content back, with its mode', async () => {
+    const path = join(makeBox().dir, 'CURRENT')
+    fs.writeFileSync(path, 'MANIFEST-000002\n', { mode: 0o600 })
     const file = new RememberedFile(path)
-    fs.writeFileSync(path, '{ "name": "é" }')
-    expect(await file.rescue(true)).toEqual([])
+    fs.writeFileSync(path, 'MANIFEST-10\n')
+    expect(await file.rescue()).toEqual([])
     harm(path)
-    for (const count of [0, 0, 1, 0]) expect(await file.rescue(false)).toHaveLength(count)
-    expect([fs.readFileSync(path, 'utf8'), fs.statSync(path).mode & 0o777]).toEqual(['{ "name": "é" }', 0o600])
+    for (const count of [1, 0]) expect(await file.rescue()).toHaveLength(count)
+    expect([fs.readFileSync(path, 'utf8'), fs.statSync(path).mode & 0o777]).toEqual(['MANIFEST-10\n', 0o600])
   })
 })
 
@@ -246,7 +246,8 @@ describe('what an operator does on purpose', () => {
     const dir = join(makeBox().dir, 'node')
     const at = (name: string) => join(dir, name)
     for (const name of ['cfg', 'hist']) fs.mkdirSync(at(name), { recursive: true })
-    for (const name of ['cfg/hp.cfg', 'hist/ledgers.genesis', 'cfg/key']) fs.writeFileSync(at(name), config)
+    for (const name of ['cfg/hp.cfg', 'hist/ledgers.genesis', 'cfg/key', 'cfg/integrations.json'])
+      fs.writeFileSync(at(name), config)
     const files = { rescue: () => [], findLostTables: () => lostTables, emptyLog() {} }
     const stores = {
       disk: { ledgers: { files }, state: files, journalFile: files },
@@ -257,7 +258,6 @@ describe('what an operator does on purpose', () => {
     new FileWatch({
       ...stores,
       config: { dir, keyFile: at('cfg/key') },
-      integrations: { onChange() {} },
       lifecycle,
       log
     } as never)
@@ -265,15 +265,6 @@ describe('what an operator does on purpose', () => {
     await lifecycle.stop()
     return dir
   }
-
-  it.each([
-    ['{"a":{}}}', '{"a":{}}', '{"a":{}}'],
-    ['\ufeff{}\n:wq', '\ufeff{}', '\ufeff{}'],
-    ['{"a":{}}', '{"a":{}', '{"a":{}}']
-  ])('hp.cfg that is shortened from %j to %j ends as %j', async (before, saved, after) => {
-    const dir = await runNode(before, (at) => fs.writeFileSync(at('cfg/hp.cfg'), saved))
-    expect(fs.readFileSync(join(dir, 'cfg/hp.cfg'), 'utf8')).toBe(after)
-  })
 
   it('a deleted table is logged, because `status` ends with the node', async () => {
     const error = vi.spyOn(log, 'error')
@@ -289,8 +280,13 @@ describe('what an operator does on purpose', () => {
     expect(fs.readdirSync(dir)).toEqual([])
   })
 
-  it('a key file that a script deletes after the start stays deleted', async () => {
-    const dir = await runNode('{}', (at) => fs.rmSync(at('cfg/key')))
-    expect(fs.existsSync(join(dir, 'cfg/key'))).toBe(false)
+  it('no secret is written back, while the genesis is', async () => {
+    const dir = await runNode('{}', (at) => {
+      for (const name of ['cfg/hp.cfg', 'cfg/key', 'hist/ledgers.genesis']) fs.rmSync(at(name))
+      fs.truncateSync(at('cfg/integrations.json'))
+    })
+    expect(fs.readdirSync(join(dir, 'cfg'))).toEqual(['integrations.json'])
+    expect(fs.readFileSync(join(dir, 'cfg/integrations.json'), 'utf8')).toBe('')
+    expect(fs.readFileSync(join(dir, 'hist/ledgers.genesis'), 'utf8')).toBe('{}')
   })
 })

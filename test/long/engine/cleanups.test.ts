@@ -9,7 +9,7 @@ import { Cluster, makeTempDir } from '../../helpers/cluster.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 
 const LOGS = /^hist\/.*\.log$/
-const OPEN_FILES = /^hist\/.*(\.log|journal|delivered|CURRENT|ledgers\/MANIFEST-\d+|genesis)$|^cfg\//
+const OPEN_FILES = /^hist\/.*(\.log|journal|delivered|CURRENT|ledgers\/MANIFEST-\d+|genesis)$/
 
 function cleanUp({ dir }: NodeProcess, pattern: RegExp, harm: (path: string) => void): void {
   for (const name of fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }))
@@ -47,10 +47,9 @@ it.each([
   const { cluster, node } = await startCounter()
   const banned = createKeyPair().publicKey
   await run('peers', 'ban', node.dir, banned)
-  await run('integration', 'add', node.dir, 'erp')
   cleanUp(node, OPEN_FILES, harm)
   expect(await count(node)).toBe(4)
-  await awaitCondition(node, 'file-rescued', new RegExp(`hp.cfg was ${kind}.*integrations.json`))
+  await awaitCondition(node, 'file-rescued', new RegExp(`ledgers.genesis was ${kind}`))
   await node.kill()
   cleanUp(node, LOGS, fs.rmSync)
   await cluster.startAll()
@@ -62,7 +61,6 @@ it.each([
   await cluster.startAll()
   expect(await count(node)).toBe(6)
   await run('ledger', 'verify', node.dir)
-  expect(await run('integration', 'ls', node.dir)).toContain('erp')
   expect(await node.peers()).toMatchObject([{ publicKey: banned, bannedUntilMs: expect.any(Number) }])
 })
 
@@ -149,4 +147,70 @@ it('names a deleted table while a backup can still save it', async () => {
   await restore(node, join(dir, 'backup'))
   await cluster.startAll()
   expect(await count(node)).toBe(4)
+})
+
+/** Lists the files below `dir` that hold this text. */
+const findHolders = (dir: string, text: string) =>
+  fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }).filter((name) => {
+    const path = join(dir, name)
+    return fs.lstatSync(path).isFile() && fs.readFileSync(path).includes(text)
+  })
+
+it('leaves its key off the disk beneath a closed volume', async () => {
+  const { dir, node } = await startCounter()
+  const [config, vault] = [join(node.dir, 'cfg/hp.cfg'), join(dir, 'vault')]
+  const { seckey } = JSON.parse(fs.readFileSync(config, 'utf8'))
+  fs.mkdirSync(vault)
+  fs.copyFileSync(config, join(vault, 'hp.cfg'))
+  fs.rmSync(config)
+  fs.symlinkSync(join(vault, 'hp.cfg'), config)
+  await run('peers', 'name', node.dir, createKeyPair().publicKey, 'south')
+  expect(findHolders(vault, 'south')).toEqual(['hp.cfg'])
+  // Closing a volume leaves its empty mount point.
+  fs.rmSync(join(vault, 'hp.cfg'))
+  expect(await run('status', node.dir)).toContain('key-missing')
+  expect(await count(node)).toBe(4)
+  await run('stop', node.dir)
+  expect([...findHolders(dir, seckey), ...findHolders(node.dir, seckey)]).toEqual([])
+})
+
+it.each([
+  ['deleted', (cfg: string) => fs.rmSync(cfg, { recursive: true })],
+  ['emptied', (cfg: string) => fs.readdirSync(cfg).map((name) => fs.truncateSync(join(cfg, name)))],
+  ["another node's", (cfg: string, other: string) => fs.cpSync(join(other, 'cfg'), cfg, { recursive: true })]
+])('reports a cfg/ that is %s, and a backup brings the running keys back', async (_, harm) => {
+  const { dir, project, cluster, node } = await startCounter()
+  const [cfg, other] = [join(node.dir, 'cfg'), join(dir, 'other')]
+  await run('new', other, '--binary', project)
+  for (const each of [node.dir, other]) await run('integration', 'add', each, 'erp')
+  const readKeys = () => fs.readdirSync(cfg).map((name) => JSON.parse(fs.readFileSync(join(cfg, name), 'utf8')))
+  const before = readKeys()
+  harm(cfg, other)
+  const { conditions } = JSON.parse(await run('status', node.dir, '--json'))
+  expect(conditions.filter(({ code }: { code: string }) => code === 'key-missing')).toMatchObject([
+    { subject: 'cfg/hp.cfg', severity: 'problem' },
+    { subject: 'cfg/integrations.json', severity: 'problem' }
+  ])
+  expect((await callCli(['doctor', node.dir])).stdout).toContain('[key-missing]')
+  expect(await count(node)).toBe(4)
+
+  const { path } = JSON.parse(await run('backup', node.dir, join(dir, 'backups'), '--keep', '2', '--json'))
+  await run('restore', path, join(dir, 'spare'))
+  fs.cpSync(join(dir, 'spare/cfg'), cfg, { recursive: true })
+  expect(readKeys()).toEqual(before)
+  expect(await run('status', node.dir)).not.toContain('key-missing')
+  await node.stop()
+  await cluster.startAll()
+  expect(await count(node)).toBe(5)
+})
+
+it('makes no backup without its program, unless the operator asks for that', async () => {
+  const { dir, node } = await startCounter()
+  fs.rmSync(join(node.dir, 'bin/contract.mjs'))
+  const refused = await callCli(['backup', node.dir, join(dir, 'backup')])
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('bin/contract.mjs is missing') })
+  expect(fs.existsSync(join(dir, 'backup'))).toBe(false)
+  await awaitCondition(node, 'backup-failed')
+  await run('backup', node.dir, join(dir, 'backup'), '--allow-missing-program')
+  await run('restore', join(dir, 'backup'), join(dir, 'spare'))
 })

@@ -421,13 +421,15 @@ describe('a backup', () => {
     expect(await writeBackup(node, fileOf('backup'), { patienceMs: 50 })).toMatchObject({ seq: 2, hasOpenInputs: true })
   })
 
-  it('says that it lacks the program in force, and so does its restore', async () => {
+  it('fails without the program in force, or else says that it lacks it, and so does its restore', async () => {
     const program = 'cd'.repeat(32)
     const config = { ...makeConfig(), program }
     const ledger = makeLedger(node.last, { config, result: { stateRoot: node.state.committedRoot } })
     await node.ledgers.append(ledger, certify(ledger))
     const lacks = expect.stringContaining(`program ${program} is missing or damaged`)
-    expect((await writeBackup(node, fileOf('backup'), { isProgramWhole })).notes).toContainEqual(lacks)
+    await expect(writeBackup(node, fileOf('backup'), { isProgramWhole })).rejects.toMatchObject({ message: lacks })
+    const options = { isProgramWhole, allowMissingProgram: true }
+    expect((await writeBackup(node, fileOf('backup'), options)).notes).toContainEqual(lacks)
     expect((await restoreBackup(fileOf('backup'), fileOf('restored'), { isProgramWhole })).notes).toEqual([lacks])
   })
 

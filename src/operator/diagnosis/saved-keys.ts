@@ -1,0 +1,118 @@
+/**
+ * Checks that the keys with which a node runs are still in their files. A node never writes them back, because a volume
+ * that was closed on purpose looks like a deleted file. It reports the loss while a backup can still save them.
+ *
+ * No message quotes a file's content.
+ */
+
+import fs from 'node:fs'
+import { relative } from 'node:path'
+import { isAbsence } from '../../base/util/files.js'
+import { isWithin } from '../../base/util/is-within.js'
+import { tryParseJson } from '../../base/util/json.js'
+import { decodeSavedText } from '../../base/util/saved-text.js'
+import { shellWord } from '../../base/util/shell-word.js'
+import { errorCodeOf } from '../../base/util/thrown.js'
+import { contractPaths, type NodeConfig, parseConfigText } from '../../engine/config/index.js'
+import { parseSecretKey } from '../../engine/config/secret-key.js'
+import { keyFileOf } from '../../engine/config/settings.js'
+import type { Integration } from '../../users/integrations/types.js'
+import type { DoctorCheck } from '../admin-api/index.js'
+import { raise } from './check.js'
+
+/** This is far above any real file, and bounds the cost of a wrong one. */
+const FILE_BYTES_MAX = 16 * 1024 * 1024
+
+interface Loss {
+  what: string
+  /** The key probably still exists, as on a closed volume or in a file with a typo. */
+  isMild?: boolean
+}
+
+type Judge = (text: string) => Loss | null
+
+const LACKS_KEY = { what: 'no longer holds the key with which the node runs' }
+
+function findLoss(path: string, judge: Judge, mayBeRemoved = false): Loss | null {
+  let fd: number | undefined
+  try {
+    // Opening a named pipe would otherwise wait for a writer.
+    fd = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK)
+    const found = fs.fstatSync(fd)
+    if (!found.isFile() || found.size > FILE_BYTES_MAX) return { what: 'was replaced by something else' }
+    const text = decodeSavedText(fs.readFileSync(fd))
+    return text.trim() === '' ? { what: 'is empty' } : judge(text)
+  } catch (error) {
+    if (!isAbsence(error)) return { what: `cannot be read (${errorCodeOf(error)})` }
+    const target = attempt(() => fs.readlinkSync(path))
+    if (target !== null) return { what: `is a link to ${target}, which cannot be reached`, isMild: true }
+    return { what: 'is gone', isMild: mayBeRemoved }
+  } finally {
+    if (fd !== undefined) fs.closeSync(fd)
+  }
+}
+
+function attempt<T>(work: () => T): T | null {
+  try {
+    return work()
+  } catch {
+    return null
+  }
+}
+
+const holdsKey = (text: string, { keys }: NodeConfig): boolean =>
+  attempt(() => parseSecretKey(text))?.publicKey === keys.publicKey
+
+/** Finds what keeps the next start from getting the running key. The operator may have moved it to another file since. */
+function findKeyLosses(config: NodeConfig): [string, Loss | null][] {
+  const { dir, overridden = [] } = config
+  const path = contractPaths(dir).config
+  const isGiven = overridden.includes('seckey') || overridden.includes('seckeyfile')
+  let { keyFile } = config
+  const ofConfig = findLoss(path, (text) => {
+    const values = attempt(() => parseConfigText(text))
+    if (values === null) {
+      const isKeyLeft = isGiven || keyFile !== undefined || holdsKey(text, config)
+      return isKeyLeft ? { what: 'is not valid JSON', isMild: true } : LACKS_KEY
+    }
+    const { pubkey = config.keys.publicKey, seckey } = values
+    if (!overridden.includes('pubkey') && String(pubkey).toLowerCase() !== config.keys.publicKey) return LACKS_KEY
+    if (isGiven) return null
+    keyFile = keyFileOf(dir, values)
+    return keyFile !== undefined || holdsKey(String(seckey), config) ? null : LACKS_KEY
+  })
+  if (keyFile === undefined) return [[path, ofConfig]]
+  // A script may decrypt this file for the start, and then delete it.
+  const ofKeyFile = findLoss(keyFile, (text) => (holdsKey(text, config) ? null : LACKS_KEY), true)
+  return [
+    [path, ofConfig],
+    [keyFile, ofKeyFile]
+  ]
+}
+
+/** Parsing the records would derive a key pair for each, which is too slow for every status. */
+function judgeIntegrations(text: string, running: readonly Integration[]): Loss | null {
+  const saved = new Set(text.match(/\b[0-9a-f]{64}\b/g))
+  const lost = running.find(({ seed, tokenHash }) => !saved.has(seed) || !saved.has(tokenHash))
+  if (lost !== undefined) return { what: `no longer holds the key and the token of ${lost.name}` }
+  return tryParseJson(text, { structure: 1024 * 1024, depth: 8 }) === undefined
+    ? { what: 'is not valid JSON', isMild: true }
+    : null
+}
+
+export function examineSavedKeys(config: NodeConfig, integrations: readonly Integration[]): DoctorCheck[] {
+  const { dir } = config
+  const path = contractPaths(dir).integrations
+  // A config that a program has built itself comes from no file.
+  const losses = config.settings === undefined ? [] : findKeyLosses(config)
+  if (integrations.length > 0) losses.push([path, findLoss(path, (text) => judgeIntegrations(text, integrations))])
+  return losses.flatMap(([file, loss]) => {
+    if (loss === null) return []
+    const subject = isWithin(file, dir) ? relative(dir, file) : file
+    const remedy = `before the node stops, put the file back, or run \`hp-p2p backup ${shellWord(dir)} FILE\`, which saves the running keys: see "A lost key" in docs/recovery.md`
+    return raise('key-missing', `${subject} ${loss.what}`, remedy, {
+      subject,
+      ...(loss.isMild && { state: 'warning' })
+    })
+  })
+}
