@@ -1,4 +1,4 @@
-import { DEFAULT_OPTIONS, OPTION_NAMES, OPTION_RANGES, READ_ONLY_BY } from '../../src/adapters/options.js'
+import { OPTION_ROWS } from '../../src/adapters/options.js'
 import { CONTRACT_JSON_KEYS } from '../../src/cli/project/contract-json.js'
 import { isNeed, NEED_KEYS, SETTING_KEYS } from '../../src/engine/config/program-settings.js'
 import { readPropertyDocs, requireDoc } from './exports.js'
@@ -14,14 +14,15 @@ function describeKeys(): string {
 
 function describeAdapterOptions(): string {
   const docs = readPropertyDocs('adapters/options.ts', 'AdapterOptions')
-  const defaults = new Map(Object.entries(DEFAULT_OPTIONS))
-  const rows = OPTION_NAMES.map((name) => [
-    `\`${name}\``,
-    READ_ONLY_BY[name] ?? 'both',
-    defaults.has(name) ? showDefault(defaults.get(name)) : '',
-    OPTION_RANGES.get(name)?.join(' to ') ?? '',
-    requireDoc(docs, name)
-  ])
+  const rows = [...OPTION_ROWS]
+    .filter(([, { isInternal }]) => !isInternal)
+    .map(([name, row]) => [
+      `\`${name}\``,
+      row.adapter ?? 'both',
+      row.default === undefined ? '' : showDefault(row.default),
+      row.range?.join(' to ') ?? '',
+      requireDoc(docs, name)
+    ])
   return table(['Option', 'Adapter', 'Default', 'Range', 'Meaning'], rows)
 }
 

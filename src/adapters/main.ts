@@ -8,9 +8,10 @@
  */
 import { type Ledger, limits, Refusal, type Request, serve } from '../sdk/contract.js'
 import { marks } from '../sdk/node/marks.js'
+import { parseArguments } from './arguments.js'
 import { followStateClock } from './file-clock.js'
 import { HttpAdapter } from './http/adapter.js'
-import { budgetMsOf, DEFAULT_OPTIONS, parseArguments } from './options.js'
+import { budgetMsOf, DEFAULT_OPTIONS } from './options.js'
 import { failLedger, flushWarnings } from './program.js'
 import { StdioAdapter } from './stdio/adapter.js'
 import { runWasi } from './wasi.js'
@@ -20,7 +21,8 @@ const args = process.argv.slice(2)
 if (args[0] === 'wasi') process.exit(await runWasi(args.slice(1)))
 
 const command = parseArguments(args)
-if (command === null) throw new Error('usage: hp-adapter.mjs stdio|http [key=value...] -- <program> [argument...]')
+if (command === null || command.unknown)
+  throw new Error('usage: hp-adapter.mjs stdio|http [key=value...] -- <program> [argument...]')
 const Adapter = command.name === 'http' ? HttpAdapter : StdioAdapter
 const options = { ...DEFAULT_OPTIONS, ...command.options }
 if (options.world === false) world.leave()

@@ -1,19 +1,11 @@
 /**
- * The adapter's options and its command line: `hp-adapter.mjs <name> [key=value...] -- <program> [argument...]`. The
- * hp-p2p commands validate the options of contract.json here and encode them as arguments, and main.ts parses them
- * again.
+ * The adapter's options. `AdapterOptions` says what each means, and its row of `OPTIONS` has all the rest: validation,
+ * the command line (arguments.ts), the reference and a deploy's inheritance are derived from that table.
  */
-import { unescape as decodeEscapes } from 'node:querystring'
 import { DATA_PATHS_MAX, isDataPath } from './data.js'
 import { DEFAULT_DISPOSABLE, DISPOSABLE_MAX, isDisposableEntry } from './http/disposable.js'
 import { PORT_RULES, type PortRule } from './http/port-choice.js'
-import {
-  checkPatternIntent,
-  decodePattern,
-  encodePattern,
-  isPathPattern,
-  WRITING_PATHS_MAX
-} from './http/writing-paths.js'
+import { checkPatternIntent, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
 import { isLocalPath, LOCAL_PATHS_MAX, type PathOptions, placeLocalPaths } from './local.js'
 
 export const ADAPTER_NAMES = ['stdio', 'http'] as const
@@ -142,39 +134,165 @@ export interface AdapterOptions {
 /** With the option `announce`, the adapter prints this line before each start of a server. */
 export const ANNOUNCEMENT = '[adapter] The server starts.'
 
-export const DEFAULT_OPTIONS: AdapterOptions = { timeout: 5, requests: 1024, stderr: false, restart: false }
+const READS_MAX = { patterns: 32, length: 240 }
+const SUBCOMMANDS_CHARS_MAX = 24 * 240
+
+/** The values that an option takes. */
+interface Kind {
+  type: 'switch' | 'number' | 'word' | 'list'
+  accepts(value: unknown): boolean
+  /** Completes "NAME must". */
+  must: string
+  range?: [number, number]
+}
+
+/** A release whose adapter behaves differently by default than the one before. */
+export interface Change {
+  /** The minor version: 9 is release 0.9. */
+  release: number
+  /** Set if only one adapter has changed. */
+  adapter?: AdapterName
+  /** The value that gives the earlier behaviour. `deploy` sets it for a program that has run that way. */
+  keeps?: boolean
+  /** What `deploy` then prints. */
+  note?: string
+}
+
+export interface Option extends Kind {
+  /** Set if only one adapter reads it. */
+  adapter?: AdapterName
+  default?: number | boolean
+  /** The commands set it, and `adapteroptions` cannot. */
+  isInternal?: true
+  changed?: Change
+}
+
+const SWITCH: Kind = { type: 'switch', accepts: (value) => typeof value === 'boolean', must: 'be true or false' }
+
+const between = (lowest: number, highest: number): Kind => ({
+  type: 'number',
+  range: [lowest, highest],
+  accepts: (value) => typeof value === 'number' && Number.isInteger(value) && value >= lowest && value <= highest,
+  must: `be a whole number from ${lowest} to ${highest}`
+})
+
+const oneOf = (...words: string[]): Kind => ({
+  type: 'word',
+  accepts: (value) => words.some((word) => word === value),
+  must: `be ${words.map((word) => `"${word}"`).join(' or ')}`
+})
+
+const listOf = (most: number, isEntry: (entry: unknown) => boolean, entries: string): Kind => ({
+  type: 'list',
+  accepts: (value) => Array.isArray(value) && value.length <= most && value.every(isEntry),
+  must: `list up to ${most} ${entries}`
+})
+
+const DISPOSABLE = listOf(
+  DISPOSABLE_MAX,
+  isDisposableEntry,
+  'names, paths that begin with state/ or bin/, or tables, such as ["cache/", "*.log", "state/var/tmp/", "table:hits"]'
+)
+
+const isSubcommand = (each: unknown) => typeof each === 'string' && /^\S+( \S+)*$/.test(each) && !/\p{C}/u.test(each)
+const SUBCOMMANDS: Kind = {
+  type: 'list',
+  accepts: (value) =>
+    Array.isArray(value) &&
+    value.length > 0 &&
+    value.every(isSubcommand) &&
+    value.map(encodeURIComponent).join().length <= SUBCOMMANDS_CHARS_MAX,
+  must: `list one or more, such as ["list", "remote add"], in up to ${SUBCOMMANDS_CHARS_MAX} characters`
+}
+
+export const OPTIONS = {
+  timeout: { ...between(1, 3600), default: 5 },
+  requests: { ...between(1, 65_536), default: 1024 },
+  linger: between(0, LINGER_MS_MAX),
+  overtime: { ...between(0, LINGER_MS_MAX), adapter: 'http' },
+  port: { ...between(1, 65_535), adapter: 'http' },
+  maxbody: { ...between(1, MAXBODY_MAX), adapter: 'http' },
+  stderr: { ...SWITCH, adapter: 'stdio', default: false },
+  restart: { ...SWITCH, adapter: 'http', default: false },
+  keepreader: { ...SWITCH, adapter: 'http' },
+  shutdown: { ...SWITCH, adapter: 'http' },
+  world: SWITCH,
+  times: { ...SWITCH, adapter: 'http' },
+  bytecode: { ...SWITCH, adapter: 'http' },
+  // Writes to the home folder that have failed so far would succeed, and might differ between nodes.
+  home: {
+    ...SWITCH,
+    changed: {
+      release: 6,
+      keeps: false,
+      note: 'the program stays without a home folder, as before: "home": true in "adapteroptions" gives it one'
+    }
+  },
+  copypackages: SWITCH,
+  // The server may be unable to unpack gzip, and `X_User` may pass for a header that only a proxy may set.
+  verbatim: {
+    ...SWITCH,
+    adapter: 'http',
+    changed: {
+      release: 9,
+      keeps: false,
+      note: 'nodes go on unpacking gzip bodies for this server, and dropping headers with an underscore: "verbatim": true in "adapteroptions" gives it what the client sent'
+    }
+  },
+  // The files of `local` were agreed data, and would be deleted.
+  scratch: {
+    ...SWITCH,
+    adapter: 'stdio',
+    changed: {
+      release: 11,
+      keeps: false,
+      note: 'the command runs as before: "scratch": true in "adapteroptions" gives it empty folders for each run, reads that may write scratch files, and agreed bytes in libgcrypt'
+    }
+  },
+  writes: {
+    ...listOf(WRITING_PATHS_MAX, isPathPattern, 'paths as a URL spells them, such as ["/logout", "/confirm/*"]'),
+    adapter: 'http'
+  },
+  reads: {
+    ...listOf(
+      READS_MAX.patterns,
+      (each) => isPathPattern(each) && String(each).length <= READS_MAX.length,
+      'paths as a URL spells them, such as ["/graphql", "/search/*"]'
+    ),
+    adapter: 'http'
+  },
+  disposable: DISPOSABLE,
+  local: listOf(
+    LOCAL_PATHS_MAX,
+    isLocalPath,
+    'files or folders without patterns, such as ["state/server.pid", "bin/log/"]'
+  ),
+  input: { ...oneOf('stdin', 'arguments'), adapter: 'stdio' },
+  subcommands: { ...SUBCOMMANDS, adapter: 'stdio' },
+  data: { ...listOf(DATA_PATHS_MAX, (path) => isDataPath(String(path)), 'paths in bin/'), isInternal: true },
+  // The values of these two depend on the network, so `deploy` has a function for each.
+  inherited: { ...DISPOSABLE, adapter: 'http', isInternal: true, changed: { release: 7 } },
+  portrule: { ...oneOf(...PORT_RULES), adapter: 'http', isInternal: true, changed: { release: 5 } },
+  // LMDB's lock files were agreed data, and would be deleted.
+  keeplocks: { ...SWITCH, adapter: 'http', isInternal: true, changed: { release: 10, keeps: true } },
+  survey: { ...SWITCH, isInternal: true },
+  announce: { ...SWITCH, isInternal: true }
+} satisfies Record<keyof AdapterOptions, Option>
+
+/** The table, for keys that come from outside. */
+export const OPTION_ROWS: ReadonlyMap<string, Option> = new Map(Object.entries(OPTIONS))
+
+/** The keys of `adapteroptions` in contract.json. */
+export const OPTION_NAMES = [...OPTION_ROWS].flatMap(([key, { isInternal }]) => (isInternal ? [] : key))
+
+export const DEFAULT_OPTIONS = Object.fromEntries(
+  [...OPTION_ROWS].flatMap(([key, row]) => (row.default === undefined ? [] : [[key, row.default]]))
+) as unknown as AdapterOptions
 
 export const bodyBytesOf = ({ maxbody = 0 }: Partial<AdapterOptions>): number => maxbody * 2 ** 20
 
 export const disposableOf = ({ disposable, inherited }: Partial<AdapterOptions>): string[] =>
   disposable ?? inherited ?? DEFAULT_DISPOSABLE
-
-/**
- * Nodes parse the arguments too, and up to 0.10 refuse an unknown key. So these lists are passed as patterns of `writes`
- * that no request has: one that says that the list is given, and one for each entry. So is `keepreader`.
- */
-const LATER_LISTS = ['disposable', 'inherited'] as const
-export const KEEPS_READER = 'writes=/#keepreader'
-/** The file of an adapter of release 0.8 or earlier lacks this text. */
-export const VERBATIM_ARGUMENT = 'writes=/#verbatim='
-export const LOCKS_ARGUMENT = 'writes=/#keeplocks='
-export const SCRATCH_ARGUMENT = 'writes=/#scratch='
-/** These options are passed as such patterns too, one for each value. */
-const LATER_VALUES = [
-  VERBATIM_ARGUMENT,
-  LOCKS_ARGUMENT,
-  'writes=/#reads=',
-  'writes=/#maxbody=',
-  'writes=/#times=',
-  'writes=/#input=',
-  SCRATCH_ARGUMENT
-]
-/** There may be more subcommands than patterns, so their list is passed as one text, in pieces. */
-const SUBCOMMANDS = { piece: /.{1,240}/g, length: 24 * 240 }
-const joinSubcommands = (list: string[]): string => list.map(encodeURIComponent).join()
-/** Each must pass as one of the patterns of `writes`. */
-const READS_MAX = { patterns: 32, length: 240 }
-const startOf = (list: string): string => `writes=/#${list}=`
 
 /** The budget that an adapter proposes to the node, for a `timeout` in seconds. */
 export const budgetMsOf = (timeout: number): number => 1500 * timeout + 500
@@ -185,103 +303,20 @@ export const budgetMsOf = (timeout: number): number => 1500 * timeout + 500
  */
 export const openRequestsOf = (requests: number): number => requests - Math.floor(requests / 4)
 
-export const OPTION_RANGES = new Map([
-  ['timeout', [1, 3600]],
-  ['requests', [1, 65_536]],
-  ['linger', [0, LINGER_MS_MAX]],
-  ['overtime', [0, LINGER_MS_MAX]],
-  ['port', [1, 65_535]],
-  ['maxbody', [1, MAXBODY_MAX]]
-])
-const SWITCHES = [
-  'stderr',
-  'restart',
-  'keepreader',
-  'shutdown',
-  'world',
-  'times',
-  'bytecode',
-  'home',
-  'copypackages',
-  'verbatim',
-  'scratch'
-]
-/** The keys of `adapteroptions` in contract.json. */
-export const OPTION_NAMES = [
-  ...OPTION_RANGES.keys(),
-  ...SWITCHES,
-  'writes',
-  'reads',
-  'disposable',
-  'local',
-  'input',
-  'subcommands'
-]
-/** The options that only one adapter reads. */
-export const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
-  stderr: 'stdio',
-  input: 'stdio',
-  subcommands: 'stdio',
-  scratch: 'stdio',
-  restart: 'http',
-  keepreader: 'http',
-  shutdown: 'http',
-  overtime: 'http',
-  port: 'http',
-  bytecode: 'http',
-  writes: 'http',
-  reads: 'http',
-  maxbody: 'http',
-  times: 'http',
-  verbatim: 'http'
-}
-
 export interface AdaptedCommand {
   name: AdapterName
   options: Partial<AdapterOptions>
   /** The program and its arguments. */
   words: string[]
+  /** The arguments with options of a later release. */
+  unknown?: string[]
 }
 
 /** Says what is wrong with an option, or returns null. */
 export function checkOption(key: string, value: unknown): string | null {
-  if (SWITCHES.includes(key)) return typeof value === 'boolean' ? null : `${key} must be true or false`
-  if (key === 'input') return value === 'stdin' || value === 'arguments' ? null : 'input must be "stdin" or "arguments"'
-  if (key === 'subcommands') {
-    const isWords = (each: unknown) => typeof each === 'string' && /^\S+( \S+)*$/.test(each) && !/\p{C}/u.test(each)
-    const isList = Array.isArray(value) && value.length > 0 && value.every(isWords)
-    return isList && joinSubcommands(value).length <= SUBCOMMANDS.length
-      ? null
-      : `subcommands must list one or more, such as ["list", "remote add"], in up to ${SUBCOMMANDS.length} characters`
-  }
-  if (key === 'writes') {
-    const isList = Array.isArray(value) && value.length <= WRITING_PATHS_MAX && value.every(isPathPattern)
-    return isList
-      ? null
-      : `writes must list up to ${WRITING_PATHS_MAX} paths as a URL spells them, such as ["/logout", "/confirm/*"]`
-  }
-  if (key === 'reads') {
-    const isPattern = (each: unknown) => isPathPattern(each) && String(each).length <= READS_MAX.length
-    return Array.isArray(value) && value.length <= READS_MAX.patterns && value.every(isPattern)
-      ? null
-      : `reads must list up to ${READS_MAX.patterns} paths as a URL spells them, such as ["/graphql", "/search/*"]`
-  }
-  if (key === 'disposable') {
-    const isList = Array.isArray(value) && value.length <= DISPOSABLE_MAX && value.every(isDisposableEntry)
-    return isList
-      ? null
-      : `disposable must list up to ${DISPOSABLE_MAX} names, paths that begin with state/ or bin/, or tables, such as ["cache/", "*.log", "state/var/tmp/", "table:hits"]`
-  }
-  if (key === 'local') {
-    const isList = Array.isArray(value) && value.length <= LOCAL_PATHS_MAX && value.every(isLocalPath)
-    return isList
-      ? null
-      : `local must list up to ${LOCAL_PATHS_MAX} files or folders without patterns, such as ["state/server.pid", "bin/log/"]`
-  }
-  const [lowest, highest = 0] = OPTION_RANGES.get(key) ?? []
-  if (lowest === undefined) return `it takes only ${OPTION_NAMES.join(', ')}`
-  const isRight = typeof value === 'number' && Number.isInteger(value) && value >= lowest && value <= highest
-  return isRight ? null : `${key} must be a whole number from ${lowest} to ${highest}`
+  const row = OPTION_ROWS.get(key)
+  if (row === undefined || row.isInternal) return `it takes only ${OPTION_NAMES.join(', ')}`
+  return row.accepts(value) ? null : `${key} must ${row.must}`
 }
 
 /**
@@ -302,7 +337,7 @@ export function describeIdleOptions(name: AdapterName | null, options: Partial<A
   if (name === null)
     return keys.length === 0 ? [] : ['"adapteroptions" has no effect without an adapter: set "adapter", or remove it']
   const ignored = keys
-    .filter((key) => (READ_ONLY_BY[key] ?? name) !== name)
+    .filter((key) => (OPTION_ROWS.get(key)?.adapter ?? name) !== name)
     .map((key) => `"${key}" in "adapteroptions" has no effect with the ${name} adapter: remove it`)
   const unlikely = (['writes', 'reads'] as const).flatMap((key) =>
     (options[key] ?? []).flatMap((pattern) => {
@@ -317,88 +352,6 @@ export function describeIdleOptions(name: AdapterName | null, options: Partial<A
   if (options.keepreader && options.restart)
     ignored.push('"keepreader" has no effect beside "restart": remove one of them')
   return [...ignored, ...unlikely]
-}
-
-export function toArguments({
-  name,
-  options: {
-    data = [],
-    writes = [],
-    local = [],
-    disposable,
-    inherited,
-    keepreader,
-    reads = [],
-    verbatim,
-    maxbody,
-    times,
-    keeplocks,
-    input,
-    scratch,
-    subcommands = [],
-    ...options
-  },
-  words
-}: AdaptedCommand): string[] {
-  const pairs = Object.entries(options).map(([key, value]) => `${key}=${value}`)
-  const lists = Object.entries({ data, writes: writes.map(encodePattern), local }).flatMap(([key, paths]) =>
-    paths.map((path) => `${key}=${path}`)
-  )
-  for (const [key, list] of Object.entries({ disposable, inherited }))
-    for (const entry of list ? ['', ...list] : []) lists.push(startOf(key) + encodeURI(entry))
-  if (keepreader) lists.push(KEEPS_READER)
-  for (const pattern of reads) lists.push(startOf('reads') + pattern)
-  for (const piece of joinSubcommands(subcommands).match(SUBCOMMANDS.piece) ?? [])
-    lists.push(startOf('subcommands') + piece)
-  for (const [key, value] of Object.entries({ verbatim, maxbody, times, keeplocks, input, scratch }))
-    if (value !== undefined) lists.push(startOf(key) + value)
-  return [name, ...lists, ...pairs.sort(), '--', ...words]
-}
-
-/** The inverse of `toArguments`. Returns null for arguments that it cannot have produced. */
-export function parseArguments([given, ...rest]: readonly string[]): AdaptedCommand | null {
-  const name = ADAPTER_NAMES.find((each) => each === given)
-  const end = rest.indexOf('--')
-  if (name === undefined || end < 0 || end === rest.length - 1) return null
-  const options: Record<string, unknown> = {}
-  let pairs = rest.slice(0, end).filter((pair) => pair !== KEEPS_READER)
-  if (pairs.length < end) options.keepreader = true
-  pairs = pairs.map((pair) =>
-    LATER_VALUES.some((start) => pair.startsWith(start)) ? pair.replace('writes=/#', '') : pair
-  )
-  const listOf = (start: string) => pairs.flatMap((pair) => (pair.startsWith(start) ? pair.slice(start.length) : []))
-  for (const key of LATER_LISTS) {
-    const [head, ...entries] = listOf(startOf(key)).map((entry) => decodeEscapes(entry))
-    if (head === undefined) continue
-    if (head !== '' || checkOption('disposable', entries) !== null) return null
-    options[key] = entries
-    pairs = pairs.filter((pair) => !pair.startsWith(startOf(key)))
-  }
-  const subcommands = listOf(startOf('subcommands')).join('')
-  if (subcommands !== '') {
-    options.subcommands = subcommands.split(',').map((entry) => decodeEscapes(entry))
-    if (checkOption('subcommands', options.subcommands) !== null) return null
-    pairs = pairs.filter((pair) => !pair.startsWith(startOf('subcommands')))
-  }
-  const [data, writes] = [listOf('data='), listOf('writes=').map(decodePattern)]
-  for (const [key, list] of Object.entries({ local: listOf('local='), writes, reads: listOf('reads=') })) {
-    if (checkOption(key, list) !== null) return null
-    if (list.length > 0) options[key] = list
-  }
-  if (data.length > DATA_PATHS_MAX || !data.every(isDataPath)) return null
-  if (data.length > 0) options.data = data
-  for (const pair of pairs.filter((each) => !/^(data|writes|reads|local)=/.test(each))) {
-    const [, key = '', text = ''] = /^(\w+)=(\w+)$/.exec(pair) ?? []
-    if (key === 'keepreader') return null
-    if (key === 'portrule' && PORT_RULES.some((rule) => rule === text)) {
-      options[key] = text
-      continue
-    }
-    const value = text === 'true' || text === 'false' ? text === 'true' : key === 'input' ? text : Number(text)
-    if (!/^(survey|announce|keeplocks)=true$/.test(pair) && checkOption(key, value) !== null) return null
-    options[key] = value
-  }
-  return { name, options, words: rest.slice(end + 1) }
 }
 
 /** The defaults of `overtime`. A server with `linger` is known to save by a timer. */

@@ -12,13 +12,6 @@ export const WRITING_PATHS_MAX = 64
 export const isPathPattern = (pattern: unknown): boolean =>
   typeof pattern === 'string' && /^(\/[!-~]{0,255}|!\/[!-~]{0,252})$/.test(pattern)
 
-/**
- * Nodes of release 0.5 parse the adapter's arguments too, and take only patterns that begin with a slash. So an exception
- * is passed as a pattern that no request has.
- */
-export const encodePattern = (pattern: string): string => pattern.replace(/^!/, '/#!')
-export const decodePattern = (argument: string): string => argument.replace(/^\/#!(?=\/)/, '!')
-
 /** A route's parameter as web frameworks spell it: `:token`, `<int:id>`, `{id}` or `[id]`. */
 const PARAMETER = /(?<=[/=.@-]):[A-Za-z_]\w*|<[^<>]+>|\{[^{}]+\}|(?<=\/)\[[^/]+\](?=\/|$)/g
 /** A parameter within a segment, as in `/post-[id]`. In a query, such brackets belong to a name, as in `filter[id]=1`. */

@@ -49,14 +49,9 @@ import { warnIfExposed } from '../operator/open-network.js'
 import { warnIfUnsignedRefused } from '../operator/signed-only.js'
 import type { JsonOption } from '../options.js'
 import { isAdapter } from '../project/adapters/choice.js'
-import { withDisposableRule } from '../project/adapters/disposable-rule.js'
-import { KEEPS_NO_HOME, withHomeRule } from '../project/adapters/home-rule.js'
-import { withLocksRule } from '../project/adapters/locks-rule.js'
-import { withPortRule } from '../project/adapters/port-rule.js'
-import { KEEPS_NO_SCRATCH, withScratchRule } from '../project/adapters/scratch-rule.js'
+import { inheritOptions } from '../project/adapters/inherit.js'
+import type { Network } from '../project/adapters/rule.js'
 import { withoutSpentData } from '../project/adapters/strip-seed-data.js'
-import { type TimesDestination, withTimesRule } from '../project/adapters/times-rule.js'
-import { KEEPS_UNPACKING, withVerbatimRule } from '../project/adapters/verbatim-rule.js'
 import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
 import { type PrepareOptions, type Program, prepareProgram } from '../project/prepare.js'
 import type { CommandOptions } from '../project/start-command.js'
@@ -259,7 +254,7 @@ async function readSecretKeys(dirs: string[]): Promise<Uint8Array[]> {
 }
 
 /** What a deploy knows of the node that it asks. */
-interface Destination extends TimesDestination {
+interface Destination extends Network {
   inForce: { hash: Hash; files: ProgramView['files'] }
 }
 
@@ -308,20 +303,10 @@ async function prepare(
   const { fullNetworkId } = await adminRequest(to.dir, '/v1/id')
   const target = { network: fullNetworkId, recoveries: await readRecoveries(to.dir) }
   const built = await buildAsOwner(path, options.workDir, (workDir) => build(path, { ...options, target, workDir }))
-  const homeless = await withHomeRule(built.manifest, options.replaces, to.dir)
-  if (homeless !== null) printNote(KEEPS_NO_HOME)
-  const listed = await withDisposableRule(homeless ?? built.manifest, options.replaces, to.dir)
-  for (const note of listed.notes) printNote(printable(note))
-  const unpacking = await withVerbatimRule(listed.manifest, options.replaces, to.dir)
-  if (unpacking !== null) printNote(KEEPS_UNPACKING)
-  const timed = await withTimesRule(unpacking ?? listed.manifest, options.replaces, to)
-  for (const note of timed.notes) printNote(note)
-  const asBefore = await withScratchRule(timed.manifest, options.replaces, to.dir)
-  if (asBefore !== null) printNote(KEEPS_NO_SCRATCH)
-  const locking = await withLocksRule(asBefore ?? timed.manifest, options.replaces, to.dir)
-  const program = { ...built, manifest: await withPortRule(locking, options.replaces, to.dir) }
+  const inherited = await inheritOptions(built.manifest, options.replaces, to)
+  const program = { ...built, manifest: inherited.manifest }
   const { notes, wantsSignedOnly } = program
-  for (const note of notes) printNote(printable(note))
+  for (const note of [...inherited.notes, ...notes]) printNote(printable(note))
   const { manifest: whole, sourceOf } = await withoutSpentData(program, to.dir, options.workDir, to.inForce)
   if (holdsSeedData(whole.files)) printNote(HOLDS_SEED_DATA)
   const manifest = fitToWire(whole, to.wireVersion)

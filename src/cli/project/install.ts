@@ -3,6 +3,7 @@
  * approves on all nodes, and waits for the program's trial, which is its first execution.
  */
 import { setTimeout as delay } from 'node:timers/promises'
+import { adaptedOf } from '../../adapters/arguments.js'
 import { WIRE } from '../../base/model/wire.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { ProgramStore } from '../../governance/deploy/store.js'
@@ -13,8 +14,8 @@ import { findUndone } from '../deploy/undone.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { CliError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
-import { adaptedOf } from './adapters/port-rule.js'
-import { withTimesRule } from './adapters/times-rule.js'
+import { inheritOptions } from './adapters/inherit.js'
+import { beginTimes } from './adapters/times-rule.js'
 import type { Program } from './prepare.js'
 
 const AGREEMENT_TIMEOUT_MS = 90_000
@@ -35,13 +36,13 @@ export class UndoneError extends CliError {
 
 /** A network that is kept from an older release gets the times of files as a real one does. */
 async function chooseManifest({ manifest }: Program, dir: string, { hash }: Deployment) {
-  if (adaptedOf(manifest)?.name !== 'http') return manifest
+  if (adaptedOf(manifest) === null) return manifest
   const { lacksWorld = false } = await adminRequest(dir, '/v1/programs')
   const current =
     hash === ORIGINAL_PROGRAM
       ? manifest
       : await adminPost(dir, '/v1/programs/describe', { hash }, { timeoutMs: LONG_TASK_TIMEOUT_MS })
-  return (await withTimesRule(manifest, current, { dir, wireVersion: WIRE.newest, lacksWorld })).manifest
+  return (await inheritOptions(manifest, current, { dir, wireVersion: WIRE.newest, lacksWorld }, [beginTimes])).manifest
 }
 
 /**

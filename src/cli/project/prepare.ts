@@ -143,6 +143,10 @@ async function prepareNamed(named: string, options: PrepareOptions): Promise<Pro
   const name = options.adapter ?? kept.adapter?.name ?? 'none'
   const fitting = { ...options, adapter: name, replaces: kept.command }
   const command = options.command ?? (await fitCommand(path, isSingle, listing, fitting))
+  if (isAdapter(name) && kept.adapter?.unknown !== undefined)
+    throw new CliError(
+      `the program in force has adapter options of a later release (${listSome(kept.adapter.unknown)}): upgrade hp-p2p, or deploy a project`
+    )
   const adapter = isAdapter(name) ? { name, options: kept.adapter?.options ?? {} } : null
   return { ...describeFile(path, adapter), ...assemble(...(await adapt(adapter, command, listing)), null, []) }
 }

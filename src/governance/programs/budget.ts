@@ -4,7 +4,8 @@
  *
  * Such a program works otherwise, and a slow server may need its `timeout` only to start, so nothing is refused.
  */
-import { ADAPTER_FILE, budgetMsOf, DEFAULT_OPTIONS, openRequestsOf, parseArguments } from '../../adapters/options.js'
+import { adaptedOf } from '../../adapters/arguments.js'
+import { budgetMsOf, DEFAULT_OPTIONS, openRequestsOf } from '../../adapters/options.js'
 import { parseSettings } from '../../engine/config/index.js'
 import type { ProgramCommand } from './manifest.js'
 
@@ -14,12 +15,12 @@ import type { ProgramCommand } from './manifest.js'
  * @param raise says how the caller's user gets an `exectimeout` of at least that many ms
  */
 export function checkBudget(
-  { args: [file, ...args], settings = [] }: Pick<ProgramCommand, 'args' | 'settings'>,
+  { args, settings = [] }: Pick<ProgramCommand, 'args' | 'settings'>,
   execTimeoutMs: number,
   raise: (ms: number) => string
 ): string | null {
   const { budget = 0 } = parseSettings(settings) as { budget?: number }
-  const adapted = file === ADAPTER_FILE ? parseArguments(args) : null
+  const adapted = adaptedOf({ args })
   const timeout = adapted?.options.timeout ?? DEFAULT_OPTIONS.timeout
   const adapterMs = adapted === null ? 0 : budgetMsOf(timeout)
   const neededMs = Math.max(budget, adapterMs)
@@ -33,8 +34,8 @@ export function checkBudget(
 }
 
 /** How many requests one ledger may hold before the program's adapter begins to refuse them. */
-export function requestsPerLedger({ args: [file, ...args] }: Pick<ProgramCommand, 'args'>): number {
-  const adapted = file === ADAPTER_FILE ? parseArguments(args) : null
+export function requestsPerLedger({ args }: Pick<ProgramCommand, 'args'>): number {
+  const adapted = adaptedOf({ args })
   if (adapted === null) return Number.POSITIVE_INFINITY
   return openRequestsOf(adapted.options.requests ?? DEFAULT_OPTIONS.requests)
 }

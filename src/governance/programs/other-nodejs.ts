@@ -7,7 +7,7 @@
 import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename, isAbsolute, join } from 'node:path'
-import { ADAPTER_FILE, parseArguments } from '../../adapters/options.js'
+import { adaptedOf } from '../../adapters/arguments.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { resolveBinary } from '../../contract/binary.js'
 import { CONTRACT_PATH } from '../../contract/process/command.js'
@@ -29,7 +29,7 @@ interface Program {
 }
 
 function listCommands({ binary, args }: Program): (readonly string[])[] {
-  const adapted = (args[0] === ADAPTER_FILE ? parseArguments(args.slice(1))?.words : undefined) ?? []
+  const adapted = adaptedOf({ args })?.words ?? []
   // An adapter starts `node` with its own Node.js.
   return [[binary, ...args], ...(adapted[0] === 'node' ? [] : [adapted])]
 }

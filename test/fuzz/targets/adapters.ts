@@ -1,5 +1,6 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http'
 import { isDeepStrictEqual } from 'node:util'
+import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
 import { agreeableHeaders, headersForServer } from '../../../src/adapters/http/headers.js'
 import {
   encodeRequest,
@@ -10,7 +11,6 @@ import {
   parseRequest,
   parseResponse
 } from '../../../src/adapters/http/message.js'
-import { parseArguments, toArguments } from '../../../src/adapters/options.js'
 import { readCommitted, UnreadableLog } from '../../../src/adapters/wal.js'
 import { CliError } from '../../../src/cli/errors.js'
 import { splitWords } from '../../../src/cli/project/adapters/choice.js'

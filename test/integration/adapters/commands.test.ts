@@ -1,17 +1,13 @@
 /** Command-line programs under the stdio adapter, with the node's own runner, sandbox and tracer. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs'
+import { existsSync, readdirSync, rmdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { ADAPTER_FILE, type AdapterOptions, describeIdleOptions, toArguments } from '../../../src/adapters/options.js'
-import { adaptedOf } from '../../../src/cli/project/adapters/port-rule.js'
-import { withScratchRule } from '../../../src/cli/project/adapters/scratch-rule.js'
+import { type AdapterOptions, describeIdleOptions } from '../../../src/adapters/options.js'
 import { openAdapted, prepareAdapted } from '../../helpers/adapted.js'
-import { makeTempDir } from '../../helpers/cluster.js'
 import { installed } from '../../helpers/devnet-talk.js'
 import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
-import { writeTree } from '../../helpers/trees.js'
 
 const ADAPTER = resolve('dist/program/hp-adapter.mjs')
 const REFUSED = 'nothing was saved: send a request'
@@ -194,21 +190,4 @@ it.each([
 it('refuses a list of subcommands that would restrict nothing', async () => {
   const json = { adapter: 'stdio', binary: 'sh', adapteroptions: { subcommands: ['list'] } }
   await expect(prepareAdapted(json, FILES)).rejects.toThrow('restricts nothing')
-})
-
-it('a deploy keeps the rules of an older adapter, until the project sets "scratch"', async () => {
-  const programOf = (options: object) => ({
-    binary: 'node',
-    args: [ADAPTER_FILE, ...toArguments({ name: 'stdio', options, words: ['sh'] })],
-    files: []
-  })
-  const deploy = async (adapter: string, inForce: object, next: object) => {
-    const dir = writeTree(await makeTempDir(), { [ADAPTER_FILE]: adapter })
-    return adaptedOf((await withScratchRule(programOf(next), programOf(inForce), dir)) ?? programOf(next))?.options
-  }
-  const current = readFileSync(ADAPTER, 'utf8')
-  expect(await deploy('older', {}, {})).toEqual({ scratch: false })
-  expect(await deploy(current, { scratch: false }, {})).toEqual({ scratch: false })
-  expect(await deploy('older', {}, { scratch: true })).toEqual({ scratch: true })
-  expect(await deploy(current, {}, {})).toEqual({})
 })

@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type AdaptedCommand, checkOption, parseArguments, toArguments } from '../../../src/adapters/options.js'
+import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
+import { type AdaptedCommand, checkOption } from '../../../src/adapters/options.js'
 import { ARGUMENTS_MAX, LINE_BYTES_MAX, parseCommandLine } from '../../../src/adapters/stdio/command-line.js'
 import { adapterOptionsOption } from '../../../src/cli/project/adapters/choice.js'
 
@@ -63,19 +64,12 @@ describe('a command line', () => {
 })
 
 describe("a command's options", () => {
-  it('pass as patterns of `writes`, which older nodes can parse', () => {
+  it('pass through the arguments at their largest', () => {
     const subcommands = Array.from({ length: 230 }, (_, at) => `zähle ${at},%`)
     const disposable = Array.from({ length: 32 }, (_, at) => `${at}/`)
     const options = { input: 'arguments', scratch: true, subcommands, disposable } as const
     const command: AdaptedCommand = { name: 'stdio', options, words: ['tool'] }
     expect(parseArguments(toArguments(command))).toEqual(command)
-    const pairs = toArguments(command).slice(1, -2)
-    expect(
-      checkOption(
-        'writes',
-        pairs.map((pair) => pair.replace(/^writes=/, ''))
-      )
-    ).toBeNull()
     expect(checkOption('subcommands', [])).toContain('one or more')
   })
 

@@ -2,19 +2,14 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
 import { DEFAULT_DISPOSABLE, findEntry } from '../../../src/adapters/http/disposable.js'
-import { judgeRead, WROTE } from '../../../src/adapters/http/read-verdict.js'
-import {
-  ADAPTER_FILE,
-  type AdapterOptions,
-  checkOption,
-  parseArguments,
-  toArguments
-} from '../../../src/adapters/options.js'
+import { judgeRead } from '../../../src/adapters/http/read-verdict.js'
+import { type AdapterOptions, checkOption } from '../../../src/adapters/options.js'
 import { describeWritten, proposeDisposable } from '../../../src/cli/debug/check/disposable.js'
-import { inheritList, withDisposableRule } from '../../../src/cli/project/adapters/disposable-rule.js'
-import type { ContractManifest } from '../../../src/governance/programs/manifest.js'
+import { inheritList } from '../../../src/cli/project/adapters/disposable-rule.js'
 import { makeTempDir } from '../../helpers/cluster.js'
+import { deployOver } from '../../helpers/deploy-over.js'
 import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
 import { writeTree } from '../../helpers/trees.js'
 
@@ -41,7 +36,7 @@ describe('the option disposable', () => {
     expect(tables.filter((table) => findEntry(list, { path: 'db', table }))).toEqual(['Hits'])
   })
 
-  it('travels in arguments that a node of release 0.6 can parse, also if it is empty', () => {
+  it('travels in arguments that a node of release 0.11 can parse, also if it is empty', () => {
     for (const disposable of [[], ['state/größe 100%/', 'table:a=b']]) {
       const args = argumentsOf({ disposable, writes: ['/a'] })
       expect(args.slice(1, -2).filter((each) => !/^writes=\/[!-~]{0,255}$/.test(each))).toEqual([])
@@ -77,32 +72,30 @@ describe('the option disposable', () => {
 })
 
 describe('a deploy over an adapter of release 0.6', NEEDS_PYTHON, () => {
-  const programOf = (options = {}) => ({ args: [ADAPTER_FILE, ...argumentsOf(options)] }) as ContractManifest
+  const deploy = async (dir: string, release: number, old: object = {}, now: object = {}) => {
+    const others = { verbatim: true, times: false }
+    const { options, notes } = await deployOver({ release, options: old }, { options: { ...now, ...others } }, { dir })
+    return { inherited: options.inherited, notes }
+  }
 
   it("lists the state's logs and says so, until the project has its own list", async () => {
-    const dir = writeTree(await makeTempDir(), { [ADAPTER_FILE]: 'old', 'state/logs/a': '', 'state/tmp/sess_1': '' })
+    const dir = writeTree(await makeTempDir(), { 'state/logs/a': '', 'state/tmp/sess_1': '' })
     const script =
       'import sqlite3; sqlite3.connect("db").executescript("create table AccessLog(a); create table room_temp(a)")'
     execFileSync('/usr/bin/python3', ['-c', script], { cwd: join(dir, 'state') })
-    const manifest = programOf({ inherited: [...DEFAULT_DISPOSABLE, 'state/logs/', 'table:AccessLog'] })
+    const inherited = [...DEFAULT_DISPOSABLE, 'state/logs/', 'table:AccessLog']
     const notes = ['state/tmp/, table:room_temp now takes a ledger', '"table:AccessLog"] is thrown away']
-    expect(await withDisposableRule(programOf(), programOf(), dir)).toEqual({
-      manifest,
-      notes: notes.map((note) => expect.stringContaining(note))
-    })
-    writeTree(dir, { [ADAPTER_FILE]: WROTE })
-    expect((await withDisposableRule(programOf(), manifest, dir)).manifest).toEqual(manifest)
-    const own = programOf({ disposable: [] })
-    const warning = expect.stringContaining('now fails')
-    expect(await withDisposableRule(own, manifest, dir)).toEqual({ manifest: own, notes: [warning] })
-    expect(await withDisposableRule(own, own, dir)).toEqual({ manifest: own, notes: [] })
-    expect(await withDisposableRule(programOf(), own, dir)).toEqual({ manifest: programOf(), notes: [] })
+    expect(await deploy(dir, 6)).toEqual({ inherited, notes: notes.map((note) => expect.stringContaining(note)) })
+    expect((await deploy(dir, 7, { inherited })).inherited).toEqual(inherited)
+    const own = { disposable: [] }
+    expect(await deploy(dir, 7, { inherited }, own)).toEqual({ notes: [expect.stringContaining('now fails')] })
+    expect(await deploy(dir, 7, own, own)).toEqual({ notes: [] })
+    expect(await deploy(dir, 7, own)).toEqual({ notes: [] })
   })
 
   it('is marked as such even if the state has no logs', async () => {
-    const dir = writeTree(await makeTempDir(), { [ADAPTER_FILE]: 'old', 'state/a': '' })
-    const { manifest } = await withDisposableRule(programOf(), programOf(), dir)
-    expect(manifest).toEqual(programOf({ inherited: DEFAULT_DISPOSABLE }))
+    const dir = writeTree(await makeTempDir(), { 'state/a': '' })
+    expect((await deploy(dir, 6)).inherited).toEqual(DEFAULT_DISPOSABLE)
   })
 
   it('goes on serving a read whose ledger could only fail, and reports its write', () => {
@@ -118,9 +111,9 @@ describe('a deploy over an adapter of release 0.6', NEEDS_PYTHON, () => {
 
   it('is not refused for a damaged database that a user has uploaded', async () => {
     const upload = `SQLite format 3\0${'x'.repeat(200)}`
-    const dir = writeTree(await makeTempDir(), { [ADAPTER_FILE]: 'old', 'state/a.db': upload, 'state/logs/a': '' })
-    expect(await withDisposableRule(programOf(), programOf(), dir)).toEqual({
-      manifest: programOf({ inherited: [...DEFAULT_DISPOSABLE, 'state/logs/'] }),
+    const dir = writeTree(await makeTempDir(), { 'state/a.db': upload, 'state/logs/a': '' })
+    expect(await deploy(dir, 6)).toEqual({
+      inherited: [...DEFAULT_DISPOSABLE, 'state/logs/'],
       notes: [expect.stringContaining('state/a.db could not be searched'), expect.anything()]
     })
   })

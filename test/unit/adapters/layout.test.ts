@@ -3,11 +3,7 @@ import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { listEntries } from '../../../src/adapters/files.js'
 import { Mirror } from '../../../src/adapters/mirror.js'
-import { ADAPTER_FILE, type AdapterOptions, DEFAULT_OPTIONS, parseArguments } from '../../../src/adapters/options.js'
-import { withHomeRule } from '../../../src/cli/project/adapters/home-rule.js'
-import { withLocksRule } from '../../../src/cli/project/adapters/locks-rule.js'
-import { withTimesRule } from '../../../src/cli/project/adapters/times-rule.js'
-import { withVerbatimRule } from '../../../src/cli/project/adapters/verbatim-rule.js'
+import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
 import { prepareProgram, writeBin } from '../../../src/cli/project/prepare.js'
 import { createContractDir, loadConfig } from '../../../src/engine/config/index.js'
 import { readManifest, readPiece } from '../../../src/governance/programs/published.js'
@@ -146,58 +142,4 @@ describe('hidden entries of bin/', () => {
   ])('cannot be included as %s', async (path, words) => {
     await expect(prepare({ include: [path] }, files)).rejects.toThrow(words)
   })
-})
-
-it('a deploy gives a home to a program that had none only if its project asks', async () => {
-  const [plain, asking] = [await prepare({}), await prepare({ adapteroptions: { home: true } })]
-  const old = writeTree(await makeTempDir(), { [ADAPTER_FILE]: 'kv.tree hp-jobs' })
-  const present = await makeTempDir()
-  await writeBin(plain, present)
-  const kept = await withHomeRule(plain.manifest, plain.manifest, old)
-  expect(parseArguments(kept?.args.slice(1) ?? [])?.options).toEqual({ home: false })
-  expect(await withHomeRule(plain.manifest, kept ?? plain.manifest, present)).toEqual(kept)
-  expect(await withHomeRule(asking.manifest, plain.manifest, old)).toBeNull()
-  expect(await withHomeRule(plain.manifest, plain.manifest, present)).toBeNull()
-})
-
-it('a server whose bodies were unpacked keeps that in every deploy, until its project objects', async () => {
-  const plain = await prepare({ adapter: 'http' })
-  const asking = await prepare({ adapter: 'http', adapteroptions: { verbatim: true } })
-  const old = writeTree(await makeTempDir(), { [ADAPTER_FILE]: 'writes=/#keepreader' })
-  const present = await makeTempDir()
-  await writeBin(plain, present)
-  const kept = await withVerbatimRule(plain.manifest, plain.manifest, old)
-  expect(parseArguments(kept?.args.slice(1) ?? [])?.options).toEqual({ verbatim: false })
-  expect(await withVerbatimRule(plain.manifest, kept ?? plain.manifest, present)).toEqual(kept)
-  expect(await withVerbatimRule(asking.manifest, plain.manifest, old)).toBeNull()
-  expect(await withVerbatimRule(plain.manifest, plain.manifest, present)).toBeNull()
-})
-
-it("a network that has kept LMDB's lock files keeps them in every deploy", async () => {
-  const [plain, present] = [await prepare({ adapter: 'http' }), await makeTempDir()]
-  const old = writeTree(await makeTempDir(), { [ADAPTER_FILE]: 'writes=/#verbatim=' })
-  await writeBin(plain, present)
-  const kept = await withLocksRule(plain.manifest, plain.manifest, old)
-  expect(parseArguments(kept.args.slice(1))?.options).toEqual({ keeplocks: true })
-  expect(await withLocksRule(plain.manifest, kept, present)).toEqual(kept)
-  expect(await withLocksRule(plain.manifest, plain.manifest, present)).toBe(plain.manifest)
-})
-
-it('a deploy begins the times of files only where all validators can keep them, with one hash for all operators', async () => {
-  const { manifest: plain } = await prepare({ adapter: 'http' })
-  const able = { dir: await makeTempDir(), wireVersion: 10, lacksWorld: false }
-  const keeping = { ...able, dir: writeTree(await makeTempDir(), { 'state/.hp-times': '' }) }
-  const begun = await withTimesRule(plain, plain, able)
-  expect(parseArguments(begun.manifest.args.slice(1))?.options).toEqual({ times: true })
-  expect(await withTimesRule(plain, begun.manifest, { ...keeping, lacksWorld: true })).toEqual(begun)
-  expect(await withTimesRule(plain, plain, keeping)).toEqual({ manifest: plain, notes: [] })
-  await expect(withTimesRule(begun.manifest, plain, { ...able, wireVersion: 9 })).rejects.toThrow('upgrade them first')
-  for (const obstacle of [{ wireVersion: 9 }, { lacksWorld: true }]) {
-    const notes = [expect.stringContaining('keep no modification times')]
-    expect(await withTimesRule(plain, plain, { ...able, ...obstacle })).toEqual({ manifest: plain, notes })
-  }
-  for (const adapteroptions of [{ times: false }, { world: false }]) {
-    const { manifest } = await prepare({ adapter: 'http', adapteroptions })
-    expect(await withTimesRule(manifest, begun.manifest, able)).toEqual({ manifest, notes: [] })
-  }
 })

@@ -1,8 +1,6 @@
 import { expect, it } from 'vitest'
 import { choosePort, findNamedPorts, type PortRule } from '../../../src/adapters/http/port-choice.js'
-import { ADAPTER_FILE, parseArguments, toArguments } from '../../../src/adapters/options.js'
-import { withPortRule } from '../../../src/cli/project/adapters/port-rule.js'
-import type { ContractManifest } from '../../../src/governance/programs/manifest.js'
+import { deployOver } from '../../helpers/deploy-over.js'
 
 const REFUSED = expect.stringContaining('name it as "port"')
 
@@ -38,13 +36,8 @@ it.each([
 })
 
 it('gives users no port that a deploy has added to the command', async () => {
-  const program = (...words: string[]) => {
-    const args = [ADAPTER_FILE, ...toArguments({ name: 'http', options: {}, words })]
-    return { binary: 'node', args, files: [] } as unknown as ContractManifest
-  }
-  async function choose(before: string[], after: string[], ports: number[]) {
-    const { args } = await withPortRule(program(...after), program(...before), '')
-    const { words, options } = parseArguments(args.slice(1))!
+  async function choose(before: string[], words: string[], ports: number[]) {
+    const { options } = await deployOver({ words: before }, { words })
     return choosePort({ ports, opened: [], named: findNamedPorts(words) }, options.portrule, true)
   }
   expect(await choose(['app'], ['app', '--metrics=:9090'], [8080, 9090])).toEqual(REFUSED)

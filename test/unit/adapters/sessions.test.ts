@@ -1,8 +1,9 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
 import { isWritingPath } from '../../../src/adapters/http/writing-paths.js'
-import { checkOption, describeIdleOptions, parseArguments, toArguments } from '../../../src/adapters/options.js'
+import { checkOption, describeIdleOptions } from '../../../src/adapters/options.js'
 import { encodeFrame } from '../../../src/base/codec/frames.js'
 import { Browser } from '../../../src/cli/debug/check/browser.js'
 import { checkServerStatus } from '../../../src/cli/debug/check/web-notes.js'
@@ -53,11 +54,10 @@ describe('the option writes', () => {
     expect(isWritingPath([pattern], target)).toBe(isMatch)
   })
 
-  it('has exceptions, in arguments that a node of release 0.5 can parse', () => {
+  it('has exceptions', () => {
     const writes = ['!/static/*', '/*']
     expect(['/a', '/static/a.css?1'].map((target) => isWritingPath(writes, target))).toEqual([true, false])
     const args = toArguments({ name: 'http', options: { writes }, words: ['app'] })
-    expect(args.filter((each) => /^writes=\/[!-~]{0,255}$/.test(each))).toHaveLength(2)
     expect([parseArguments(args)?.options, describeIdleOptions('http', { writes })]).toEqual([{ writes }, []])
   })
 

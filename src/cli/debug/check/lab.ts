@@ -4,7 +4,8 @@
  * Two worlds can exchange messages on the party line, the channel between a contract's instances on different nodes.
  */
 import { join } from 'node:path'
-import { ADAPTER_FILE, type AdaptedCommand, MIRROR_FOLDER, parseArguments } from '../../../adapters/options.js'
+import { adaptedOf } from '../../../adapters/arguments.js'
+import { type AdaptedCommand, MIRROR_FOLDER } from '../../../adapters/options.js'
 import type { ConsensusConfig, PublicKey } from '../../../base/model/index.js'
 import { WIRE } from '../../../base/model/wire.js'
 import type { Execution, SandboxFact } from '../../../contract/index.js'
@@ -50,10 +51,8 @@ interface StoredSubject extends Command, Pick<Subject, 'senders' | 'kept'> {
 export const settingsOf = ({ extra }: Command): string[] => [extra?.binsettings ?? []].flat().map(String)
 export const isWebServer = (subject: Command): boolean => settingsOf(subject).includes('adapter=http')
 
-export function adaptedCommandOf({ binargs }: Command): AdaptedCommand | null {
-  const [file, ...args] = [binargs ?? []].flat()
-  return file === ADAPTER_FILE ? parseArguments(args) : null
-}
+export const adaptedCommandOf = ({ binargs }: Command): AdaptedCommand | null =>
+  adaptedOf({ args: [binargs ?? []].flat() })
 
 /** The results of one ledger in each world of an experiment. */
 export interface StepResults {

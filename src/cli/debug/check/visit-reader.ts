@@ -5,7 +5,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { pino } from 'pino'
 import { headerOf } from '../../../adapters/http/headers.js'
 import { type HttpResponse, STARTING } from '../../../adapters/http/message.js'
-import { KEEPS_READER } from '../../../adapters/options.js'
 import { answerOfRead } from '../../../base/codec/frames.js'
 import type { ContractRunner } from '../../../contract/index.js'
 import { contractPaths } from '../../../engine/config/index.js'
@@ -26,7 +25,7 @@ const SQLITE_HEADER = 'SQLite format 3\0'
 const log = pino({ level: 'silent' })
 
 /** An adapter's arguments begin with its file and its name. */
-const keepingReader = (args: string[]): string[] => args.toSpliced(2, 0, KEEPS_READER)
+const keepingReader = (args: string[]): string[] => args.toSpliced(2, 0, 'keepreader=true')
 
 export interface ReadAnswer extends HttpResponse {
   /** For a read that has failed: what its server has printed. */

@@ -18,15 +18,12 @@ import {
   isDisposableEntry,
   nameOf
 } from '../../../adapters/http/disposable.js'
-import { WROTE } from '../../../adapters/http/read-verdict.js'
-import { ADAPTER_FILE, toArguments } from '../../../adapters/options.js'
+import { OPTIONS } from '../../../adapters/options.js'
 import { listTables } from '../../../adapters/sqlite-rows.js'
 import { journalModeOf } from '../../../adapters/wal.js'
-import { findTexts } from '../../../base/util/file-texts.js'
 import { messageOf } from '../../../base/util/thrown.js'
-import type { ContractManifest, ProgramCommand } from '../../../governance/programs/manifest.js'
 import { CliError } from '../../errors.js'
-import { adaptedOf } from './port-rule.js'
+import type { Rule } from './rule.js'
 
 const LOG = /(^|[._-])logs?($|[._-])/i
 const CACHE = /(^|[._-])(caches?|te?mp)($|[._-])|cache$/i
@@ -76,14 +73,12 @@ export function inheritList(stateDir: string): { list: string[]; kept: string[];
   return { list, kept: [...kept, ...logs].filter((entry) => !list.includes(entry)).sort(), unread }
 }
 
-/** @param dir a node whose bin/ holds the program `current` */
-export async function withDisposableRule(next: ContractManifest, current: ProgramCommand, dir: string) {
-  const [old, now] = [adaptedOf(current), adaptedOf(next)]
+export const inheritDisposable: Rule = (now, { old, release, dir }) => {
   const notes: string[] = []
-  if (old?.name !== 'http' || now?.name !== 'http') return { manifest: next, notes }
+  if (old?.name !== 'http' || now.name !== 'http') return {}
   let { inherited } = old.options
-  const isOlder = !(await findTexts(join(dir, ADAPTER_FILE), [WROTE])).has(WROTE)
-  if (now.options.disposable) return { manifest: next, notes: isOlder || inherited ? [ENDS_OLD_RULES] : [] }
+  const isOlder = release < OPTIONS.inherited.changed.release
+  if (now.options.disposable) return { notes: isOlder || inherited ? [ENDS_OLD_RULES] : [] }
   if (isOlder) {
     try {
       const { list, kept, unread } = inheritList(join(dir, 'state'))
@@ -100,10 +95,9 @@ export async function withDisposableRule(next: ContractManifest, current: Progra
       throw new CliError(`the state could not be searched for logs (${messageOf(error)}): try again, or set ${SETTING}`)
     }
   }
-  if (inherited === undefined) return { manifest: next, notes }
+  if (inherited === undefined) return { notes }
   notes.push(
     `what a GET writes to ${JSON.stringify(inherited)} is thrown away, as before. So is what it writes beside the code, or in a signed read, a HEAD or a download above 6 MiB: if any of that is data, set ${SETTING} without it`
   )
-  const args = [ADAPTER_FILE, ...toArguments({ ...now, options: { ...now.options, inherited } })]
-  return { manifest: { ...next, args }, notes }
+  return { options: { inherited }, notes }
 }

@@ -5,7 +5,8 @@
  */
 import { realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
-import { ADAPTER_FILE, type AdaptedCommand, parseArguments, toArguments } from '../../../adapters/options.js'
+import { adaptedOf, toArguments } from '../../../adapters/arguments.js'
+import { ADAPTER_FILE, type AdaptedCommand } from '../../../adapters/options.js'
 import { isFile, isReachable } from '../../../base/util/files.js'
 import { PACKAGE_DIR } from '../../../base/util/package.js'
 import { CONTRACT_PATH } from '../../../contract/process/command.js'
@@ -21,7 +22,6 @@ import { withSeedData } from './data.js'
 const ADAPTER_SOURCE = join(PACKAGE_DIR, 'dist', 'program', basename(ADAPTER_FILE))
 /** A placeholder for the node directory, which does not exist yet. */
 const NO_DIR = '/nonexistent'
-const PATTERNS_MAX = 60
 
 export type Adapter = Omit<AdaptedCommand, 'words'>
 
@@ -86,10 +86,6 @@ export async function wrap(
   const paths = asked.length > 0 && { sandboxpaths: [...new Set(asked)] }
   const settings = toSettings({ ...values, ...paths, adapter: adapter.name, resident: true })
   const args = [ADAPTER_FILE, ...toArguments({ ...adapter, words: [binary, ...command.args] })]
-  // Older nodes read the options that they do not know as patterns of `writes`, and take only so many.
-  const { writes = [], reads = [], maxbody } = adapter.options
-  if ((reads.length > 0 || maxbody !== undefined) && writes.length + reads.length > PATTERNS_MAX)
-    throw new CliError(`"writes" and "reads" may list ${PATTERNS_MAX} paths together: join some with a *`)
   const onProblem = (words: string): never => {
     throw new CliError(words)
   }
@@ -99,7 +95,7 @@ export async function wrap(
 
 /** The reverse of `wrap`, for a deploy that keeps the command in force. */
 export function unwrap(command: ProgramCommand): { adapter: Adapter | null; command: ProgramCommand } {
-  const adapted = command.args[0] === ADAPTER_FILE ? parseArguments(command.args.slice(1)) : null
+  const adapted = adaptedOf(command)
   if (adapted === null) return { adapter: null, command }
   const {
     words: [binary = '', ...args],

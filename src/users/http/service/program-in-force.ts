@@ -5,9 +5,10 @@
  */
 
 import { join } from 'node:path'
-import { ADAPTER_FILE, type AdapterOptions, parseArguments, VERBATIM_ARGUMENT } from '../../../adapters/options.js'
+import { adaptedOf } from '../../../adapters/arguments.js'
+import { ADAPTER_FILE, type AdapterOptions, OPTIONS } from '../../../adapters/options.js'
+import { findAdapterRelease } from '../../../adapters/release.js'
 import type { Hash } from '../../../base/model/index.js'
-import { findTexts } from '../../../base/util/file-texts.js'
 import { NodeError } from '../../../base/util/node-error.js'
 import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
 import { contractPaths, type NodeConfig } from '../../../engine/config/index.js'
@@ -68,9 +69,10 @@ export class ProgramInForce {
       const { settings, args } = program ?? this.#parts.config.contract
       if (!settings?.includes('adapter=http')) return null
       if (this.#adapter === null || this.#adapter.hash !== program?.hash) {
-        const isOlder = (await findTexts(join(bin, '..', ADAPTER_FILE), [VERBATIM_ARGUMENT])).size === 0
-        const command = isOlder ? null : parseArguments(args.slice(1))
-        this.#adapter = { hash: program?.hash, options: command?.options ?? { verbatim: false } }
+        const command = adaptedOf({ args })
+        const release = command === null ? 0 : await findAdapterRelease(join(bin, '..', ADAPTER_FILE))
+        const options = release < OPTIONS.verbatim.changed.release ? undefined : command?.options
+        this.#adapter = { hash: program?.hash, options: options ?? { verbatim: false } }
       }
       return this.#adapter.options
     })
