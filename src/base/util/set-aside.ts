@@ -19,10 +19,15 @@ export type SetAsideKind =
   | 'journal'
   | 'state-journal'
   | 'state-file'
+  | 'state-added'
+  | 'state-edited'
   | 'program'
   | 'peers'
   | 'delivered'
   | 'last-run'
+
+/** Only a person causes these, so they cannot pile up by themselves, and each entry may hold data that no peer has. */
+const NEVER_PRUNED: readonly SetAsideKind[] = ['abandoned-ledgers', 'state-added']
 
 type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 
@@ -44,6 +49,11 @@ export class SetAside {
   /** Moves a file or a folder. This needs no room, and works for data that the disk cannot read. */
   async move(kind: SetAsideKind, path: string, why: string): Promise<void> {
     await this.#add(kind, why, (entry) => rename(path, entry))
+  }
+
+  /** Makes an entry that is a folder, into which `fill` moves files. Returns its path. */
+  gather(kind: SetAsideKind, why: string, fill: (folder: string) => Promise<void>): Promise<string> {
+    return this.#add(kind, why, (entry) => makeDirs(entry, 0o700).then(() => fill(entry)))
   }
 
   /** Writes a copy, which is durable when this returns. */
@@ -71,7 +81,7 @@ export class SetAside {
     }
   }
 
-  async #add(kind: SetAsideKind, why: string, fill: (entry: string) => Promise<void>): Promise<void> {
+  async #add(kind: SetAsideKind, why: string, fill: (entry: string) => Promise<void>): Promise<string> {
     await makeDirs(this.#folder, 0o700)
     const numbers = await this.#listNumbers(kind)
     const entry = this.#pathOf(kind, (numbers.at(-1) ?? 0) + 1)
@@ -79,10 +89,9 @@ export class SetAside {
     await syncDir(this.#folder)
     await syncDir(dirname(this.#folder))
     this.#log.warn({ setAside: entry }, `${why}; the old data is kept in ${entry}`)
-    // Only an operator abandons ledgers, so they cannot pile up, and each entry may hold a history that no peer has.
-    if (kind === 'abandoned-ledgers') return
     // The first entry always stays. After a repair that fails again and again, it alone holds the original.
-    await prune(numbers.slice(1).map((number) => this.#pathOf(kind, number)))
+    if (!NEVER_PRUNED.includes(kind)) await prune(numbers.slice(1).map((number) => this.#pathOf(kind, number)))
+    return entry
   }
 
   /** Entries are numbered, because the clock of a damaged machine cannot be trusted to order them. */

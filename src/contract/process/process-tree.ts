@@ -139,6 +139,11 @@ export function listDescendants(root: number, max: number): number[] {
   return pids.slice(0, max)
 }
 
+/** True if no thread of the process can run any more, until it is continued. Also true where that cannot be read. */
+export function isAtRest(pid: number): boolean {
+  return readDir(`/proc/${pid}/task`).every((name) => 'TtZX'.includes(readStat(pid, Number(name))?.state ?? 'X'))
+}
+
 /** Counts the processes of the pid namespace whose /proc this process sees, zombies included. Returns 0 if it cannot. */
 export function countNeighbours(pid: number): number {
   return readDir(`/proc/${pid}/root/proc`).filter((name) => /^\d+$/.test(name)).length

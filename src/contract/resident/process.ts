@@ -17,6 +17,7 @@ import { startError } from '../errors.js'
 import { Lifeline } from '../posix-fallback/lifeline.js'
 import { GONE_WAIT_MS, sendSignal } from '../process/kill.js'
 import type { ProcessTotals } from '../process/process-group.js'
+import { isAtRest } from '../process/process-tree.js'
 import type { Exit } from '../process/start.js'
 import { LogPipe } from '../run/log-pipe.js'
 import type { RunContext } from '../run/types.js'
@@ -33,6 +34,8 @@ const PAUSE_CHECK_MS = 1000
  * the watchdog's polling interval.
  */
 const READER_AWAKE_MS = 50
+/** A thread that waits in the kernel, as after vfork, may never stop. */
+const STOP_WAIT_MS = 1000
 /** A program that forks while it is being stopped gets this many passes. */
 const STOP_PASSES = 4
 /**
@@ -74,6 +77,8 @@ export class ResidentProcess {
   /** The CPU time of earlier executions. */
   #cpuSeconds = 0
   readonly #stopped: number[] = []
+  /** The processes behind those, if a whole group was stopped. */
+  #paused: readonly number[] = []
   #wokenMs = performance.now()
   #pauseTimer: NodeJS.Timeout | undefined
 
@@ -202,10 +207,17 @@ export class ResidentProcess {
       if (running.length > 0 && this.#stopped.length > 1) continue
       if (this.#spec.view?.isReadOnly !== true && pids.some((pid) => mapsStateForWriting(pid, this.isAdapter))) break
       this.#cpuSeconds = cpuSeconds
+      this.#paused = pids
       this.#watchPause()
       return
     }
     this.kill()
+  }
+
+  /** Waits until `rest` has taken effect. A signal stops a thread only once that has finished its system call. */
+  async awaitRest(): Promise<void> {
+    const endMs = performance.now() + STOP_WAIT_MS
+    while (!this.#isOver && !this.#paused.every(isAtRest) && performance.now() < endMs) await delay(1)
   }
 
   resume(): void {

@@ -5,6 +5,7 @@
 
 import { toError } from '../../base/util/thrown.js'
 import type { Exit } from '../process/start.js'
+import { adapterOf } from '../run/agreed-world.js'
 import type { RunContext } from '../run/types.js'
 import type { RunningContract } from '../start/types.js'
 import { type AnswerReader, FrameFault } from './frames.js'
@@ -22,7 +23,7 @@ export const UNDO = 'a request has failed, and its writes are undone'
 export function asExecution(
   process: ResidentProcess,
   readers: readonly AnswerReader[],
-  { supervisor, options }: RunContext,
+  { supervisor, options, execution }: RunContext,
   write: () => Promise<void>
 ): RunningContract {
   const ended = new Promise<Exit | Error>((resolve) => {
@@ -56,6 +57,9 @@ export function asExecution(
       process.onData = null
       // A tracer or debugger around the program has its own use for stops.
       if (options.intercept === undefined) process.rest()
+      // An adapted server may be in the middle of a late save. What it wrote after the scan would count as an outside change.
+      if (options.readOnly === undefined && adapterOf(execution.program ?? options) === 'http')
+        await process.awaitRest()
       // A program that is being killed may still write.
       if (process.isOver) await process.ended
       await write()

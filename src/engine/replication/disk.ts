@@ -85,7 +85,8 @@ export async function openDisk(
   const state = await StateStore.open({
     stateDir: paths.state,
     metaDir: paths.snapshot,
-    log: log.child({ part: 'state' })
+    log: log.child({ part: 'state' }),
+    isGuarded: true
   })
   lifecycle.onStop('state store', () => state.close())
   const isFirstStart = ledgers.getGenesis() === null

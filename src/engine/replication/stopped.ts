@@ -50,13 +50,13 @@ export function withStoppedLedgers<T>(dir: string, use: (store: LedgerStore) => 
   return withCommandLock(dir, () => withLedgerStore(dir, use))
 }
 
-export function openStateStore(dir: string, log = commandLog()): Promise<StateStore> {
+export function openStateStore(dir: string, log = commandLog(), isGuarded = false): Promise<StateStore> {
   const { state, snapshot } = contractPaths(dir)
-  return StateStore.open({ stateDir: state, metaDir: snapshot, log })
+  return StateStore.open({ stateDir: state, metaDir: snapshot, log, isGuarded })
 }
 
 export function withStateStore<T>(dir: string, use: (store: StateStore) => Promise<T>): Promise<T> {
-  return withOpen(openStateStore(dir), use)
+  return withOpen(openStateStore(dir, commandLog(), true), use)
 }
 
 /** Gives the store its last result back, if a power cut has left that only in the journal. */

@@ -3,7 +3,7 @@
  * the snapshot, a private copy of the last agreed state with a write-ahead journal. `StateStore` coordinates the two.
  *
  * A ledger passes through these steps:
- * 1. The contract changes the state directory.
+ * 1. `undoOutsideChanges` checks the state directory, and after `expectWrites` the contract changes it.
  * 2. `scan` computes the new Merkle root.
  * 3. `preserve` makes that result durable, before the node signs it.
  * 4. If the network agrees on the root, `commit` makes it the snapshot's. Otherwise `rollback` restores the directory.
@@ -19,11 +19,12 @@ import type { WrittenFile } from '../../base/system/file-writes.js'
 import type { FileLoss } from '../../base/system/watched-file.js'
 import { LOG_EVENT } from '../../base/util/log-events.js'
 import { Mutex } from '../../base/util/mutex.js'
-import { isUnreadable, StateError, toStateError } from './disk/errors.js'
+import { isInterference, isStateError, isUnreadable, StateError, toStateError } from './disk/errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
 import { removeTree } from './disk/files.js'
 import { DEFAULT_LIMITS, type StateLimits } from './disk/limits.js'
 import { prepareDirs } from './disk/places.js'
+import { WriteLease } from './disk/write-lease.js'
 import { hasTrueTimes, showsMappedWrites, UNTRUE_TIMES } from './scan/file-times.js'
 import { IndexCache } from './scan/index-cache.js'
 import { NOTHING_TRACKED, type TrackedDir } from './scan/tracked.js'
@@ -32,6 +33,7 @@ import type { PinnedState } from './serve/pinned-state.js'
 import { SnapshotReader } from './serve/reader.js'
 import { checkRoomForCommit, hasAmpleRoom } from './snapshot/disk-space.js'
 import type { InstallPlan } from './snapshot/next-state.js'
+import { type OutsideChange, OutsideChanges } from './snapshot/outside-changes.js'
 import type { RecentGroups } from './snapshot/recent-groups.js'
 import { Snapshot } from './snapshot/snapshot.js'
 import { duplicatesDir } from './snapshot/staging.js'
@@ -42,6 +44,8 @@ import type { DirNode } from './tree/tree.js'
 
 export type { ScanResult }
 
+const DAMAGED = 'the last agreed state is damaged: it has to be copied from a peer'
+
 export interface StateStoreOptions {
   /** The directory in which the contract keeps its files. It is created if it is missing. */
   stateDir: string
@@ -49,6 +53,8 @@ export interface StateStoreOptions {
   metaDir: string
   log: Logger
   limits?: Partial<StateLimits>
+  /** For a node's own state: what changes without `expectWrites` is set aside, reported and undone. */
+  isGuarded?: boolean
 }
 
 /**
@@ -72,6 +78,7 @@ export class StateStore {
   readonly #timer: WriteBackTimer
   readonly #indexCache: IndexCache
   readonly #watcher: Watcher | undefined
+  readonly #guard: { lease: WriteLease; changes: OutsideChanges } | undefined
   readonly #directory: StateDirectory
   readonly #mutex = new Mutex()
   #closed = false
@@ -95,6 +102,9 @@ export class StateStore {
     this.hasTrueTimes = hasTrueTimes(snapshot.scratchDir)
     this.showsMappedWrites = showsMappedWrites(snapshot.scratchDir)
     this.reader = new SnapshotReader(snapshot, this.metaDir, () => this.writeBack())
+    this.#guard = options.isGuarded
+      ? { lease: new WriteLease(this.metaDir), changes: new OutsideChanges(this.stateDir, this.metaDir, options.log) }
+      : undefined
     this.#directory = new StateDirectory({
       dir: this.stateDir,
       metaDir: this.metaDir,
@@ -102,6 +112,7 @@ export class StateStore {
       indexCache,
       known,
       watcher: this.#watcher,
+      guard: this.#guard,
       hasTrueTimes: this.hasTrueTimes,
       limits: { ...DEFAULT_LIMITS, ...options.limits },
       log: options.log
@@ -179,6 +190,33 @@ export class StateStore {
     return this.#directory.scannedTree
   }
 
+  /** The last change that something other than the contract has made to the state directory, if it is recent. */
+  get outsideChange(): OutsideChange | null {
+    return this.#guard?.changes.recent ?? null
+  }
+
+  /**
+   * Call this before an execution on the committed state `root`. Unless something has changed, it reads only the stat
+   * data of entries that no watch covers. Throws StateError 'snapshot-damaged' if the change cannot be undone.
+   */
+  undoOutsideChanges(root: Hash): Promise<void> {
+    return this.#run('checking the state', async () => {
+      if (!(await this.#directory.evictStrangers())) return
+      if (this.committedRoot !== root) throw new StateError('snapshot-damaged', DAMAGED)
+      await this.#rollBack()
+    })
+  }
+
+  /** Call this just before the contract runs, and `scan` or `rollback` after it. */
+  expectWrites(): void {
+    this.#directory.expectWrites()
+  }
+
+  /** Returns true once after a file was deleted, edited or replaced from outside. A process may hold the old one open. */
+  takeReplaced(): boolean {
+    return this.#directory.takeReplaced()
+  }
+
   /**
    * Computes the root of the state directory, and reads only files that changed since the last scan. Permissions and
    * hard links are normalised as protocols/state.md describes. Throws StateError 'unsupported-entry', 'limit' or
@@ -216,9 +254,24 @@ export class StateStore {
    */
   commit(root: Hash): Promise<void> {
     return this.#run('committing the state', async () => {
-      await this.#snapshot.advance(this.#directory.scanned(root))
+      const advance = async () => await this.#snapshot.advance(this.#directory.scanned(root))
+      await advance().catch((error: unknown) => this.#putBack(root, error).then(advance))
       this.#timer.committed(this.#snapshot.lagBytes)
     })
+  }
+
+  /**
+   * Undoes a change from outside that has hit a result before its commit, or throws. The result comes from the journal,
+   * because a second execution may differ, and then nobody might have the agreed state.
+   */
+  async #putBack(root: Hash, cause: unknown): Promise<void> {
+    const isKept = this.#guard !== undefined && (root === this.preservedRoot || root === this.committedRoot)
+    if (!isKept || !isStateError(cause, 'changing', 'not-scanned')) throw cause
+    await this.#snapshot.writeBack()
+    const found = await this.#directory.findOrRestore(root).catch((error: unknown) => {
+      if (!isStateError(error, 'snapshot-damaged') && !isInterference(error)) throw error
+    })
+    if (found !== root) throw new StateError('changing', cause.message, { cause })
   }
 
   /** Makes the files in `snapshotDir` hold the committed state. */
@@ -228,17 +281,17 @@ export class StateStore {
 
   /** Restores the state directory to the last committed root and returns it. */
   rollback(): Promise<Hash> {
-    return this.#run('rolling the state back', async () => {
-      if (!(await this.#tryWriteBack())) await this.#directory.freeRoom()
-      await this.#snapshot.writeBack()
-      await this.#snapshot.discard()
-      if (!this.#snapshot.isIntact) await this.#snapshot.check()
-      if (!this.#snapshot.isIntact) {
-        throw new StateError('snapshot-damaged', 'the last agreed state is damaged: it has to be copied from a peer')
-      }
-      await this.#directory.restore()
-      return this.#snapshot.root
-    })
+    return this.#run('rolling the state back', () => this.#rollBack())
+  }
+
+  async #rollBack(): Promise<Hash> {
+    if (!(await this.#tryWriteBack())) await this.#directory.freeRoom()
+    await this.#snapshot.writeBack()
+    await this.#snapshot.discard()
+    if (!this.#snapshot.isIntact) await this.#snapshot.check()
+    if (!this.#snapshot.isIntact) throw new StateError('snapshot-damaged', DAMAGED)
+    await this.#directory.restore()
+    return this.#snapshot.root
   }
 
   /**
@@ -391,6 +444,7 @@ export class StateStore {
   eraseEarlierStates(): Promise<void> {
     return this.#run('erasing earlier states', async () => {
       this.reader.releaseOld()
+      this.#guard?.changes.eraseExpired()
       await this.#snapshot.emptyJournalSoon()
       await this.#indexCache.saveSoon(this.#directory.index)
     })
@@ -425,6 +479,7 @@ export class StateStore {
     this.#closed = true
     await this.#mutex.settled()
     this.#timer.stop()
+    this.#guard?.lease.end()
     try {
       await this.#snapshot.checkpoint()
     } catch (error) {
@@ -464,4 +519,4 @@ export class StateStore {
 /** What higher layers get of a running node's store. They cannot scan, commit or roll back. */
 export type SharedState = Pick<StateStore, 'committedRoot' | 'committedTree' | 'committedSize' | 'scannedTree'> &
   Pick<StateStore, 'pin' | 'reader' | 'metaDir' | 'snapshotDir' | 'isIntact'> &
-  Pick<StateStore, 'watchCapacity' | 'shortcomings' | 'showsMappedWrites'>
+  Pick<StateStore, 'watchCapacity' | 'shortcomings' | 'showsMappedWrites' | 'outsideChange'>

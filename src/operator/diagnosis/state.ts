@@ -1,7 +1,10 @@
 /** The checks on whether a running node has the agreed state. */
 
+import { join } from 'node:path'
 import { describeSpan } from '../../base/util/duration.js'
 import { abbreviate } from '../../base/util/format.js'
+import { SET_ASIDE_FOLDER } from '../../base/util/set-aside.js'
+import { contractPaths } from '../../engine/config/index.js'
 import { FILE_SYSTEM_ADVICE, StateError, type SyncProgress } from '../../engine/state/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
@@ -63,6 +66,15 @@ export function examineState(node: NodeView): DoctorCheck {
   if (lastPass.isWhole) return check('state', 'ok', `${root}; its files were checked ${ago}`)
   const advice = 'the log names the file: check the disk for faults'
   return raise('state-damaged', `${root}; a file could not be read when they were checked ${ago}`, advice)
+}
+
+export function examineOutsideChange({ state, config }: NodeView): DoctorCheck[] {
+  if (state.outsideChange === null) return []
+  const { what, atMs, keptIn } = state.outsideChange
+  const folders = keptIn.map((name) => join(contractPaths(config.dir).hist, SET_ASIDE_FOLDER, name))
+  const kept = folders.length === 0 ? '' : `; those files are kept in ${folders.join(' and ')}`
+  const when = new Date(atMs).toISOString()
+  return [raise('state-changed', `something other than the contract has changed state/, and the node has undone that at ${when}: ${what}${kept}`)]
 }
 
 function describeCopy({ phase, totalBytes, doneBytes }: SyncProgress): string {

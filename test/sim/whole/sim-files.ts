@@ -64,6 +64,8 @@ export interface Inode {
   readonly kind: 'file' | 'dir' | 'link'
   mode: number
   timeNs: bigint
+  /** An mtime that was given in seconds. The node does that only to a file that it never writes. */
+  mtimeNs?: bigint | undefined
   /** Of a file: what programs see, what a power cut leaves at least, and what lies between. */
   readonly data: Bytes
   readonly durable: Bytes
@@ -309,8 +311,10 @@ export class SimFiles {
     const mode = TYPES[inode.kind] | inode.mode
     const { kind, ino, timeNs } = inode
     const ms = timeNs / 1_000_000n
-    if (!bigint) return new Stats(kind, 1, ino, mode, 1, size, Number(ms), Number(ms))
-    return new Stats(kind, 1n, BigInt(ino), BigInt(mode), 1n, BigInt(size), ms, ms, timeNs, timeNs)
+    const mtimeNs = inode.mtimeNs ?? timeNs
+    const mtimeMs = mtimeNs / 1_000_000n
+    if (!bigint) return new Stats(kind, 1, ino, mode, 1, size, Number(mtimeMs), Number(ms))
+    return new Stats(kind, 1n, BigInt(ino), BigInt(mode), 1n, BigInt(size), mtimeMs, ms, mtimeNs, timeNs)
   }
 
   #make(kind: Inode['kind'], mode: number): Inode {

@@ -180,8 +180,12 @@ class SyncCalls {
   renameSync = (from: Path, to: Path): void => this.#files.rename(textOf(from), textOf(to))
   symlinkSync = (target: string, path: Path): void => void this.#files.add(textOf(path), 'link', 0o777, target)
   accessSync = (path: Path): void => void this.#files.get(textOf(path), 'access')
-  /** Sets the times to the present, which is all that the node asks for. */
-  utimesSync = (path: Path): void => this.chmodSync(path, this.#files.get(textOf(path), 'utime').mode)
+  /** A `Date` stands for the present, which is all that the node asks for with one. */
+  utimesSync = (path: Path, _atime?: Date | number, mtime?: Date | number): void => {
+    const inode = this.#files.get(textOf(path), 'utime')
+    this.#files.chmod(inode, inode.mode)
+    inode.mtimeNs = typeof mtime === 'number' ? BigInt(Math.round(mtime * 1000)) * 1_000_000n : undefined
+  }
   realpathSync = (path: Path): string => textOf(path)
 
   fstatSync = (fd: number, options?: { bigint?: boolean }) =>

@@ -1,7 +1,7 @@
 /**
- * Performs one execution for the `Executor`: it installs the agreed program, runs the contract, hashes the changed
- * state, and records the result. A failed run is rolled back here. A successful run stays uncommitted, because the next
- * ledger decides whether it counts.
+ * Performs one execution for the `Executor`: it installs the agreed program, undoes changes from outside, runs the
+ * contract, hashes the changed state, and records the result. A failed run is rolled back here. A successful run stays
+ * uncommitted, because the next ledger decides whether it counts.
  *
  * The order of the writes makes crashes safe. The attempt is counted first, so that a contract that brings the node
  * down is given up after a few tries. The new state is made durable before the result is recorded, because a restart
@@ -53,7 +53,7 @@ export class LedgerRuns {
   }
 
   /**
-   * Returns null if the agreed program is not available yet.
+   * Returns null if the agreed program or the agreed state is not available yet.
    *
    * @param isAgreed the network has already kept this execution, so request budgets and the check for disk space do not
    * apply
@@ -82,10 +82,10 @@ export class LedgerRuns {
   }
 
   async #runRecorded(ledger: Ledger, isAgreed: boolean): Promise<Run | null> {
-    const { ledgers, programs } = this.#options
+    const { ledgers, programs, stateRepair } = this.#options
     const agreed = await readConfig(ledgers, ledger.header.result.configHash)
     const installed = programs === undefined ? {} : await programs.prepare(agreed.program)
-    if (installed === null) return null
+    if (installed === null || !(await stateRepair.undoOutsideChanges(ledger.header.result.stateRoot))) return null
     if (!(await ledgers.executions.begin(ledger))) {
       return await this.#undo(ledger, `this node ended in each of ${ATTEMPTS_MAX} attempts`, 0)
     }

@@ -7,10 +7,12 @@ import { pause } from '../../../base/util/pause.js'
 import { ContractError, type ContractRunner, type Execution, type ExecutionOutcome } from '../../../contract/index.js'
 import { executeUndoing } from '../../../contract/run/undo.js'
 import type { Lifecycle } from '../../lifecycle/lifecycle.js'
+import type { StateStore } from '../../state/index.js'
 import type { StateRepair } from './state-repair.js'
 
 interface Parts {
   runner: Pick<ContractRunner, 'execute'>
+  state: Pick<StateStore, 'expectWrites'>
   stateRepair: Pick<StateRepair, 'rollBack'>
   lifecycle: Pick<Lifecycle, 'isDraining' | 'signal'>
 }
@@ -22,9 +24,13 @@ interface Parts {
  * - A resident program may have failed through something that an earlier ledger left behind, such as a timer.
  */
 export async function executeWithRetry(parts: Parts, execution: Execution): Promise<ExecutionOutcome | ContractError> {
-  const { runner, stateRepair, lifecycle } = parts
+  const { runner, state, stateRepair, lifecycle } = parts
   const rollBack = async () => !lifecycle.signal.aborted && (await stateRepair.rollBack())
-  const execute = (first: Execution) => executeUndoing((each) => runner.execute(each), rollBack, first)
+  const runOnce = (each: Execution) => {
+    state.expectWrites()
+    return runner.execute(each)
+  }
+  const execute = (first: Execution) => executeUndoing(runOnce, rollBack, first)
   try {
     const outcome = await execute(execution)
     const isSignalled = outcome.signal === 'SIGKILL' || outcome.signal === 'SIGTERM'

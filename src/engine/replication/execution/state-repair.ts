@@ -1,5 +1,6 @@
 /**
  * The executor's means of getting back to an agreed state, from the cheapest to the most expensive:
+ * - Undo what somebody else has done to the state directory since the last execution.
  * - Roll the state directory back to the snapshot, which is the local copy of the last committed state.
  * - Verify the blocks of either copy against their hashes, and repair a damaged copy from the other.
  * - Copy a recent agreed state from peers. The target is always a root that a stored ledger names.
@@ -13,7 +14,7 @@ import type { Network } from '../../../network/index.js'
 import { USUAL_BACKLOG } from '../../api/status.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import { readToExecute } from '../../ledger/read-chain.js'
-import { isStateError } from '../../state/disk/errors.js'
+import { isInterference, isStateError } from '../../state/disk/errors.js'
 import { dropFetched, type StateStore, type SyncProgress, type Verifier } from '../../state/index.js'
 import { copyState } from '../fetch/state-copy.js'
 import { findRoots } from '../fetch/state-sources.js'
@@ -37,6 +38,8 @@ const LEDGERS_BACK_MAX = 64
 /** After a full read, none follows for this multiple of its time. A contract may cause differing results in every ledger. */
 const REREAD_REST = { factor: 9 }
 const REREAD_BLOCKS = 1024
+const RESTORE_TRIES = 30
+const RESTORE_RETRY_MS = 200
 
 export interface StateRepairOptions {
   ledgers: LedgerStore
@@ -77,24 +80,41 @@ export class StateRepair {
   }
 
   /** Restores the last agreed state. @returns false when its snapshot is damaged */
-  async rollBack(): Promise<boolean> {
-    try {
-      await this.#options.state.rollback()
-      return true
-    } catch (error) {
-      if (!isStateError(error, 'snapshot-damaged')) throw error
-      this.#options.log.warn(error.message)
-      this.#isDamaged = true
-      return false
+  rollBack(): Promise<boolean> {
+    return this.#restore(() => this.#options.state.rollback())
+  }
+
+  /** Call this before an execution that builds on `root`. @returns false when that state has to be copied first */
+  undoOutsideChanges(root: Hash): Promise<boolean> {
+    return this.#restore(() => this.#options.state.undoOutsideChanges(root))
+  }
+
+  async #restore(restore: () => Promise<unknown>): Promise<boolean> {
+    const { log, signal } = this.#options
+    for (let tries = 1; ; tries++) {
+      try {
+        await restore()
+        return true
+      } catch (error) {
+        // A cleanup may still be under way, and remove a folder that is being filled.
+        if (isInterference(error) && tries < RESTORE_TRIES && !signal.aborted) {
+          await pause(RESTORE_RETRY_MS, signal)
+          continue
+        }
+        if (!isStateError(error, 'snapshot-damaged')) throw error
+        log.warn(error.message)
+        this.#isDamaged = true
+        return false
+      }
     }
   }
 
   /**
-   * Returns true once after each repair of the state directory. A resident program may have cached damaged data, and
-   * must restart.
+   * Returns true once after each repair of the state directory. A resident program may have cached damaged data or
+   * hold a replaced file open, and must restart.
    */
   takeRewritten(): boolean {
-    const isRewritten = this.#isRewritten
+    const isRewritten = this.#options.state.takeReplaced() || this.#isRewritten
     this.#isRewritten = false
     return isRewritten
   }

@@ -47,6 +47,13 @@ export function isNotAFile(error: unknown): boolean {
   return ['ENOENT', 'ENOTDIR', 'ELOOP', 'EISDIR'].includes(errorCodeOf(error) ?? '')
 }
 
+/** True if another process has changed or removed an entry while the store worked on it. */
+export function isInterference(error: unknown): boolean {
+  if (isStateError(error, 'changing')) return true
+  const cause = error instanceof StateError ? error.cause : error
+  return isNotAFile(cause) || errorCodeOf(cause) === 'EEXIST' || errorCodeOf(cause) === 'ENOTEMPTY'
+}
+
 /** Wraps any error in a StateError whose message names the activity. */
 export function toStateError(error: unknown, doing: string): StateError {
   if (error instanceof StateError) return error

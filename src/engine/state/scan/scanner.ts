@@ -8,17 +8,20 @@
  *
  * A scan can also write. It normalises permissions and splits hard links, because the root covers neither and all nodes
  * must present the same files to the next execution. For a rollback, it removes entries that are invalid or unwanted.
+ *
+ * The check for changes from outside is a scan too. It lists what differs from the expected tree, and removes nothing.
  */
 
 import fs, { type BigIntStats } from 'node:fs'
 import path from 'node:path'
 import { errorCodeOf } from '../../../base/util/thrown.js'
 import { copyFile } from '../disk/copy-file.js'
-import { isUnreadable, StateError, toStateError } from '../disk/errors.js'
+import { isInterference, isStateError, isUnreadable, StateError, toStateError } from '../disk/errors.js'
 import { DIR_MODE, EXECUTABLE_MODE, FILE_MODE, removeTree } from '../disk/files.js'
 import { DEPTH_MAX, PATH_BYTES_MAX, type StateLimits } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
 import { LINKED_STATE } from '../disk/places.js'
+import { changedBlocks } from '../tree/changes.js'
 import type { Update } from '../tree/name-map.js'
 import {
   checkLinkTarget,
@@ -39,6 +42,7 @@ import {
   countEntries,
   hasSameSnapshotStat,
   hasSameStat,
+  isCoarse,
   isTrusted,
   NOTHING_TRACKED,
   type Tracked,
@@ -48,6 +52,14 @@ import {
   trustAt,
   updateTracked
 } from './tracked.js'
+
+/** An entry that the expected tree lacks, or has with other content. */
+export interface Stranger {
+  file: string | Buffer
+  /** The path inside the state, which is '' for something in the place of the state directory itself. */
+  rel: string
+  isAdded: boolean
+}
 
 export interface ScanOptions {
   dir: string
@@ -71,9 +83,10 @@ export interface ScanOptions {
   rewoundToMs?: number | undefined
   /**
    * What to do with an entry that cannot be part of a state. With 'remove', an unreadable file counts as missing. The
-   * file is kept until it is replaced, because a later read may succeed.
+   * file is kept until it is replaced, because a later read may succeed. With 'list', every entry that differs from
+   * `wanted` counts as missing, and is added to `strangers`.
    */
-  unsupported: 'throw' | 'remove'
+  unsupported: 'throw' | 'remove' | 'list'
   /** Called for each file that counts as missing because it cannot be read. */
   onUnreadable?: (file: string) => void
   /** The tree that is about to be restored. Entries that cannot help to restore it are removed without being read. */
@@ -120,6 +133,26 @@ function isCheaperToRewrite(stat: BigIntStats, wanted: TreeNode | undefined): bo
   return type !== S_IFREG || stat.nlink > 1n || Number(stat.size) > 2 * wanted.size + REWRITE_MARGIN_BYTES
 }
 
+/** False if the stat data alone show that the entry is not the wanted one. */
+function mayBe(stat: BigIntStats, wanted: TreeNode | undefined): boolean {
+  if (wanted?.kind === 'file') return stat.isFile() && Number(stat.size) === wanted.size
+  return wanted?.kind === 'dir' ? stat.isDirectory() : wanted?.kind === 'link' && stat.isSymbolicLink()
+}
+
+/** A file whose executable bit alone differs holds nothing that would have to be kept. */
+function hasContentOf(found: TreeNode, wanted: TreeNode | undefined): boolean {
+  if (found.kind === 'dir') return wanted?.kind === 'dir'
+  if (sameNode(found, wanted)) return true
+  if (found.kind !== 'file' || wanted?.kind !== 'file') return false
+  return found.size === wanted.size && changedBlocks(found, wanted).next().done === true
+}
+
+/** True for the errors that an entry causes which another user owns, or which somebody is changing just now. */
+function isOfStranger(error: unknown): boolean {
+  if (isStateError(error, 'unsupported-entry') || isInterference(error) || isUnreadable(error)) return true
+  return errorCodeOf(error) === 'EACCES' || errorCodeOf(error) === 'EPERM'
+}
+
 const KINDS: ReadonlyMap<number, string> = new Map([
   [fs.constants.S_IFIFO, 'a named pipe'],
   [fs.constants.S_IFCHR, 'a character device'],
@@ -138,6 +171,11 @@ export class Scanner {
     patchedFiles: 0,
     patchedBytes: 0
   }
+  readonly strangers: Stranger[] = []
+  /** The latest ctime that an entry had before the scan could normalise it. */
+  newestCtimeNs = 0n
+  /** True if a file has another inode than at the last scan. */
+  hasReplacedFiles = false
   readonly #options: ScanOptions
   readonly #pacer = new Pacer()
   #copies = 0
@@ -150,10 +188,15 @@ export class Scanner {
     const { dir, last, wanted, watch } = this.#options
     try {
       const stat = fs.lstatSync(dir, { bigint: true, throwIfNoEntry: false })
+      this.newestCtimeNs = stat?.ctimeNs ?? 0n
       if (stat === undefined || (Number(stat.mode) & S_IFMT) !== S_IFDIR) {
         if (this.#options.unsupported === 'throw') {
           const found = stat?.isSymbolicLink() ? LINKED_STATE : 'is gone or is not a directory'
           throw new StateError('unsupported-entry', `the state directory itself ${found}`)
+        }
+        if (this.#options.unsupported === 'list' && stat !== undefined) {
+          this.strangers.push({ file: dir, rel: '', isAdded: true })
+          return NOTHING_TRACKED
         }
         await removeTree(dir, this.#options.scratchDir)
         // The parent is not created. If it is missing, the whole node directory was moved.
@@ -167,6 +210,7 @@ export class Scanner {
 
   async #scanDir(visit: Visit): Promise<TrackedDir> {
     const { last = NOTHING_TRACKED, watch } = visit
+    const isListing = this.#options.unsupported === 'list'
     const polled = watch?.namesToCheck()
     const names = polled ?? (await this.#readNames(visit))
     const before: (Tracked | undefined)[] = []
@@ -189,8 +233,9 @@ export class Scanner {
     for (const [at, name] of names.entries()) {
       if (this.#pacer.due()) await this.#pacer.pause()
       const known = before[at]
-      const found = await this.#scanEntry(visit, name, known)
-      watch?.checked(name, found, found === known)
+      const found = await (isListing ? this.#compareEntry(visit, name, known) : this.#scanEntry(visit, name, known))
+      // A file that is checked just before an execution is likely to be opened, which would end a new watch.
+      watch?.checked(name, found, found === known && !isListing)
       if (found !== undefined) this.#countEntries(1)
       if (found !== known) updates.push([name, found])
     }
@@ -212,12 +257,29 @@ export class Scanner {
     return removed
   }
 
+  /** Returns undefined if the entry is missing or a stranger. */
+  async #compareEntry(parent: Visit, name: string, known: Tracked | undefined): Promise<Tracked | undefined> {
+    const wanted = parent.wanted?.children.get(name)
+    try {
+      const found = await this.#scanEntry(parent, name, known)
+      if (found === undefined || hasContentOf(found.node, wanted)) return found
+    } catch (error) {
+      if (!isOfStranger(error)) throw error
+    }
+    return this.#list(`${parent.dir}/${name}`, parent.prefix + name, wanted)
+  }
+
+  #list(file: string | Buffer, rel: string, wanted: TreeNode | undefined): undefined {
+    this.strangers.push({ file, rel, isAdded: wanted === undefined })
+  }
+
   /** Returns undefined if the entry is missing or was removed. */
   async #scanEntry(parent: Visit, name: string, known: Tracked | undefined): Promise<Tracked | undefined> {
     const file = `${parent.dir}/${name}`
     this.stats.checkedEntries++
     let stat = fs.lstatSync(file, { bigint: true, throwIfNoEntry: false })
     if (stat === undefined) return undefined
+    if (stat.ctimeNs > this.newestCtimeNs) this.newestCtimeNs = stat.ctimeNs
     const last = asFile(known)
     const rel = parent.prefix + name
     if (last !== undefined && this.#isUnchanged(rel, last, stat)) {
@@ -226,7 +288,9 @@ export class Scanner {
     }
     const { depth } = parent
     const wanted = parent.wanted?.children.get(name)
-    if (this.#options.wanted !== undefined && isCheaperToRewrite(stat, wanted)) {
+    if (this.#options.unsupported === 'list') {
+      if (!mayBe(stat, wanted)) return this.#list(file, rel, wanted)
+    } else if (this.#options.wanted !== undefined && isCheaperToRewrite(stat, wanted)) {
       await removeTree(file, this.#options.scratchDir)
       return undefined
     }
@@ -236,8 +300,9 @@ export class Scanner {
     const type = Number(stat.mode) & S_IFMT
     if (type === S_IFREG) {
       stat = await this.#normaliseFile(file, rel, stat)
+      this.hasReplacedFiles ||= last !== undefined && last.ino !== stat.ino
       return this.#scanFile(file, rel, stat, last).catch((error: unknown) => {
-        if (this.#options.unsupported === 'throw' || !isUnreadable(error)) throw error
+        if (this.#options.unsupported !== 'remove' || !isUnreadable(error)) throw error
         this.#options.onUnreadable?.(rel)
         return undefined
       })
@@ -293,6 +358,10 @@ export class Scanner {
 
   #isUnchanged(rel: string, last: TrackedFile, stat: BigIntStats): boolean {
     const isSame = this.#options.isSnapshot ? hasSameSnapshotStat(rel, last, stat) : hasSameStat(last, stat)
+    // The same times can hide only a write within one clock tick of the contract's own. To read each file that the last
+    // execution has changed, for that case, would make the check grow with those files.
+    const { unsupported, rewoundToMs } = this.#options
+    if (unsupported === 'list' && rewoundToMs === undefined && !isCoarse(stat.ctimeNs)) return isSame
     return isSame && isTrusted(last) && this.#hasReliableTimes(stat)
   }
 
@@ -321,6 +390,7 @@ export class Scanner {
       const shown = JSON.stringify(rel.length > 200 ? `${rel.slice(0, 200)}...` : rel)
       throw new StateError('unsupported-entry', `${shown} cannot be part of the state: ${reason}`, { path: rel })
     }
+    if (this.#options.unsupported === 'list') return this.#list(file, rel, undefined)
     await removeTree(file, this.#options.scratchDir)
     return undefined
   }

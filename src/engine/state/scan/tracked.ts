@@ -72,9 +72,12 @@ export function countBytes(tracked: Tracked | undefined): number {
   return tracked?.node.kind === 'file' ? tracked.node.size : (asDir(tracked)?.bytes ?? 0)
 }
 
+/** True for a time from a file system that keeps only whole seconds, as far as one time can tell. */
+export const isCoarse = (timeNs: bigint): boolean => timeNs % SECOND_NS === 0n
+
 /** Returns how far the timestamps of a file scanned at `nowMs` can be trusted. */
 export function trustAt(nowMs: number, ctimeNs: bigint): Trust {
-  const margin = ctimeNs % SECOND_NS === 0n ? RACY_COARSE_NS : RACY_NS
+  const margin = isCoarse(ctimeNs) ? RACY_COARSE_NS : RACY_NS
   const ageNs = BigInt(nowMs) * 1_000_000n - ctimeNs
   if (ageNs >= margin) return 'always'
   return ageNs < -margin ? 'before-ctime' : 'never'

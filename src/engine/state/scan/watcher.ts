@@ -49,12 +49,13 @@ export class Watcher {
    * If it does not, or if it fails, the caller must call `reset`.
    *
    * @param entries how many entries the previous scan found
+   * @param counts false for the check before an execution. Pauses are counted in scans, and assume one for each ledger.
    */
-  beginScan(entries: number): DirWatch | undefined {
-    this.#scans++
+  beginScan(entries: number, counts = true): DirWatch | undefined {
+    if (counts) this.#scans++
     try {
       if (this.#session !== undefined) {
-        this.#session.scans++
+        if (counts) this.#session.scans++
         this.#catchUp(this.#session)
       }
       if (this.#session === undefined && this.#scans >= this.#startAt && entries >= WATCHED_ENTRIES_MIN) this.#start()

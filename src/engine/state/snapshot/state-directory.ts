@@ -1,8 +1,16 @@
 /**
  * The store's handle on the directory in which the contract works. It scans the directory for its Merkle root, keeps
  * the scan cache between ledgers, and restores the directory from the snapshot for a rollback or after a crash.
+ *
+ * A node's own directory is guarded: only the contract may change it. Two invariants keep a change from outside out of
+ * the agreed state, without losing what a person has put there:
+ * - The contract and the store write only under the lease, and a scan or a restore ends it. Whatever differs from that
+ *   scan later is from outside, and is evicted before anything else looks at the directory.
+ * - A start has no earlier scan. If an entry has changed since the last lease, and the directory holds neither the
+ *   committed nor the preserved state, all that differs from the last of them whose tree is known is evicted.
  */
 
+import fs from 'node:fs'
 import type { Logger } from 'pino'
 import type { Hash } from '../../../base/model/index.js'
 import type { WrittenFile } from '../../../base/system/file-writes.js'
@@ -11,6 +19,7 @@ import { SetAside } from '../../../base/util/set-aside.js'
 import { findClockRewind, type Moment, readClocks } from '../disk/clocks.js'
 import { isUnreadable, StateError } from '../disk/errors.js'
 import { NO_LIMITS, type StateLimits } from '../disk/limits.js'
+import type { WriteLease } from '../disk/write-lease.js'
 import { adoptTree } from '../scan/adopt.js'
 import type { IndexCache } from '../scan/index-cache.js'
 import type { ScanIndex } from '../scan/index-file.js'
@@ -22,6 +31,7 @@ import type { Watcher } from '../scan/watcher.js'
 import { planChanges } from '../tree/changes.js'
 import { type DirNode, rootOf } from '../tree/tree.js'
 import type { Scanned } from './next-state.js'
+import type { OutsideChanges } from './outside-changes.js'
 import { cutGrownFiles, restoreChanges, restorePreserved } from './restore.js'
 import type { Snapshot } from './snapshot.js'
 import { BlockSource } from './source.js'
@@ -43,6 +53,8 @@ export interface StateDirectoryOptions {
   /** The scan cache of the directory from the saved index, if there is one. */
   known: TrackedDir | undefined
   watcher: Watcher | undefined
+  /** Missing for a scratch directory, whose user writes to it between calls. */
+  guard: { lease: WriteLease; changes: OutsideChanges } | undefined
   hasTrueTimes: boolean
   limits: StateLimits
   log: Logger
@@ -67,6 +79,12 @@ export class StateDirectory {
   #changedBytesMax = 0
   /** What the last scan knew of the node's own writes. */
   #writes: OwnWrites | undefined
+  /** Whether the directory was changed while no process had the store open. Undefined until the first scan. */
+  #wasTouched: boolean | undefined
+  /** The result that waited for its commit at the last stop. The journal has only its root and its changes. */
+  #preservedTree: DirNode | undefined
+  #isAltered = false
+  #hasReplacedFiles = false
 
   constructor(options: StateDirectoryOptions) {
     this.#options = options
@@ -75,6 +93,8 @@ export class StateDirectory {
     this.#source = new BlockSource(options.dir)
     this.#watcher = options.watcher
     this.#tracked = options.known
+    const tree = options.known?.node
+    if (tree !== undefined && rootOf(tree) === options.snapshot.preservedRoot) this.#preservedTree = tree
   }
 
   /** The tree of the last scan, if that was complete. */
@@ -104,15 +124,38 @@ export class StateDirectory {
     if (this.#tracked !== undefined && this.#scannedRoot !== undefined) this.#watcher?.watchAhead(this.#tracked, files)
   }
 
+  /** Call this before the contract runs. What changes until the next scan or restore is its work. */
+  expectWrites(): void {
+    this.#wasTouched = this.#isAltered = false
+    this.#preservedTree = undefined
+    this.#options.guard?.lease.begin()
+  }
+
+  /** Returns true once after a file was deleted, edited or replaced from outside. A process may hold the old one open. */
+  takeReplaced(): boolean {
+    const hasReplacedFiles = this.#hasReplacedFiles
+    this.#hasReplacedFiles = false
+    return hasReplacedFiles
+  }
+
+  /** Evicts what has changed since the last scan. Returns true if the directory lacks something since then or earlier. */
+  async evictStrangers(): Promise<boolean> {
+    const expected = this.#restingTree
+    if (expected !== undefined) await this.#evict(expected)
+    return this.#isAltered
+  }
+
   async scan(written: readonly WrittenFile[] = []): Promise<ScanResult> {
     const startMs = performance.now()
     const writes =
       written.length > 0 ? await OwnWrites.of(written, this.#snapshot.scratchDir, this.#pageHashes) : undefined
     for (const { name } of written) this.#partlyRead.add(name)
-    const [{ node }, stats] = await this.#track({ unsupported: 'throw', limits: this.#options.limits, writes })
+    const [{ node }, { stats }] = await this.#track({ unsupported: 'throw', limits: this.#options.limits, writes })
+    this.#options.guard?.lease.end()
     this.#pageHashes.trim(node)
     const root = rootOf(node)
     this.#scannedRoot = root
+    if (root === this.#snapshot.root || root === this.#snapshot.preservedRoot) this.#wasTouched = false
     this.#changedBytesMax = stats.hashedBytes
     for (const { parts } of written) for (const { bytes } of parts) this.#changedBytesMax += bytes.length
     await this.#options.indexCache.saveIfStale(this.index, stats)
@@ -125,6 +168,7 @@ export class StateDirectory {
    * @param isSpare another copy exists, so content that overfills the disk may be given up
    */
   async tryScan(isSpare: boolean): Promise<Hash | undefined> {
+    await this.evictStrangers()
     try {
       return await this.#scanAll()
     } catch (error) {
@@ -160,7 +204,10 @@ export class StateDirectory {
       'the state is not the agreed one: restoring it'
     )
     await this.restore()
-    if (isPreserved) await restorePreserved(this.#snapshot, this.#dir)
+    if (isPreserved) {
+      this.expectWrites()
+      await restorePreserved(this.#snapshot, this.#dir)
+    }
     return await this.tryScan(false)
   }
 
@@ -169,13 +216,17 @@ export class StateDirectory {
       const found = this.#scannedRoot ?? 'nothing'
       throw new StateError('not-scanned', `commit of ${root}, but the last scan found ${found}`)
     }
+    // The caller is about to make it the preserved or the committed state.
+    this.#wasTouched = false
     return { tracked: this.#tracked, dir: this.#dir, source: this.#source, known: this.#writes?.mostlyUnchanged }
   }
 
   /** Removes what has been added to the committed state. This needs nothing from the snapshot's files. */
   async freeRoom(): Promise<void> {
     const { tree } = this.#snapshot
+    await this.evictStrangers()
     await this.#snapshot.discard()
+    this.expectWrites()
     // Unreadable files are left to the restore, which sets them aside.
     const [found] = await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS })
     await cutGrownFiles(this.#snapshot, this.#dir, await planChanges(found.node, tree))
@@ -190,7 +241,15 @@ export class StateDirectory {
     const { tree } = this.#snapshot
     const unreadable = new UnreadableFiles(this.#dir, new SetAside(this.#options.metaDir, this.#options.log))
     const onUnreadable = unreadable.beginScan()
-    const [found] = await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS, onUnreadable })
+    const isUnexplained = this.#options.guard !== undefined && this.#wasTouched !== false
+    const expected = isUnexplained ? (this.#preservedTree ?? tree) : this.#restingTree
+    const [found] =
+      expected === undefined
+        ? await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS, onUnreadable })
+        : [await this.#evict(expected)]
+    this.#scannedRoot = undefined
+    this.#wasTouched = false
+    this.#options.guard?.lease.begin()
     const nowMs = Date.now()
     const changes = await planChanges(found.node, tree)
     if (!unreadable.isEmpty) for (const change of changes) await unreadable.setAside(change.path)
@@ -205,12 +264,39 @@ export class StateDirectory {
     if (known.length > 0) await noteRestored(known, this.#snapshot.scratchDir)
     this.#tracked = tracked
     this.#scannedRoot = rootOf(tree)
+    this.#isAltered = false
+    this.#options.guard?.lease.end()
+  }
+
+  /** What a guarded directory must still hold. Undefined if that is not known, as during an execution. */
+  get #restingTree(): DirNode | undefined {
+    return this.#options.guard?.lease.isHeld === false ? this.scannedTree : undefined
+  }
+
+  /** Moves every entry that differs from `expected` out of the directory, and returns what is left. */
+  async #evict(expected: DirNode): Promise<TrackedDir> {
+    try {
+      const [found, scanner] = await this.#track({ unsupported: 'list', wanted: expected, limits: NO_LIMITS })
+      const { strangers } = scanner
+      const lacking = await planChanges(found.node, expected)
+      this.#hasReplacedFiles ||= scanner.hasReplacedFiles || lacking.length > 0
+      this.#isAltered ||= lacking.length > 0
+      if (strangers.length > 0 || lacking.length > 0) await this.#options.guard?.changes.evict(strangers, lacking)
+      // Something else had taken the directory's place.
+      if (strangers[0]?.rel === '') await fs.promises.mkdir(this.#dir)
+      this.#scannedRoot = rootOf(found.node)
+      return found
+    } catch (error) {
+      // Strangers may be left, so no execution may follow without a restore.
+      this.#wasTouched = this.#isAltered = this.#hasReplacedFiles = true
+      throw error
+    }
   }
 
   /** Brings `#tracked` up to date with the state directory. */
   async #track(
     options: Pick<ScanOptions, 'unsupported' | 'limits' | 'wanted' | 'onUnreadable' | 'writes'>
-  ): Promise<[TrackedDir, ScanStats]> {
+  ): Promise<[TrackedDir, Scanner]> {
     this.#scannedRoot = undefined
     this.#writes = options.writes
     const rewoundToMs = findClockRewind(this.#scannedAt)
@@ -221,14 +307,20 @@ export class StateDirectory {
       dir: this.#dir,
       scratchDir: this.#snapshot.scratchDir,
       last: this.#tracked,
-      watch: this.#watcher?.beginScan(this.#tracked?.entries ?? 0),
+      watch: this.#watcher?.beginScan(this.#tracked?.entries ?? 0, options.unsupported !== 'list'),
       hasTrueTimes: this.#options.hasTrueTimes,
       normalise: 'all',
       ...options
     })
-    this.#tracked = await scanner.run()
+    const isTouched = () => scanner.newestCtimeNs > (this.#options.guard?.lease.endedNs ?? 0n)
+    this.#tracked = await scanner.run().catch((error: unknown) => {
+      // The entries that the scan has not reached may be newer.
+      this.#wasTouched ??= isTouched() || !isUnreadable(error)
+      throw error
+    })
+    this.#wasTouched ??= isTouched()
     this.#scannedAt = scannedAt
-    return [this.#tracked, scanner.stats]
+    return [this.#tracked, scanner]
   }
 
   /** Checks every entry, whatever the kernel has reported or the node has written. */

@@ -1,0 +1,129 @@
+/**
+ * Keeps and reports what somebody other than the contract has done to the state directory. A person may have put a file
+ * there on purpose, so it is moved to hist/set-aside, never deleted. state-directory.ts finds the changes and undoes them.
+ */
+
+import fs from 'node:fs'
+import path from 'node:path'
+import type { Logger } from 'pino'
+import * as v from 'valibot'
+import { replaceFile } from '../../../base/util/durable-file.js'
+import { formatCount } from '../../../base/util/format.js'
+import { SetAside } from '../../../base/util/set-aside.js'
+import { errorCodeOf, messageOf } from '../../../base/util/thrown.js'
+import { isNotAFile, StateError } from '../disk/errors.js'
+import type { Stranger } from '../scan/scanner.js'
+import type { Change } from '../tree/changes.js'
+
+/** A nightly cleanup keeps the report up, and a single accident does not. */
+const REPORTED_MS = 25 * 3600 * 1000
+const NAME_LENGTH_MAX = 200
+
+const OutsideChange = v.object({
+  atMs: v.number(),
+  /** Such as `"state/a" and 2 others were deleted`. */
+  what: v.string(),
+  /** The entries of hist/set-aside that hold what was added or edited. */
+  keptIn: v.array(v.string())
+})
+export type OutsideChange = v.InferOutput<typeof OutsideChange>
+
+export class OutsideChanges {
+  readonly #stateDir: string
+  /** The last report outlasts the process, because a command or a node that is soon restarted may have made it. */
+  readonly #file: string
+  readonly #aside: SetAside
+  readonly #log: Logger
+  #last: OutsideChange | null
+
+  constructor(stateDir: string, metaDir: string, log: Logger) {
+    this.#stateDir = stateDir
+    this.#file = path.join(metaDir, 'outside-change')
+    this.#aside = new SetAside(metaDir, log)
+    this.#log = log
+    this.#last = readReport(this.#file)
+  }
+
+  /** The last change, if it is recent. */
+  get recent(): OutsideChange | null {
+    return this.#last !== null && Date.now() - this.#last.atMs < REPORTED_MS ? this.#last : null
+  }
+
+  /** The report names a file, which a limited history must forget too. */
+  eraseExpired(): void {
+    if (this.#last !== null && this.recent === null) fs.rmSync(this.#file, { force: true })
+  }
+
+  /**
+   * Moves the strangers out of the state directory.
+   *
+   * @param lacking the changes that bring the directory back, once the strangers are gone
+   */
+  async evict(strangers: readonly Stranger[], lacking: readonly Change[]): Promise<void> {
+    const added = strangers.filter(({ isAdded }) => isAdded)
+    const edited = strangers.filter(({ isAdded }) => !isAdded)
+    const keptIn: string[] = []
+    if (added.length > 0) keptIn.push(await this.#moveAside('state-added', added))
+    if (edited.length > 0) keptIn.push(await this.#moveAside('state-edited', edited))
+    const names = { added: added.map(({ rel }) => rel), edited: edited.map(({ rel }) => rel), deleted: [] as string[] }
+    const replaced = new Set(names.edited)
+    for (const change of lacking) {
+      if (isAtOrBelow(change.path, replaced)) continue
+      // A file that is still there has only got or lost its executable bit.
+      const isThere = change.kind === 'file' && change.base !== undefined
+      names[isThere ? 'edited' : 'deleted'].push(change.path)
+    }
+    const what = Object.entries(names).flatMap(([verb, paths]) => describe(verb, paths))
+    this.#last = { atMs: Date.now(), what: what.join('; '), keptIn }
+    this.#log.warn(`state/ was changed by something other than the contract, which the node undoes: ${this.#last.what}`)
+    await replaceFile(this.#file, JSON.stringify(this.#last), { durable: false }).catch((error: unknown) =>
+      this.#log.warn(`a restart will forget that change: ${messageOf(error)}`)
+    )
+  }
+
+  async #moveAside(kind: 'state-added' | 'state-edited', strangers: readonly Stranger[]): Promise<string> {
+    const why = `files were ${kind === 'state-added' ? 'added to' : 'edited in'} state/ from outside`
+    const entry = await this.#aside.gather(kind, why, async (folder) => {
+      for (const stranger of strangers) await this.#move(stranger, folder)
+    })
+    return path.basename(entry)
+  }
+
+  async #move({ file, rel }: Stranger, folder: string): Promise<void> {
+    // A name need not be UTF-8.
+    const inside = rel === '' ? Buffer.from('/state') : Buffer.from(file).subarray(Buffer.byteLength(this.#stateDir))
+    const kept = Buffer.concat([Buffer.from(folder), inside])
+    await fs.promises.mkdir(path.join(folder, path.dirname(rel)), { recursive: true })
+    try {
+      await fs.promises.rename(file, typeof file === 'string' ? kept.toString() : kept)
+    } catch (error) {
+      // Whoever has made it has removed it again.
+      if (isNotAFile(error)) return
+      if (!['EACCES', 'EPERM', 'EBUSY', 'EXDEV'].includes(errorCodeOf(error) ?? '')) throw error
+      const message = `${JSON.stringify(path.join(this.#stateDir, rel))} was not made by the contract, and the node cannot move it away (${errorCodeOf(error)}): move it out of the state as root, and start the node again`
+      throw new StateError('io', message, { path: rel, cause: error })
+    }
+  }
+}
+
+function isAtOrBelow(file: string, entries: ReadonlySet<string>): boolean {
+  for (let at = file; at !== '.'; at = path.dirname(at)) if (entries.has(at)) return true
+  return entries.has('')
+}
+
+function describe(verb: string, paths: readonly string[]): string[] {
+  if (paths[0] === undefined) return []
+  const name = JSON.stringify(`state/${paths[0].slice(0, NAME_LENGTH_MAX)}`)
+  return [
+    paths.length === 1 ? `${name} was ${verb}` : `${name} and ${formatCount(paths.length - 1, 'other')} were ${verb}`
+  ]
+}
+
+function readReport(file: string): OutsideChange | null {
+  try {
+    return v.parse(OutsideChange, JSON.parse(fs.readFileSync(file, 'utf8')))
+  } catch {
+    // The log and hist/set-aside have the same facts.
+    return null
+  }
+}

@@ -1,0 +1,73 @@
+/** Somebody changes state/ of a new project's nodes, for each kind of program. */
+
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { BY_HAND, expectReported, startArchive, tamper } from '../../helpers/archive.js'
+import '../../integration/engine/state/outside-changes.test.js'
+
+describe.each(['resident', 'one-shot', 'command', 'server'] as const)('a %s program', (kind) => {
+  it('never sees a change from outside on its only validator, whether that runs or not', async () => {
+    const { cluster, file } = await startArchive(kind, 1)
+    const node = cluster.node(0)
+    for (const name of ['january', 'february']) await file(name)
+    await cluster.waitUntilSettled()
+    expect((await node.status()).conditions?.map(({ code }) => code)).not.toContain('state-changed')
+
+    tamper(node)
+    expect(await file('march')).toBe('february=paid january=paid march=paid seed=paid')
+    await expectReported(node, 1)
+
+    await node.stop()
+    tamper(node)
+    await cluster.startAll()
+    expect(await file('april')).toBe('april=paid february=paid january=paid march=paid seed=paid')
+    await expectReported(node, 2)
+
+    await cluster.waitUntilSettled()
+    await node.kill()
+    tamper(node)
+    await cluster.startAll()
+    expect(await file('may')).toBe('april=paid february=paid january=paid march=paid may=paid seed=paid')
+    await expectReported(node, 3)
+  })
+
+  it('never sees the same cleanup on four validators', async () => {
+    const { cluster, file } = await startArchive(kind, 4)
+    for (const name of ['january', 'february']) await file(name)
+    await cluster.waitUntilSettled()
+    for (const node of cluster.nodes) tamper(node)
+    expect(await file('march')).toBe('february=paid january=paid march=paid seed=paid')
+    await cluster.waitUntilSettled()
+    for (const node of cluster.nodes) {
+      await expectReported(node, 1)
+      expect(node.warnings().filter(({ msg }) => /not the agreed|void/.test(msg))).toEqual([])
+    }
+  })
+})
+
+it('reports nothing after a crash in the middle of an execution', async () => {
+  const { cluster, file } = await startArchive('one-shot', 1)
+  const node = cluster.node(0)
+  await file('january')
+  const slow = file('slow').catch(() => 'lost')
+  await cluster.waitUntil('the execution', () => fs.existsSync(join(node.dir, 'state/slow-later')))
+  await node.kill()
+  await slow
+  await cluster.startAll()
+  expect(await file('march')).toContain('january=paid march=paid')
+  expect((await node.status()).conditions?.map(({ code }) => code)).not.toContain('state-changed')
+  expect(fs.existsSync(join(node.dir, 'hist/set-aside'))).toBe(false)
+})
+
+it("keeps a server's save that comes after its ledger, also when a file is added meanwhile", async () => {
+  const { cluster, file } = await startArchive('server', 1)
+  const node = cluster.node(0)
+  await file('late')
+  await cluster.waitUntilSettled()
+  fs.writeFileSync(join(node.dir, 'state/import'), BY_HAND)
+  await cluster.waitUntil('the late save', async () => (await file('march')).includes('late-later=paid'))
+  const { conditions = [] } = await node.status()
+  expect(conditions.find(({ code }) => code === 'state-changed')?.cause).toMatch(/Z: "state\/import" was added; those files/)
+  expect(fs.readdirSync(join(node.dir, 'hist/set-aside'))).toEqual(['state-added-1'])
+})
