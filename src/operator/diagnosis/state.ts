@@ -74,7 +74,12 @@ export function examineOutsideChange({ state, config }: NodeView): DoctorCheck[]
   const folders = keptIn.map((name) => join(contractPaths(config.dir).hist, SET_ASIDE_FOLDER, name))
   const kept = folders.length === 0 ? '' : `; those files are kept in ${folders.join(' and ')}`
   const when = new Date(atMs).toISOString()
-  return [raise('state-changed', `something other than the contract has changed state/, and the node has undone that at ${when}: ${what}${kept}`)]
+  return [
+    raise(
+      'state-changed',
+      `something other than the contract has changed state/, and the node has undone that at ${when}: ${what}${kept}`
+    )
+  ]
 }
 
 function describeCopy({ phase, totalBytes, doneBytes }: SyncProgress): string {

@@ -4,7 +4,10 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { BY_HAND, expectReported, startArchive, tamper } from '../../helpers/archive.js'
+import type { NodeProcess } from '../../helpers/node-process.js'
 import '../../integration/engine/state/outside-changes.test.js'
+
+const conditionsOf = async (node: NodeProcess) => (await node.waitFor('its status', () => true)).conditions ?? []
 
 describe.each(['resident', 'one-shot', 'command', 'server'] as const)('a %s program', (kind) => {
   it('never sees a change from outside on its only validator, whether that runs or not', async () => {
@@ -12,7 +15,7 @@ describe.each(['resident', 'one-shot', 'command', 'server'] as const)('a %s prog
     const node = cluster.node(0)
     for (const name of ['january', 'february']) await file(name)
     await cluster.waitUntilSettled()
-    expect((await node.status()).conditions?.map(({ code }) => code)).not.toContain('state-changed')
+    expect((await conditionsOf(node)).map(({ code }) => code)).not.toContain('state-changed')
 
     tamper(node)
     expect(await file('march')).toBe('february=paid january=paid march=paid seed=paid')
@@ -56,7 +59,7 @@ it('reports nothing after a crash in the middle of an execution', async () => {
   await slow
   await cluster.startAll()
   expect(await file('march')).toContain('january=paid march=paid')
-  expect((await node.status()).conditions?.map(({ code }) => code)).not.toContain('state-changed')
+  expect((await conditionsOf(node)).map(({ code }) => code)).not.toContain('state-changed')
   expect(fs.existsSync(join(node.dir, 'hist/set-aside'))).toBe(false)
 })
 
@@ -67,7 +70,9 @@ it("keeps a server's save that comes after its ledger, also when a file is added
   await cluster.waitUntilSettled()
   fs.writeFileSync(join(node.dir, 'state/import'), BY_HAND)
   await cluster.waitUntil('the late save', async () => (await file('march')).includes('late-later=paid'))
-  const { conditions = [] } = await node.status()
-  expect(conditions.find(({ code }) => code === 'state-changed')?.cause).toMatch(/Z: "state\/import" was added; those files/)
+  const conditions = await conditionsOf(node)
+  expect(conditions.find(({ code }) => code === 'state-changed')?.cause).toMatch(
+    /Z: "state\/import" was added; those files/
+  )
   expect(fs.readdirSync(join(node.dir, 'hist/set-aside'))).toEqual(['state-added-1'])
 })
