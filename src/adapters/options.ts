@@ -44,11 +44,15 @@ export interface AdapterOptions {
   /** What a user's arguments must begin with, as in `["list", "remote add"]`. It needs `"input": "arguments"`. */
   subcommands?: string[]
   /**
-   * With `false`, a command runs as in release 0.10: without empty folders, `local` and agreed bytes in libgcrypt, and its reads
-   * cannot write at all. A deploy keeps a command that has run that way as it is, unless this is `true`.
+   * With `true`, which `input` implies, a read that tries to change data is refused. With `false`, a command runs as in release
+   * 0.10: without empty folders, `local`, file times and agreed bytes in libgcrypt, and its reads cannot write at all. A deploy
+   * keeps a command that has run that way as it is, unless this is `true`.
    */
   scratch?: boolean
-  /** Adds the first 4 KiB of standard error to the answer or the error. That text must be the same on all nodes. */
+  /**
+   * Adds the first 4 KiB of standard error to the answer, and the last words on both streams to the error of a command that
+   * fails. That text must be the same on all nodes.
+   */
   stderr: boolean
   /**
    * Restarts the servers for reads whenever the state changes, even if only SQLite databases have changed, and after
@@ -72,10 +76,13 @@ export interface AdapterOptions {
   /** With `false`, the program sees each machine's own clock and random bytes, in place of the agreed ones. */
   world?: boolean
   /**
-   * With `false`, the server's files keep no modification times, and its responses lose `Last-Modified`. With `true`, they
-   * keep them even on nodes without the agreed world. `deploy` sets that if no validator lacks it.
+   * With `false`, files keep no modification times, and a server's responses lose `Last-Modified`. With `true`, they
+   * keep them even on nodes without the agreed world. `deploy` sets that if no validator lacks it, but keeps a command that has
+   * run without times as it is.
    */
   times?: boolean
+  /** With `false`, libgcrypt and C++'s `random_device` may take bytes from the processor, on which nodes cannot agree. */
+  entropy?: boolean
   /**
    * The port at which the server takes requests, if it opens several. `PORT` then has this value. Without it, such a
    * server starts only if the choice is clear.
@@ -103,14 +110,14 @@ export interface AdapterOptions {
   maxbody?: number
   /**
    * The files, folders and SQLite tables whose changes by a read are thrown away, as in `["state/tmp/", "table:hits"]`. It
-   * replaces the default, which is `["cache/", ".cache/", "__pycache__/", "*.log"]`, and lacks `*.log` under `stdio`.
+   * replaces the default, which is `["cache/", ".cache/", "__pycache__/", "*.log"]`, and lacks `cache/` and `*.log` under `stdio`.
    */
   disposable?: string[]
   /** `deploy` sets this in place of `disposable`, for a network whose earlier adapter threw more away. */
   inherited?: string[]
   /** With `false`, the commands do not compile a Python server's modules, so the server does that at each start. */
   bytecode?: boolean
-  /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. Under `stdio`, those in the state need `"scratch": true` or `input`. */
+  /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. Under `stdio`, those in the state need `scratch`. */
   local?: string[]
   /**
    * With `false`, the program has no home folder. Otherwise its home is the state. A deploy keeps a program that has
@@ -133,6 +140,11 @@ export interface AdapterOptions {
 
 /** With the option `announce`, the adapter prints this line before each start of a server. */
 export const ANNOUNCEMENT = '[adapter] The server starts.'
+
+/** The stdio adapter logs this before the list of what a read has tried to change. */
+export const READ_WRITES = '[adapter] Note: nothing is saved of what this read writes to '
+export const STILL_COPYING =
+  'this read needs a copy of the state, which is not ready: ask again, or send a request if it changes data'
 
 const READS_MAX = { patterns: 32, length: 240 }
 const SUBCOMMANDS_CHARS_MAX = 24 * 240
@@ -217,7 +229,18 @@ export const OPTIONS = {
   keepreader: { ...SWITCH, adapter: 'http' },
   shutdown: { ...SWITCH, adapter: 'http' },
   world: SWITCH,
-  times: { ...SWITCH, adapter: 'http' },
+  // A command may delete or rebuild files by their age. A server gets its times from a deploy (times-rule.ts).
+  times: {
+    ...SWITCH,
+    changed: {
+      release: 12,
+      adapter: 'stdio',
+      keeps: false,
+      note: 'the command goes on seeing one time on all older files, which misleads make and rsync: "times": true in "adapteroptions" lets files keep their times'
+    }
+  },
+  // A deploy keeps nothing: a server whose results depended on the processor's bytes was void.
+  entropy: { ...SWITCH, adapter: 'http', default: true, changed: { release: 12 } },
   bytecode: { ...SWITCH, adapter: 'http' },
   // Writes to the home folder that have failed so far would succeed, and might differ between nodes.
   home: {
@@ -320,11 +343,23 @@ export function checkOption(key: string, value: unknown): string | null {
 }
 
 /**
- * The options by which a command's files are deleted from the state. Up to release 0.10, `local` had no such effect under stdio,
- * so a project may keep data there. It takes effect only beside an option that 0.10 did not have.
+ * False for a project that may have been written for release 0.10, because it names no option that 0.10 did not have. It may keep
+ * data in the paths of `local`, and its reads may ignore that they cannot write.
  */
+export const hasScratchRules = ({ scratch, input }: Partial<AdapterOptions>): boolean => scratch ?? input !== undefined
+
+/** The options by which a command's files are deleted from the state. */
 export const localOfCommand = (options: Partial<AdapterOptions>): PathOptions =>
-  (options.scratch ?? options.input !== undefined) ? options : {}
+  hasScratchRules(options) ? options : {}
+
+/**
+ * True begins a record of the files' times, false removes it, and undefined leaves that to the network. Without the helpers
+ * of `scratch`, a command's reads would find the record in their listings.
+ */
+export const wantsTimes = (
+  name: AdapterName,
+  { world, times, scratch }: Partial<AdapterOptions>
+): boolean | undefined => world !== false && (times ?? (name === 'stdio' && scratch === false ? false : undefined))
 
 /**
  * Describes the options that are valid, but do not do what their author expects. They are not refused, because a project

@@ -160,7 +160,7 @@ export const AREAS: Area[] = [
   ),
   // Backups and deploys use these too.
   area(
-    'src/adapters/machine.ts src/adapters/options.ts src/adapters/data.ts',
+    'src/adapters/machine.ts src/adapters/options.ts src/adapters/arguments.ts src/adapters/release.ts src/adapters/data.ts',
     ADAPTED,
     BACKED_UP,
     GOVERNED,

@@ -1,6 +1,6 @@
 /**
  * Gives each entry of the state one modification time, on all nodes and across restarts. A state holds no times, so the
- * server for ledgers keeps them in a file of it (time-record.ts). protocols/agreed-world.md has the rules.
+ * adapter for ledgers keeps them in a file of it (time-record.ts). protocols/agreed-world.md has the rules.
  *
  * A ledger is divided into periods, with a tick of the real file clock between them. A file's real time tells in which
  * period it was written, and the period tells the agreed time. The tracer translates in the same way for the program, so
@@ -33,7 +33,7 @@ const MILLISECOND_NS = 1_000_000n
 const DIGESTED_BYTES_MAX = 1024 * 1024
 const JOURNAL = /-(wal|shm|journal)$/
 
-export const RECORD_WRITTEN = `the server has written state/${TIMES_FILE}, which holds the times of its files: use another name`
+export const RECORD_WRITTEN = `the program has written state/${TIMES_FILE}, which holds the times of its files: use another name`
 const UNFIT_CLOCK =
   '[adapter] Note: the clock of this disk is too coarse or cannot be read, so the times of files may differ between nodes. Use ext4, XFS, Btrfs or ZFS.'
 
@@ -75,11 +75,13 @@ export class FileTimes {
   /**
    * @param isIgnored tells the paths that are not the program's data
    * @param isWanted true begins a record, and false removes it
+   * @param leadMs dates all periods this much earlier
    */
   constructor(
     private readonly stateDir: string,
     private readonly isIgnored: (path: string) => boolean,
-    private readonly isWanted: boolean | undefined
+    private readonly isWanted: boolean | undefined,
+    private readonly leadMs = 0
   ) {}
 
   get isLoaded(): boolean {
@@ -95,7 +97,7 @@ export class FileTimes {
     const ledgerMs = running.farewellMs ?? running.facts?.timems
     if (ledgerMs === undefined || ledgerMs === this.#ledgerMs) return
     this.#ledgerMs = ledgerMs
-    this.#moveTo(ledgerMs - 1)
+    this.#moveTo(ledgerMs - 1 - this.leadMs)
     const isFirst = this.#record === undefined
     if (isFirst) this.#load()
     if (!this.#record) return
@@ -107,9 +109,13 @@ export class FileTimes {
     this.#beginPeriod(this.#restsSinceNs, false)
   }
 
-  /** Call this just before a server starts. Returns `nextFileTime`. */
-  async beginStart(): Promise<bigint> {
-    if (this.#record) this.#look(this.#record, [])
+  /**
+   * Call this just before a server or a command starts. Returns `nextFileTime`.
+   *
+   * @param mayHaveChanged false saves a listing, if nothing has been written in this ledger
+   */
+  async beginStart(mayHaveChanged = true): Promise<bigint> {
+    if (this.#record && mayHaveChanged) this.#look(this.#record, [])
     // What is older than the server and no part of the state is its code.
     if (this.#record && this.#isTraced) world.beginPeriod(0n, this.#record.deployedNs)
     const fromNs = await nextFileTime()

@@ -24,6 +24,7 @@ import {
 import { ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.js'
 import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
 import { endProcesses, Quiet } from '../quiet.js'
+import { writeHelper } from '../stdio/run-folders.js'
 import type { Address } from './connection.js'
 import { isInMemory } from './copy-layout.js'
 import { HEAD_BYTES_MAX } from './message.js'
@@ -66,6 +67,7 @@ interface ServerOptions {
   freePort?: number | undefined
   portrule?: PortRule | undefined
   home?: boolean | undefined
+  entropy?: boolean | undefined
   /** True in the profiling run of `hp-p2p check` (../profile.ts), which only reports the ports, and so takes any. */
   survey?: boolean | undefined
   announce?: boolean | undefined
@@ -137,6 +139,7 @@ export class WebServer {
       env,
       home,
       scratch: own,
+      preload: options.entropy === false ? undefined : () => writeHelper('entropy', own),
       stdio: ['ignore', 'inherit', 'inherit']
     })
       .on('error', () => (this.#exit ??= 'could not be started'))

@@ -25,7 +25,7 @@ import { FileChanges, fileClock, isReaderTable, nextFileTime } from '../changes.
 import { LocalFiles } from '../local.js'
 import { HAS_PROC } from '../machine.js'
 import { describeStray, Mirror } from '../mirror.js'
-import { type AdapterOptions, MIRROR_FOLDER, START_FACTOR } from '../options.js'
+import { type AdapterOptions, MIRROR_FOLDER, START_FACTOR, wantsTimes } from '../options.js'
 import { asStart, failLedger, markFailedStart, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { retries } from '../undo-request.js'
@@ -108,7 +108,7 @@ export class LedgerServer {
     this.#local = new LocalFiles(options, stateDir)
     this.#uploads = new UploadedBodies(options, stateDir)
     this.#changes = new FileChanges(stateDir, (path) => this.#local.has(path) || this.#uploads.has(path))
-    this.#times = new FileTimes(stateDir, this.#changes.isIgnored, options.world !== false && options.times)
+    this.#times = new FileTimes(stateDir, this.#changes.isIgnored, wantsTimes('http', options))
     this.#logs = new StateLogs(stateDir)
     // The server may be in the middle of a save, and must not replace a file between its copy and its link.
     const collect = async () => this.#mirror.isChanged() && (await this.#whilePaused(() => this.#collect()))

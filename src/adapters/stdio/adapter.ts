@@ -10,10 +10,11 @@ import { type Ledger, Refusal, type Request } from '../../sdk/contract.js'
 import { LedgerBudget, toAnswer } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
 import { findBelow } from '../files.js'
+import { FileTimes, RECORD_WRITTEN } from '../http/file-times.js'
 import { findMissing } from '../installed.js'
 import { LocalFiles } from '../local.js'
 import { describeStray, Mirror } from '../mirror.js'
-import { type AdapterOptions, localOfCommand, MIRROR_FOLDER } from '../options.js'
+import { type AdapterOptions, localOfCommand, MIRROR_FOLDER, wantsTimes } from '../options.js'
 import { saveProfile } from '../profile.js'
 import { asStart, failLedger } from '../program.js'
 import { removeSpentJournal } from '../rollback-journal.js'
@@ -22,11 +23,15 @@ import { checkpoint, findDatabases } from '../wal.js'
 import { PROGRAM_VARIABLES } from '../wasi.js'
 import { world } from '../world.js'
 import { type CommandLine, parseCommandLine } from './command-line.js'
+import { lastWordsOf } from './printed.js'
 import { CommandReader } from './reader.js'
 import { type Place, type Run, runCommand } from './run.js'
 import { RunFolders } from './run-folders.js'
 
 const LF = 0x0a
+/** A period's time may be later than its request's clock, and make would then warn of files from the future. */
+const TIMES_LEAD_MS = 1
+const EMPTY_LINE = 'The message begins with an empty line, so the program got no arguments'
 
 /** What the user is told of a failed request. */
 interface Failure {
@@ -46,6 +51,7 @@ export class StdioAdapter {
   readonly #stateDir: string
   readonly #folders: RunFolders | undefined
   readonly #local: LocalFiles
+  readonly #times: FileTimes
   #reader: CommandReader | undefined
   #mirror: Mirror | undefined
   #budget: LedgerBudget | null = null
@@ -63,6 +69,7 @@ export class StdioAdapter {
     this.#stateDir = stateDir
     this.#folders = options.scratch === false ? undefined : new RunFolders()
     this.#local = new LocalFiles(localOfCommand(options), stateDir)
+    this.#times = new FileTimes(stateDir, (path) => this.#local.has(path), wantsTimes('stdio', options), TIMES_LEAD_MS)
   }
 
   async handle(request: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash'>) {
@@ -72,6 +79,7 @@ export class StdioAdapter {
     const refusal = this.#budget?.admit(user) ?? null
     if (refusal !== null) throw new Refusal(refusal)
     const line = this.#parse(request.bytes)
+    if (!readOnly) await this.#beginTimes()
     if (followsRun) findDatabases(this.#stateDir).logged.forEach(checkpoint)
     const number = String(this.#budget?.requests ?? 0)
     const mirror = this.#openMirror(readOnly)
@@ -81,6 +89,7 @@ export class StdioAdapter {
       this.#local.prepare()
       this.#local.noteStart()
     }
+    const periodNs = readOnly ? undefined : await this.#beginPeriod(followsRun)
     const noted = readOnly ? undefined : retries.noted<Failure>()
     if (noted !== undefined) {
       // The later requests must get the same time and bytes as on a node that has had nothing to undo.
@@ -88,27 +97,30 @@ export class StdioAdapter {
       throw this.#refuse(user, noted)
     }
     const isExact = !readOnly && (this.#hasFailure || !retries.areOffered)
-    const beganNs = isExact ? await nextFileTime() : fileClock()
+    const beganNs = periodNs ?? (isExact ? await nextFileTime() : fileClock())
+    const hasWrittenRecord = this.#times.watchRecord()
     const time = String(ledger.time)
     const { SOURCE_DATE_EPOCH = time } = this.#options.scratch === false ? {} : PROGRAM_VARIABLES
     const env = { HP_USER: user, HP_TIME: time, SOURCE_DATE_EPOCH, HP_LEDGER: ledger.hash, HP_REQUEST: number }
     const run = await (readOnly ? this.#read(line, env, mirror) : this.#write(line, env))
-    if (run.stderr.length > 0) console.error(run.stderr.toString().trimEnd())
+    const words = run.failure === null ? run.errors.toString().trimEnd() : lastWordsOf(run)
+    if (words !== '') console.error(words)
     if (run.cut !== null || run.failure?.includes('not found')) console.error(`[adapter] ${run.failure}`)
     const said = this.#options.stderr && run.cut === null ? run.stderr : Buffer.alloc(0)
     const answer = withoutLineEnd(Buffer.concat([run.stdout, said]))
     if (!readOnly && run.failure === null) mirror.fillCopiedLinks()
     const stray = readOnly || run.failure !== null ? null : mirror.collect()
     if (stray !== null) console.error(`[adapter] ${describeStray(stray)}`)
-    const fault = run.failure ?? (stray && describeStray(stray))
+    const fault = run.failure ?? (stray && describeStray(stray)) ?? (hasWrittenRecord() ? RECORD_WRITTEN : null)
     const reason = fault ?? this.#budget?.book(user, answer) ?? null
     if (reason === null) {
       if (!readOnly) this.#local.remove()
       world.endRequest()
       return toAnswer(answer)
     }
-    const details = said.length > 0 ? `: ${said.toString().trim()}` : ''
-    const failure = { text: reason + details, isTimeout: run.cut === 'time' }
+    const details = this.#options.stderr && run.cut === null && words !== '' ? `: ${words.trim()}` : ''
+    const hint = run.failure !== null && line.followsEmptyLine ? `. ${EMPTY_LINE}` : ''
+    const failure = { text: reason + hint + details, isTimeout: run.cut === 'time' }
     // Most failures have written nothing, as after a mistake in the input, and cost the other requests nothing.
     if (!readOnly && !this.#options.survey && new FileChanges(this.#stateDir).findSince(beganNs) !== null)
       await (retries.areOffered ? retries.undo(failure) : failLedger(`${reason}, ${CANNOT_UNDO}`))
@@ -118,18 +130,44 @@ export class StdioAdapter {
   async endLedger(): Promise<void> {
     const missing = this.#isOnTrial ? findMissing(this.#words, this.#stateDir) : null
     if (missing !== null) failLedger(`${missing} is not installed, or cannot be started`)
+    await this.#beginTimes()
+    const isDeploy = this.#isOnTrial
     this.#isOnTrial = false
-    if (this.#budget === null) return this.#openMirror(false).buildAhead()
+    if (this.#budget === null) {
+      // The record has the time of the last deploy.
+      if (isDeploy) this.#times.save([])
+      else this.#times.saveFirst()
+      this.#times.endLedger()
+      return this.#openMirror(false).buildAhead()
+    }
     this.#budget = null
     this.#hasFailure = false
     const { logged, journaled } = findDatabases(this.#stateDir)
     for (const database of logged) checkpoint(database)
     for (const database of journaled) removeSpentJournal(database)
+    this.#times.save([])
+    this.#times.endLedger()
     if (!this.#options.survey) return
     // This run undoes no failed request, so it may hold the socket of a killed daemon, which no state can.
     for (const socket of findBelow(this.#stateDir, (entry) => entry.isSocket())) rmSync(socket)
     const mirror = this.#openMirror(false)
     saveProfile(this.#stateDir, { beside: mirror.survey(), sharesPackages: mirror.sharesPackages })
+  }
+
+  /** The first call lists the whole state, which no request should be charged for. */
+  #beginTimes(): Promise<void> {
+    const begin = () => this.#times.beginLedger(this.#isOnTrial)
+    return this.#times.isLoaded ? begin() : asStart(begin)
+  }
+
+  /** Gives the coming run's writes a time of their own. Returns the real time from which they count, if times are kept. */
+  async #beginPeriod(followsRun: boolean): Promise<bigint | undefined> {
+    if (!this.#times.areKept) return undefined
+    // The adapter itself makes the paths of these options.
+    const { data, local } = this.#options
+    const fromNs = await this.#times.beginStart(followsRun || (data ?? local) !== undefined)
+    this.#times.beginRequest(fromNs)
+    return fromNs
   }
 
   #openMirror(isForReads: boolean): Mirror {
@@ -163,7 +201,7 @@ export class StdioAdapter {
   /** @throws Refusal */
   #parse(message: Buffer): CommandLine {
     if (this.#options.input !== 'arguments') return { args: [], input: withLineEnd(message) }
-    const { args, input } = parseCommandLine(message, this.#options.subcommands)
-    return { args, input: input.length === 0 ? input : withLineEnd(input) }
+    const line = parseCommandLine(message, this.#options.subcommands)
+    return { ...line, input: line.input.length === 0 ? line.input : withLineEnd(line.input) }
   }
 }

@@ -15,6 +15,7 @@ const TOKEN = /(\r?\n|\r?$)|([ \t]+)|\\\r?\n|'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)
 const ESCAPE_IN_QUOTES = /\\(?:\r?\n|([$`"\\]))/g
 const JSON_START = /^[ \t]*\[[ \t\r\n]*["\]]/
 const JSON_LINE = /^(?:[^"\]]|"(?:[^"\\]|\\.)*")*\][ \t\r]*(?:\n|$)/
+const EMPTY_LINES = /^(?:[ \t]*\r?\n)+/
 const TOO_LONG = `a command line may have ${LINE_BYTES_MAX} bytes and ${ARGUMENTS_MAX} arguments: send long data after the first line, as standard input`
 const BAD_JSON =
   'a command line that begins with [" must be a JSON array of strings, such as ["add", "7"], and standard input begins on the next line'
@@ -22,6 +23,8 @@ const BAD_JSON =
 export interface CommandLine {
   args: string[]
   input: Buffer
+  /** Set if the first line is empty, and more follows. That may be a command line that was pasted too low. */
+  followsEmptyLine?: true
 }
 
 /** The arguments and the length of their line, or what is wrong with it. */
@@ -61,7 +64,9 @@ function splitJson(text: string): Split {
  * @throws Refusal
  */
 export function parseCommandLine(message: Buffer, subcommands?: readonly string[]): CommandLine {
-  const text = message.toString('latin1', 0, LINE_BYTES_MAX + 1).replace(BOM, '   ')
+  const head = message.toString('latin1', 0, LINE_BYTES_MAX + 1).replace(BOM, '   ')
+  // Elsewhere an empty line stands for no arguments, and a user's data must not become a command line.
+  const text = subcommands ? head.replace(EMPTY_LINES, (lines) => ' '.repeat(lines.length)) : head
   const split = JSON_START.test(text) ? splitJson(text) : splitWords(text)
   if (typeof split === 'string') throw new Refusal(text.length > LINE_BYTES_MAX ? `${split}. Also, ${TOO_LONG}` : split)
   const { args, length } = split
@@ -73,5 +78,6 @@ export function parseCommandLine(message: Buffer, subcommands?: readonly string[
   const isGiven = (subcommand: string) => subcommand.split(' ').every((word, at) => args[at] === word)
   if (subcommands?.some(isGiven) === false)
     throw new Refusal(`the command line must begin with one of these subcommands: ${subcommands.join(', ')}`)
-  return { args, input: message.subarray(length) }
+  const input = message.subarray(length)
+  return { args, input, ...(EMPTY_LINES.test(text) && input.length > 0 && { followsEmptyLine: true }) }
 }

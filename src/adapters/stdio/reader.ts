@@ -2,11 +2,12 @@
  * Serves a command's reads, which may write scratch files, but must never seem to have saved anything.
  *
  * A copy of the state costs time, and most reads need none. So a read first runs on the read-only state, under a guard that
- * stops it at its first attempt to write there (src/contract/native/write-guard). It then runs again on a private copy, and
- * is judged as a server's read is (../http/read-verdict.ts). Without a guard, every read runs on the copy.
+ * stops it at its first attempt to write there, or to learn a file's time (src/contract/native/write-guard). It then runs
+ * again on a private copy, which has the agreed times, and is judged as a server's read is (../http/read-verdict.ts). Without a guard, every read runs on the copy.
  *
  * Invariant: an answer leaves the adapter only if its run has changed, or tried to change, nothing but `local` and
- * `disposable` files.
+ * `disposable` files. The exception is a project that may have been written for release 0.10 (`hasScratchRules`). Where this
+ * rule gives it no answer, its command runs once more on a read-only state, as it did in that release.
  */
 import { isUtf8 } from 'node:buffer'
 import { randomUUID } from 'node:crypto'
@@ -20,7 +21,7 @@ import { findFirstContent, innerPathOf } from '../data.js'
 import { isDatabaseLog } from '../database-logs.js'
 import { isWritable } from '../files.js'
 import { READ_ROOM } from '../http/copy-layout.js'
-import { ANY_LOG, type Change, DEFAULT_DISPOSABLE } from '../http/disposable.js'
+import type { Change } from '../http/disposable.js'
 import type { Write } from '../http/folder-watch.js'
 import { describeWrites, judgeRead } from '../http/read-verdict.js'
 import { StateCopy } from '../http/state-copy.js'
@@ -28,7 +29,7 @@ import { WritableFiles } from '../http/writable-files.js'
 import { LocalFiles } from '../local.js'
 import { IS_SANDBOXED } from '../machine.js'
 import type { Mirror } from '../mirror.js'
-import { type AdapterOptions, localOfCommand } from '../options.js'
+import { type AdapterOptions, hasScratchRules, localOfCommand, READ_WRITES, STILL_COPYING } from '../options.js'
 import { asStart } from '../program.js'
 import type { CommandLine } from './command-line.js'
 import type { Place, Run } from './run.js'
@@ -39,13 +40,19 @@ const COPY_WAIT_MS = 2500
 /** Only a file up to this size is searched for the copy's path. */
 const SEARCHED_BYTES_MAX = 2 ** 20
 const HAS_GUARD = HAS_HELPERS && !/^([0-4]\.|5\.[0-8]\.)/.test(release())
-/** A server's reads are GETs, but any command can be sent as a read, also one whose purpose is a line in hours.log. */
-const CACHES = DEFAULT_DISPOSABLE.filter((entry) => entry !== ANY_LOG)
+/** A server's reads are GETs, but any command can be sent as a read, also one that saves hours.log or cache/redis.txt. */
+const CACHES = ['.cache/', '__pycache__/']
+/** The default of release 0.11 had this too. */
+const OLD_CACHE = 'cache/'
+const LOGGED_NAMES_MAX = 32
 const NEEDS_LEDGER = 'this command changes the state, which a read cannot, so nothing was saved: send a request'
-const STILL_COPYING =
-  'this read needs a copy of the state, which is not ready: ask again, or send a request if it changes data'
 
 type Runner = (place: Place) => Promise<Run>
+
+function asRefusal(error: unknown): Refusal {
+  if (error instanceof Refusal) return error
+  throw error
+}
 
 export class CommandReader {
   #copy: StateCopy | undefined
@@ -63,21 +70,57 @@ export class CommandReader {
 
   /** The mirror must be attached to the state. @throws Refusal */
   async serve(line: CommandLine, runner: Runner): Promise<Run> {
+    const first = this.#serveStrictly(line, runner)
+    if (hasScratchRules(this.options)) return await first
+    const strict = await first.catch(asRefusal)
+    // Without a sandbox the state is writable, and the node itself refuses a read that has changed it.
+    const isHopeless = isWritable(this.stateDir) && !(strict instanceof Refusal && strict.message === STILL_COPYING)
+    const hasFailed = strict instanceof Refusal || (strict.isOfCopy && strict.failure !== null && strict.cut === null)
+    if (hasFailed && !isHopeless) {
+      const run = await this.#runReadOnly(runner)
+      if (run.failure === null) return run
+    }
+    if (strict instanceof Refusal) throw strict
+    return strict
+  }
+
+  /** Prefers the copy if the state has a record of times, which `git status` would list as a new file. */
+  async #runReadOnly(runner: Runner): Promise<Run> {
+    const needsCopy = HAS_GUARD && this.#writable !== undefined && this.#copy?.times.areAgreed
+    const updated = needsCopy && (await asStart(() => this.#updateCopy()).catch(asRefusal))
+    if (updated && !(updated instanceof Refusal)) {
+      const { copy, writable } = updated
+      this.mirror.attach(copy.dir, true)
+      copy.times.repair(copy.watch)
+      await nextFileTime()
+      const run = await this.#guard('deny', copy.dir, runner)
+      // The guard cannot judge every call.
+      const isUnchanged = listChanges(copy, await copy.scan(await writable.findSuspects([]))).length === 0
+      if (run?.failure === null && isUnchanged) return withAgreedPaths(copy, run)
+    }
+    this.mirror.attach(this.stateDir, true)
+    return await this.folders.lend(() => runner({ stateDir: this.stateDir }))
+  }
+
+  async #serveStrictly(line: CommandLine, runner: Runner): Promise<Run & { isOfCopy?: true }> {
     // Until the first request, a link of the mirror may lead to seed data in bin/, which has no guard.
     const isSeed = (path: string) =>
       findFirstContent(innerPathOf(path), resolve(this.stateDir, '../bin'), this.stateDir)
     const direct =
       HAS_GUARD && !this.options.data?.some(isSeed) ? await this.#guard('stop', this.stateDir, runner) : null
-    return direct !== null && !this.mirror.isChanged() ? direct : await this.#runOnCopy(line, runner)
+    return direct !== null && !this.mirror.isChanged()
+      ? direct
+      : { ...(await this.#runOnCopy(line, runner)), isOfCopy: true }
   }
 
   /** Returns null if the run has tried to write to the agreed state. */
-  #guard(mode: 'stop' | 'note', stateDir: string, runner: Runner): Promise<Run | null> {
+  #guard(mode: 'stop' | 'note' | 'deny', stateDir: string, runner: Runner): Promise<Run | null> {
     const { folders } = this
     return folders.lend(async () => {
       if (!HAS_GUARD) return await runner({ stateDir })
       const report = `${folders.root}/attempts`
-      const guard = [folders.provide('write-guard'), mode, fs.realpathSync.native(this.stateDir), report]
+      const guarded = fs.realpathSync.native(mode === 'deny' ? stateDir : this.stateDir)
+      const guard = [folders.provide('write-guard'), mode, guarded, report]
       const fd = fs.openSync(report, 'w')
       try {
         const run = await runner({ stateDir, guard })
@@ -95,6 +138,7 @@ export class CommandReader {
     local.prepare()
     // What those two have made is not the command's write.
     await copy.scan(await writable.findSuspects([]))
+    copy.times.repair(copy.watch)
     await nextFileTime()
     // A stored absolute path, or the link of a file that has no room in the copy, still leads to the agreed state.
     const run = await this.#guard('note', copy.dir, runner)
@@ -102,21 +146,25 @@ export class CommandReader {
     const writes = await copy.scan(await writable.findSuspects([]))
     unlockFolders(copy)
     if (run === null) throw new Refusal(NEEDS_LEDGER)
-    const shown = { ...run, stdout: withAgreedPath(copy, run.stdout), stderr: withAgreedPath(copy, run.stderr) }
+    const shown = withAgreedPaths(copy, run)
     if (run.failure !== null) return shown
     const kept = writes.filter((write) => !local.has(write.path) && !this.#isScratchParent(write))
+    const changes = listChanges(copy, kept)
+    const body = Buffer.concat([Buffer.from(args.join('\n')), input])
     const facts = {
-      changes: listChanges(copy, kept),
+      changes,
       stray,
       status: 0,
       hasReadOnlyFiles: false,
       isExcepted: false,
       isOwnList: this.options.disposable !== undefined,
-      request: { target: '', body: Buffer.concat([Buffer.from(args.join('\n')), input]) }
+      request: { target: '', body }
     }
-    const verdict = judgeRead(facts, this.options.disposable ?? CACHES)
-    if (verdict.needsLedger) throw new Refusal(`${NEEDS_LEDGER}. ${describeWrites(verdict.written)}`)
-    return shown
+    const hasOldCache = !hasScratchRules(this.options) && !changes.some((change) => isNamedCacheFile(change, body))
+    const verdict = judgeRead(facts, this.options.disposable ?? (hasOldCache ? [OLD_CACHE, ...CACHES] : CACHES))
+    if (!verdict.needsLedger) return shown
+    console.error(READ_WRITES + JSON.stringify(verdict.written.slice(0, LOGGED_NAMES_MAX)))
+    throw new Refusal(`${NEEDS_LEDGER}. ${describeWrites(verdict.written)}`)
   }
 
   /** True for a new folder on the way to a path that the project lists. */
@@ -154,6 +202,12 @@ export class CommandReader {
   }
 }
 
+/** True for a file in a folder `cache` whose name the user has given, perhaps without its extension. */
+function isNamedCacheFile(change: Change, message: Buffer): boolean {
+  const named = /(?:^|\/)(cache\/.*?[^/])(?:\.\w+)?$/.exec(change.path)?.[1]
+  return named !== undefined && message.includes(named)
+}
+
 /** A folder's mode does not count as a write, so it would last, and make the writes of later reads fail unseen. */
 function unlockFolders({ dir, watch }: StateCopy): void {
   const unlock = (stats: fs.BigIntStats, path: string) => {
@@ -167,6 +221,12 @@ function unlockFolders({ dir, watch }: StateCopy): void {
 function withAgreedPath({ dir, stateDir }: StateCopy, bytes: Buffer): Buffer {
   const isAffected = IS_SANDBOXED && bytes.includes(dir) && isUtf8(bytes)
   return isAffected ? Buffer.from(bytes.toString().split(dir).join(stateDir)) : bytes
+}
+
+function withAgreedPaths(copy: StateCopy, run: Run): Run {
+  const shown = { ...run }
+  for (const stream of ['stdout', 'stderr', 'errors'] as const) shown[stream] = withAgreedPath(copy, run[stream])
+  return shown
 }
 
 /** True for a file that a ledger would have rewritten unchanged, such as generated settings. */

@@ -12,6 +12,15 @@ import { TMP_PLACE } from '../mirror-code.js'
 import { PREBUILT } from './prebuilt.js'
 
 export const HAS_HELPERS = IS_SANDBOXED && `write-guard-${process.arch}` in PREBUILT
+type Helper = 'entropy' | 'write-guard'
+
+/** Writes one of the adapter's native helpers into a folder that lasts for one run, and returns its path. */
+export function writeHelper(name: Helper, folder: string): string {
+  const path = `${folder}/${name}`
+  fs.writeFileSync(path, PREBUILT[`${name}-${process.arch}`] ?? '', { encoding: 'base64', mode: 0o500 })
+  return path
+}
+
 const FOLDERS = ['cache', 'tmp', 'runtime']
 
 /** Names are in Latin-1, which keeps those that are not UTF-8. */
@@ -60,10 +69,7 @@ export class RunFolders {
     }
   }
 
-  /** Writes one of the adapter's native helpers for this run, and returns its path. */
-  provide(name: 'entropy' | 'write-guard'): string {
-    const path = `${this.root}/${name}`
-    fs.writeFileSync(path, PREBUILT[`${name}-${process.arch}`] ?? '', { encoding: 'base64', mode: 0o500 })
-    return path
+  provide(name: Helper): string {
+    return writeHelper(name, this.root)
   }
 }

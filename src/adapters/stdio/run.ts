@@ -7,10 +7,10 @@ import type { AdapterOptions } from '../options.js'
 import { failLedger, NOT_FOUND, type Start, signalQuietly, startProgram, warnOperator } from '../program.js'
 import { awaitEnd, endProcesses, Quiet } from '../quiet.js'
 import type { CommandLine } from './command-line.js'
+import { ErrorStream } from './printed.js'
 import { HAS_HELPERS, type RunFolders } from './run-folders.js'
 import { openStreams } from './streams.js'
 
-const ERROR_BYTES_MAX = 4096
 /** The limit on CPU time, as a multiple of the timeout. It kills a run whose adapter has died. */
 const ORPHAN_FACTOR = 16
 /** Without the option `linger`, a request waits this long for the processes that its program has left behind. */
@@ -26,7 +26,10 @@ interface Command extends CommandLine, Place, Pick<Start, 'bin' | 'env'> {
 
 export interface Run {
   stdout: Buffer
+  /** The first 4 KiB of standard error, which an answer may have. */
   stderr: Buffer
+  /** Its start and its end. */
+  errors: Buffer
   /** Null if the program has exited with 0. */
   failure: string | null
   /** Why the adapter has killed the program, if it has. The output up to that moment differs between nodes. */
@@ -80,7 +83,7 @@ export function runCommand({ words, input, folders, ...start }: Command, options
   const killGroup = (): unknown => child.pid !== undefined && signalQuietly(-child.pid, 'SIGKILL')
   const stdout: Buffer[] = []
   let stdoutBytes = 0
-  let stderr = Buffer.alloc(0)
+  const stderr = new ErrorStream()
   let cut: Pick<Run, 'cut' | 'failure'> | null = null
   const stop = (why: Run['cut'], failure: string): void => {
     cut ??= { cut: why, failure }
@@ -95,9 +98,7 @@ export function runCommand({ words, input, folders, ...start }: Command, options
     if (stdoutBytes > ANSWER_BYTES_MAX) stop('size', `the program wrote more than ${ANSWER_BYTES_MAX} bytes`)
     else stdout.push(chunk)
   })
-  outputs[1]?.on('data', (chunk: Buffer) => {
-    if (stderr.length < ERROR_BYTES_MAX) stderr = Buffer.concat([stderr, chunk]).subarray(0, ERROR_BYTES_MAX)
-  })
+  outputs[1]?.on('data', (chunk: Buffer) => stderr.add(chunk))
   const endings = streams?.outputs.map((stream) => new Promise((resolve) => stream.on('close', resolve))) ?? []
   return new Promise((resolve) => {
     // Only this node lacks the processes or the memory, so the request must not be blamed.
@@ -114,7 +115,8 @@ export function runCommand({ words, input, folders, ...start }: Command, options
       else await endProcesses(() => listLeftovers(group), 0)
       resolve({
         stdout: Buffer.concat(stdout),
-        stderr,
+        stderr: stderr.start,
+        errors: stderr.excerpt,
         ...(cut ?? { cut: null, failure: describeExit(code, signal) })
       })
     })

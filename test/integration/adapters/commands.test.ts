@@ -1,9 +1,11 @@
 /** Command-line programs under the stdio adapter, with the node's own runner, sandbox and tracer. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, rmdirSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { type AdapterOptions, describeIdleOptions } from '../../../src/adapters/options.js'
+import { LOG_FILES } from '../../../src/base/logs/index.js'
+import { contractPaths } from '../../../src/engine/config/index.js'
 import { openAdapted, prepareAdapted } from '../../helpers/adapted.js'
 import { installed } from '../../helpers/devnet-talk.js'
 import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
@@ -11,6 +13,7 @@ import { findTracingLack } from '../../helpers/tracing-lack.js'
 
 const ADAPTER = resolve('dist/program/hp-adapter.mjs')
 const REFUSED = 'nothing was saved: send a request'
+const STRICT = { scratch: true }
 const FILES = { 'bin/db.json': '1', 'state/a': 'first', 'state/folder/b': 'second', 'state/old.log': 'x' }
 
 /** By default the program is a shell, so each message is a script. */
@@ -58,7 +61,7 @@ describe('a command', skipFor(findTracingLack()), () => {
 
   it.each(['on', 'off'])('may write scratch files in a read, but no data, with the sandbox %s', async (sandbox) => {
     const { send, read, fileOf } = await open(
-      { disposable: ['state/deep/cache/'] },
+      { scratch: true, disposable: ['state/deep/cache/'] },
       { data: ['bin/db.json'] },
       { sandbox }
     )
@@ -96,7 +99,7 @@ describe('a command', skipFor(findTracingLack()), () => {
   })
 
   it("does not take a user's file for a log, or miss a write through a mapping", NEEDS_PYTHON, async () => {
-    const { read } = await open()
+    const { read } = await open(STRICT)
     const logging = 'echo >> "old".log; echo >> "new".log; echo done'
     expect(await read(logging)).toMatch(/nothing was saved.*old.log.*new.log.*"disposable"/)
     expect(await (await open({ disposable: ['*.log'] })).read(logging)).toBe('done')
@@ -105,8 +108,74 @@ describe('a command', skipFor(findTracingLack()), () => {
     for (const change of ['echo > trip.log', 'rm *.log', mapped]) expect(await read(change), change).toContain(REFUSED)
   })
 
+  it.each([STRICT, {}])('does not seem to save a note in a folder named cache, with %j', async (options) => {
+    const { send, read } = await open(options)
+    await send(['mkdir -p notes/cache'])
+    expect(await read('name=cache/redis; echo a > notes/$name.txt && echo saved')).toContain(REFUSED)
+  })
+
+  it('needs "disposable" for a folder named cache, unless its project may be older', async () => {
+    const script = 'set -e; c=cache; mkdir $c; echo > $c/index; echo found'
+    expect(await (await open(STRICT)).read(script)).toMatch(/nothing was saved.*"state\/cache\/"/)
+    expect(await (await open({ ...STRICT, disposable: ['cache/'] })).read(script)).toBe('found')
+    expect(await (await open()).read(script)).toBe('found')
+  })
+
+  it('gets every answer of release 0.10 in a project that names neither "input" nor "scratch"', async () => {
+    const scripts = [
+      'echo list 2>/dev/null >> audit.log; cat a',
+      'test -w a && exit 3; cat a',
+      'echo > /hp-contract/state/c; cat a',
+      'cat a; echo > $HP_BIN/log'
+    ]
+    const opened = [{ scratch: false }, {}, STRICT].map((options) => open(options, { data: ['bin/db.json'] }))
+    const [old, unnamed, strict] = await Promise.all(opened)
+    for (const each of [old, unnamed, strict]) await each!.send([':'])
+    for (const script of scripts) {
+      expect([await old!.read(script), await unnamed!.read(script)], script).toEqual(['first', 'first'])
+      expect(await strict!.read(script), script).not.toBe('first')
+    }
+    expect(await unnamed!.read('echo 2 > a && echo saved')).toContain(REFUSED)
+    expect(unnamed!.fileOf('a')).toBe('first')
+  })
+
+  it('answers git status in such a project, without the record of times', installed('git'), async () => {
+    const { send, read } = await open()
+    await send(['git init -q; git add -A; git -c user.name=a -c user.email=a@b commit -qm first', 'echo >> a'])
+    expect(await read('git status --short')).toBe(' M a')
+    expect(await read('git add a')).toContain(REFUSED)
+    expect(await read('git status --short')).toBe(' M a')
+  })
+
+  it('tells the operator why it has failed, on whichever stream, and the user if the project allows that', async () => {
+    const scripts = [
+      'echo no such key; exit 1',
+      'echo > a; echo locked; exit 2',
+      'seq 9000 >&2; echo full >&2; echo disk; exit 3'
+    ]
+    const [quiet, talking] = [await open(), await open({ stderr: true })]
+    expect((await quiet.send(scripts)).answers).toEqual([1, 2, 3].map((code) => `the program exited with ${code}`))
+    const log = readFileSync(join(contractPaths(quiet.dir).log, LOG_FILES.stderr), 'utf8')
+    for (const words of ['no such key', 'locked', 'full', 'disk']) expect(log).toContain(words)
+    await quiet.read('echo no such page; exit 1')
+    expect(readFileSync(join(quiet.dir, 'log/reads', LOG_FILES.stderr), 'utf8')).toContain('no such page')
+    const binary = 'echo > a; head -c 9000 /dev/zero; head -c 9000 /dev/zero >&2; exit 4'
+    expect((await talking.send([...scripts, binary])).answers).toEqual([
+      'the program exited with 1: no such key',
+      'the program exited with 2: locked',
+      expect.stringMatching(/^the program exited with 3: disk\n1\n2\n.*9000\nfull$/s),
+      expect.stringContaining('exited with 4')
+    ])
+    expect(await talking.read(scripts[0]!)).toBe('the program exited with 1: no such key')
+  })
+
+  it('names a leading empty line as the reason why it had no arguments', async () => {
+    const { send } = await open({ input: 'arguments' }, { binargs: ['-c', 'test $# = 2', 'sh'] })
+    expect((await send(['\nadd 7'])).answers[0]).toContain('begins with an empty line')
+  })
+
   it('is not affected by the folders that an earlier read has made read-only', async () => {
-    const { read } = await open()
+    const { read } = await open(STRICT)
     for (const earlier of ['chmod a-w . folder', 'mkdir -p new/inner; chmod a-w new']) {
       await read(earlier)
       for (const file of ['c', 'folder/c']) expect(await read(`touch ${file}; echo saved`), earlier).toContain(REFUSED)
@@ -135,7 +204,7 @@ describe('a command', skipFor(findTracingLack()), () => {
   })
 
   it('needs no copy of a large state until a read writes', installed('sqlite3'), async () => {
-    const { send, read, node } = await open()
+    const { send, read, node } = await open(STRICT)
     const listRoom = () => readdirSync(join(node.state.metaDir, 'replicas/reader-1/room'))
     await send(['sqlite3 db "create table t(a); insert into t values (zeroblob(34e6))"'])
     const count = 'sqlite3 db "select count(*) from t"'

@@ -1,5 +1,6 @@
 /** Real command-line programs under the stdio adapter: those of docs/gallery.md, cryptographic libraries, and `check`. */
 import { execFileSync } from 'node:child_process'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { install, setRequestTimeout } from '../../gallery/install.js'
@@ -51,6 +52,54 @@ describe('on four validators of two releases, with reads and a kill', TRACED, ()
         expect(network.countUnrest().differences).toBe(0)
       })
     })
+})
+
+it('make sees a changed file on four validators of two releases, across a kill and a state copy', {
+  ...installed('make'),
+  ...TRACED
+}, async () => {
+  const project = writeTree(await makeTempDir(), {
+    'contract.json': JSON.stringify({ adapter: 'stdio', binary: 'sh', adapteroptions: { scratch: true, timeout: 60 } }),
+    'bin/readme.txt': '',
+    'state/Makefile': 'page: price\n\t@cp price page; echo built\n'
+  })
+  const previous = buildRelease(PREVIOUS_RELEASE.commit, await makeTempDir())
+  await GalleryNetwork.with(
+    { project, dir: join(await makeTempDir(), 'net'), nodes: 4, timeout: 60 },
+    async (network) => {
+      const ask = async (node: number, body: string, route = 'request') =>
+        (await fetch(`${network.originOf(node)}/v1/${route}`, { method: 'POST', body })).text()
+      const publish = (node: number) => ask(node, 'make -s; cp -u price copy; cat page copy')
+      const readAll = (body: string) => Promise.all([0, 1, 2, 3].map((node) => ask(node, body, 'read')))
+      await network.killNode(2)
+      Object.assign(network.nodes[2] as object, { main: previous })
+      await network.startNode(2)
+      await ask(0, 'echo 100 > price')
+      expect(await publish(1)).toBe('built\n100\n100')
+      await ask(0, 'echo 200 > price')
+      await network.settle()
+      await network.killNode(3)
+      expect(await publish(1)).toBe('built\n200\n200')
+      await network.startNode(3)
+      expect(await publish(3)).toBe('200\n200')
+      await ask(0, 'echo 300 > price')
+      await network.settle()
+      expect(network.countUnrest().differences).toBe(0)
+
+      const { dir } = network.nodes[3]!
+      await network.killNode(3)
+      for (const path of ['state', 'hist/state']) rmSync(join(dir, path), { recursive: true })
+      await network.startNode(3)
+      expect([await network.hasOneState(), network.countUnrest().copies > 0]).toEqual([true, true])
+      expect(await readAll('make -q; echo $?')).toEqual(['1', '1', '1', '1'])
+      expect(new Set(await readAll('stat -c %.9Y price page Makefile')).size).toBe(1)
+      const { differences } = network.countUnrest()
+      // The quorum now needs the node that has copied.
+      await network.killNode(0)
+      expect([await publish(3), await publish(1)]).toEqual(['built\n300\n300', '300\n300'])
+      expect([await network.hasOneState(), network.countUnrest().differences]).toEqual([true, differences])
+    }
+  )
 })
 
 const RANDOM_DEVICE = '#include <cstdio>\n#include <random>\nint main() { printf("%u", std::random_device()()); }'

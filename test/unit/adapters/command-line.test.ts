@@ -31,7 +31,7 @@ describe('a command line', () => {
     ['["a\\n]", "", "é"]\n["b"]', ['a\n]', '', 'é'], '["b"]'],
     ['[\r\n  "a"\r\n]\r\nb', ['a'], 'b']
   ])('%j gives %j, and the input %j', (message, args, input) => {
-    expect(parse(message)).toEqual({ args, input: Buffer.from(input) })
+    expect(parse(message)).toMatchObject({ args, input: Buffer.from(input) })
   })
 
   it('leaves a large binary input alone', () => {
@@ -55,10 +55,17 @@ describe('a command line', () => {
     expect(() => parse(message)).toThrow(words)
   })
 
+  it.each(['\nlist a\nrest', '\ufeff \r\n\r\n["list", "a"]\nrest'])(
+    '%j skips the empty lines before a subcommand',
+    (message) => {
+      expect(parse(message, ['list'])).toEqual({ args: ['list', 'a'], input: Buffer.from('rest') })
+    }
+  )
+
   it('must begin with a listed subcommand', () => {
     const listed = ['list', 'remote add']
     for (const line of ['list -a', '["remote", "add", "x"]']) expect(parse(line, listed)).toEqual(parse(line))
-    for (const line of ['', 'lists', '-c x list', 'remote rm', '"remote add"', '\nlist'])
+    for (const line of ['', 'lists', '-c x list', 'remote rm', '"remote add"', '\n\nrm'])
       expect(() => parse(line, listed)).toThrow('one of these subcommands: list, remote add')
   })
 })

@@ -54,9 +54,9 @@ describe('a deploy', () => {
     ['http', 8, { ...server, verbatim: false, keeplocks: true }],
     ['http', 9, { ...server, keeplocks: true }],
     ['http', 10, server],
-    ['stdio', 5, { home: false, scratch: false }],
-    ['stdio', 10, { scratch: false }],
-    ['stdio', 11, {}]
+    ['stdio', 5, { home: false, scratch: false, times: false }],
+    ['stdio', 10, { scratch: false, times: false }],
+    ['stdio', 11, { times: false }]
   ] as const)('over the %s adapter of release 0.%i adds %j, and so does the next', async (name, release, options) => {
     const first = await deployOver({ name, release }, { name })
     expect(first.options).toEqual(options)
@@ -66,6 +66,7 @@ describe('a deploy', () => {
   it.each([
     ['stdio', 'home'],
     ['stdio', 'scratch'],
+    ['stdio', 'times'],
     ['http', 'verbatim']
   ] as const)('under %s names "%s" until the project sets it', async (name, key) => {
     expect((await deployOver({ name, release: 5 }, { name })).notes.join()).toContain(`"${key}": true`)
@@ -78,7 +79,7 @@ describe('a deploy', () => {
     expect(options).toEqual({ home: false, times: false })
   })
 
-  it.each(['http'] as const)(
+  it.each(['http', 'stdio'] as const)(
     'begins the times of files under %s only where all validators can keep them',
     async (name) => {
       const dir = writeTree(await makeTempDir(), { 'state/.hp-times': '' })

@@ -11,6 +11,7 @@ import { toArguments } from '../../../adapters/arguments.js'
 import { ADAPTER_FILE, type AdaptedCommand, type AdapterOptions } from '../../../adapters/options.js'
 import { PROFILE_FILE, type Profile, VISITOR_FILE } from '../../../adapters/profile.js'
 import { encodeFrame, isFrame, splitFrames } from '../../../base/codec/frames.js'
+import { TIMES_FILE } from '../../../base/model/times-file.js'
 import { ifThere } from '../../../base/util/files.js'
 import { PACKAGE_DIR } from '../../../base/util/package.js'
 import { ITEMS } from '../../../engine/compare/result.js'
@@ -110,7 +111,7 @@ export async function profileProgram(
       said: [result.parts.failure ?? '', printed, ...quoted].join('\n'),
       printed,
       hasWritten: [...changes.keys()].some(
-        (name) => name.startsWith(ITEMS.state) && name !== ITEMS.state + PROFILE_FILE
+        (name) => name.startsWith(ITEMS.state) && ![PROFILE_FILE, TIMES_FILE].includes(name.slice(ITEMS.state.length))
       )
     }
   }

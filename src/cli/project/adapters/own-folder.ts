@@ -22,7 +22,12 @@ const namesIn = async (folder: string): Promise<string[]> => (await readdir(fold
 
 function describeProject(adapter: AdapterName, folder: string, main: string): string {
   const [binary, ...args] = [...(RUNNERS[extname(main)] ?? []), `bin/${main}`]
-  const json = JSON.stringify({ adapter, binary, binargs: args })
+  const json = JSON.stringify({
+    adapter,
+    binary,
+    binargs: args,
+    ...(adapter === 'stdio' && { adapteroptions: { scratch: true } })
+  })
   return `put the program's files and packages into ${join(folder, 'bin')}, write ${json} into ${join(folder, CONTRACT_JSON)}`
 }
 

@@ -1,5 +1,5 @@
 /*
- * A library that the stdio adapter preloads in the agreed world. It keeps other libraries from taking entropy from the
+ * A library that the adapters preload in the agreed world. It keeps other libraries from taking entropy from the
  * processor, by RDRAND or by the jitter of RDTSC, which no tracer sees. They then rely on getrandom(2), which is agreed.
  *
  * The adapter carries this library, so a program gets the same bytes on nodes of all releases.

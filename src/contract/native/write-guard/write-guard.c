@@ -2,10 +2,13 @@
  * Runs a command, and reports whether it tries to write to a read-only folder. The exit code does not tell that, because a
  * program may ignore the error. The stdio adapter uses this for reads (src/adapters/stdio/reader.ts). Needs Linux 5.9.
  *
- *   write-guard stop|note|off FOLDER REPORT MEMORY_KIB CPU_SECONDS PROGRAM [ARGUMENT...]
+ *   write-guard stop|note|deny|off FOLDER REPORT MEMORY_KIB CPU_SECONDS PROGRAM [ARGUMENT...]
  *
  * Each attempt appends a byte to the file REPORT. With `stop`, the first one kills the process group, and whatever cannot be
- * judged counts as an attempt too. With `note`, the command runs on.
+ * judged counts as an attempt too. With `note`, the command runs on. With `deny`, the attempt fails with EROFS and is not
+ * reported, which makes a writable folder look read-only.
+ * If the folder has a record of agreed times, `stop` also holds for a look at a file's time or at that record. The real times
+ * are wrong, and the sandbox does not let the guard write to the caller's memory.
  * It also sets the limits that are not 0, and searches PATH. That saves the shell, whose start costs as much as the guard.
  * With `off`, it does nothing else, and works on any Linux.
  *
@@ -22,6 +25,7 @@
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 
 #include "system/system.h"
@@ -34,10 +38,14 @@
 #define SQLITE_HEADER "SQLite format 3"
 #define SQLITE_OPEN (O_RDWR | O_NOFOLLOW | O_CLOEXEC)
 #define SYS_FCHMODAT2 452
+#define RECORD "/.hp-times"
 
-enum kind { CHANGES_FILE, CHANGES_NAME, MAKES_FOLDER, OPENS, LOCKS, BINDS };
+enum kind { CHANGES_FILE, CHANGES_NAME, MAKES_FOLDER, OPENS, LOCKS, BINDS, TELLS_TIME, LISTS };
 
-/* `fd` and `path` are indexes of arguments. With a `mask`, the call counts only if the next argument has one of its bits. */
+/*
+ * `fd` and `path` are indexes of arguments. With a `mask`, the call counts only if its flags have one of those bits, or for
+ * TELLS_TIME none. Nearly every program calls fstat(2) for a file's size, so that does not count.
+ */
 static const struct rule { short call; signed char kind, fd, path; short mask; } RULES[] = {
     {SYS_openat, OPENS, 0, 1, WRITING},        {SYS_fcntl, LOCKS, 0, NONE, F_SETLK & F_OFD_SETLK},
     {SYS_faccessat, CHANGES_FILE, 0, 1, W_OK}, {SYS_faccessat2, CHANGES_FILE, 0, 1, W_OK},
@@ -49,7 +57,10 @@ static const struct rule { short call; signed char kind, fd, path; short mask; }
     {SYS_fchmodat, CHANGES_FILE, 0, 1, 0},     {SYS_FCHMODAT2, CHANGES_FILE, 0, 1, 0},
     {SYS_fchmod, CHANGES_FILE, 0, NONE, 0},    {SYS_fchownat, CHANGES_FILE, 0, 1, 0},
     {SYS_utimensat, CHANGES_FILE, 0, 1, 0},    {SYS_bind, BINDS, NONE, 1, 0},
+    {SYS_statx, TELLS_TIME, 0, 1, AT_EMPTY_PATH}, {SYS_newfstatat, TELLS_TIME, 0, 1, AT_EMPTY_PATH},
+    {SYS_getdents64, LISTS, 0, NONE, 0},
 #ifdef __x86_64__
+    {SYS_stat, TELLS_TIME, NONE, 0, 0},        {SYS_lstat, TELLS_TIME, NONE, 0, 0},
     {SYS_open, OPENS, NONE, 0, WRITING},       {SYS_creat, CHANGES_FILE, NONE, 0, 0},
     {SYS_access, CHANGES_FILE, NONE, 0, W_OK}, {SYS_mkdir, MAKES_FOLDER, NONE, 0, 0},
     {SYS_unlink, CHANGES_NAME, NONE, 0, 0},    {SYS_rmdir, CHANGES_NAME, NONE, 0, 0},
@@ -61,16 +72,17 @@ static const struct rule { short call; signed char kind, fd, path; short mask; }
 };
 enum { RULE_COUNT = sizeof RULES / sizeof *RULES };
 
-enum verdict { HARMLESS, UNKNOWN, WRITES };
+enum verdict { HARMLESS, UNKNOWN, WRITES, SEES_TIME };
 
 static const char *guarded;
 static long report;
-static int stops;
+static int stops, denies, watches_times;
+static struct stat guarded_facts;
 static struct seccomp_notif asked;
 static struct seccomp_notif_resp answer;
 
 static int flags_index(const struct rule *rule) {
-  return (rule->path == NONE ? rule->fd : rule->path) + 1;
+  return (rule->path == NONE ? rule->fd : rule->path) + (rule->call == SYS_newfstatat ? 2 : 1);
 }
 
 /* Returns the listener. The sandbox's own filter has refused the calls of other architectures. */
@@ -80,10 +92,12 @@ static long install_filter(void) {
 #define EMIT(operation, value, skipped_if_false) *next++ = (struct sock_filter){operation, 0, skipped_if_false, value}
   EMIT(BPF_LD | BPF_W | BPF_ABS, __builtin_offsetof(struct seccomp_data, nr), 0);
   for (const struct rule *rule = RULES; rule < RULES + RULE_COUNT; rule++) {
+    if (rule->kind >= TELLS_TIME && !watches_times) continue;
     EMIT(BPF_JMP | BPF_JEQ, rule->call, rule->mask ? 4 : 1);
     if (rule->mask) {
       EMIT(BPF_LD | BPF_W | BPF_ABS, __builtin_offsetof(struct seccomp_data, args[flags_index(rule)]), 0);
       EMIT(BPF_JMP | BPF_JSET, rule->mask, 1);
+      if (rule->kind == TELLS_TIME) next[-1].jt = 1, next[-1].jf = 0;
     }
     EMIT(BPF_RET, SECCOMP_RET_USER_NOTIF, 0);
     if (rule->mask) EMIT(BPF_RET, SECCOMP_RET_ALLOW, 0);
@@ -145,17 +159,34 @@ static enum verdict judge_place(char *path, int follows) {
   return !guarded[at] && (!real[at] || real[at] == '/') ? WRITES : HARMLESS;
 }
 
+/* Returns a descriptor if the file is an SQLite database. */
+static long open_database(const char *path, int flags) {
+  char header[sizeof SQLITE_HEADER] = "";
+  long fd = SYS(openat, AT_FDCWD, path, O_RDONLY | flags);
+  SYS(pread64, fd, header, sizeof header, 0);
+  if (is_equal(header, SQLITE_HEADER, sizeof header)) return fd;
+  SYS(close, fd);
+  return NONE;
+}
+
+/* Shells and SQLite look at the folders of each path, and SQLite at its database, without caring for their times. */
+static enum verdict judge_look(char *path, enum kind kind) {
+  struct stat facts;
+  if (SYS(newfstatat, AT_FDCWD, path, &facts, 0) < 0) return HARMLESS;
+  if (kind == LISTS) return facts.st_dev == guarded_facts.st_dev && facts.st_ino == guarded_facts.st_ino ? SEES_TIME : HARMLESS;
+  if (!S_ISREG(facts.st_mode) || judge_place(path, 1) == HARMLESS) return HARMLESS;
+  return SYS(close, open_database(path, 0)) == 0 ? HARMLESS : SEES_TIME;
+}
+
 /*
  * SQLite opens a database for writing even for a query. If that failed, it would refuse later writes without any system
  * call. So it gets a read-only descriptor, and a write shows when it asks for its lock.
  */
 static int lend_database(const char *path, int flags) {
-  char header[sizeof SQLITE_HEADER] = "";
   if ((flags & (SQLITE_OPEN | O_TRUNC | O_APPEND | O_EXCL)) != SQLITE_OPEN) return 0;
-  long fd = SYS(openat, AT_FDCWD, path, O_RDONLY | O_NOFOLLOW), lent = -1;
-  SYS(pread64, fd, header, sizeof header, 0);
+  long fd = open_database(path, O_NOFOLLOW), lent = -1;
   struct seccomp_notif_addfd added = {.id = asked.id, .srcfd = fd, .newfd_flags = O_CLOEXEC};
-  if (is_equal(header, SQLITE_HEADER, sizeof header)) lent = SYS(ioctl, LISTENER, SECCOMP_IOCTL_NOTIF_ADDFD, &added);
+  if (fd != NONE) lent = SYS(ioctl, LISTENER, SECCOMP_IOCTL_NOTIF_ADDFD, &added);
   SYS(close, fd);
   if (lent >= 0) answer.flags = 0, answer.val = lent;
   return lent >= 0;
@@ -185,14 +216,19 @@ static enum verdict judge_call(const struct rule *rule) {
   if (is_equal(name, "/dev/fd/", 8)) put_caller(path, name + sizeof "/dev" - 1);
   else if (is_equal(name, "/proc/self/", 11)) put_caller(path, name + sizeof "/proc/self" - 1);
   else if (*name) put_text(put_text(rest, "/"), name);
+  if (rule->kind >= TELLS_TIME) return judge_look(path, rule->kind);
   if (rule->kind == MAKES_FOLDER && exists(path, 0)) return HARMLESS;
+  /* These fail by themselves, with another error. */
+  int needs_file = rule->kind == OPENS ? !(flags & O_CREAT) : rule->mask == W_OK;
+  if (denies && (rule->kind == LOCKS || (needs_file && !exists(path, AT_SYMLINK_NOFOLLOW)))) return HARMLESS;
   enum verdict verdict = judge_place(path, rule->kind != CHANGES_NAME);
-  return verdict == WRITES && rule->kind == OPENS && lend_database(path, flags) ? HARMLESS : verdict;
+  return verdict == WRITES && rule->kind == OPENS && !denies && lend_database(path, flags) ? HARMLESS : verdict;
 }
 
 static void act_on(enum verdict verdict) {
   if (verdict == HARMLESS || (verdict == UNKNOWN && !stops)) return;
-  if (SYS(write, report, "w", 1) != 1 || stops) SYS(kill, 0, SIGKILL);
+  if (denies) answer.flags = 0, answer.error = -EROFS;
+  else if (SYS(write, report, "w", 1) != 1 || stops) SYS(kill, 0, SIGKILL);
 }
 
 /* Serves calls until the process `pidfd` ends. Returns 0 if no process has the filter any more. */
@@ -242,8 +278,11 @@ _Noreturn void run(long *stack) {
   set_limit(RLIMIT_DATA, words[3], 1024);
   set_limit(RLIMIT_CPU, words[4], 1);
   if (*words[0] == 'o') execute(words + 5, environment);
-  stops = *words[0] == 's';
+  stops = *words[0] == 's', denies = *words[0] == 'd';
   guarded = words[1];
+  static char record[PATH_BYTES + sizeof RECORD];
+  put_text(put_text(record, guarded), RECORD);
+  watches_times = stops && exists(record, 0) && SYS(newfstatat, AT_FDCWD, guarded, &guarded_facts, 0) == 0;
   /* The listener gets the lowest free descriptor, so the report and the pidfd must find that one taken. */
   SYS(dup3, 0, LISTENER, O_CLOEXEC);
   report = SYS(openat, AT_FDCWD, words[2], O_WRONLY | O_APPEND | O_CLOEXEC);

@@ -1,0 +1,77 @@
+/** The times of a command's files, through the node's own runner, state and replica. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import type { AdapterOptions } from '../../../src/adapters/options.js'
+import { openAdapted } from '../../helpers/adapted.js'
+import { installed } from '../../helpers/devnet-talk.js'
+import { skipFor } from '../../helpers/needs.js'
+import { findTracingLack } from '../../helpers/tracing-lack.js'
+
+const FILES = { 'bin/db': '1', 'state/Makefile': 'page: price\n\t@cp price page\n', 'state/d/old': '' }
+const LIST = 'find . -printf "%p %T@\\n" | sort; ls -A; stat -c "%n %.9Y" . * d/*'
+
+const open = (adapteroptions: Partial<AdapterOptions> = {}, json = {}, keys = {}) =>
+  openAdapted({ adapter: 'stdio', binary: 'sh', adapteroptions, ...json }, FILES, keys)
+
+describe("a command's files", skipFor(findTracingLack()), () => {
+  it('show make and cp -u what has changed, within a ledger and after a restart', installed('make'), async () => {
+    const { send, read } = await open({ stderr: true })
+    const publish = 'make -s && cp -u price copy && cat page copy'
+    const ask = async (scripts: string[], continues = true) => (await send(scripts, { continues })).answers.at(-1)
+    expect(await ask(['echo 1 > price', publish])).toBe('1\n1')
+    expect(await ask(['echo 2 > price', publish])).toBe('2\n2')
+    await ask(['echo 3 > price'])
+    expect(await read('make -q 2>/dev/null; echo $?')).toBe('1')
+    expect(await ask([publish], false)).toBe('3\n3')
+    expect([await read('make -q 2>/dev/null; echo $?'), await ask(['make'])]).toEqual([
+      '0',
+      "make: 'page' is up to date."
+    ])
+    // make warns of a file from the future.
+    const scripts = Array.from({ length: 12 }, (_, at) => `echo ${at} > price; ${publish}`)
+    expect((await send(scripts)).answers).toEqual(scripts.map((_, at) => `${at}\n${at}`))
+  })
+
+  it.each(['on', 'off'])('have the same times in ledgers and in reads, with the sandbox %s', async (sandbox) => {
+    const { send, read } = await open({ scratch: true, times: true }, {}, { sandbox })
+    await send(['echo > a', 'echo > "d/größe"'])
+    await send(['touch -d @1000000000.5 set; ln -s set link; mv d/old d/moved', 'echo > d/new; exit 1'])
+    const [seen = ''] = (await send([LIST])).answers
+    const inLedger = seen.replace(/^.*\.hp-times.*\n/gm, sandbox === 'on' ? 'the record is listed' : '')
+    expect(inLedger).toContain('set 1000000000.500000000')
+    expect(await read(LIST)).toBe(inLedger)
+    for (const script of ['stat -c %.9Y a', 'find d -name "g*" -printf %T@', 'date -r d/moved +%s.%N'])
+      expect([await read(script)], script).toEqual((await send([script])).answers)
+  })
+
+  it('get the same record whether or not a node has restarted', async () => {
+    const ledgers = [
+      ['echo a > a; ln a b; mkdir -m 500 e; echo > run/pid', 'echo 2 > $HP_BIN/db'],
+      [],
+      [
+        'rm .hp-times; echo > /tmp/t; stat -c %.9Y /tmp/t run $HP_BIN $HP_BIN/hp-adapter.mjs',
+        'echo > .hp-times',
+        'exit 1',
+        LIST
+      ],
+      ['echo b > b; mv d f', LIST.replace('d/*', 'f/*')]
+    ]
+    const results = []
+    for (const continues of [true, false]) {
+      const { send } = await open({ scratch: true, local: ['state/run/'] }, { data: ['bin/db'] })
+      const seen = []
+      for (const scripts of ledgers) seen.push(await send(scripts, { continues }))
+      results.push(seen.map(({ answers, stateRoot, status }) => ({ answers, stateRoot, status })))
+    }
+    expect(results[1]).toEqual(results[0])
+    expect(results[0]?.map(({ status }) => status)).toEqual(['ok', 'ok', 'ok', 'ok'])
+    expect(results[0]?.[2]?.answers[1]).toContain('holds the times of its files')
+  })
+
+  it.each([{ times: false }, { scratch: false }, { world: false }])('have no record with %j', async (options) => {
+    const { send, dir } = await open(options)
+    await send(['echo > a'])
+    expect(existsSync(join(dir, 'state/.hp-times'))).toBe(false)
+  })
+})
