@@ -50,6 +50,7 @@ const EXPECTED_REASONS = [
   'this file system keeps no birth times',
   'this file system has no direct I/O',
   'needs cgroup v1',
+  'needs a processor with RDRAND',
   'needs ext4, XFS or Btrfs',
   'needs a short queue of inotify',
   'the queue of inotify is too long to overflow',

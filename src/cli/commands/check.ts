@@ -10,9 +10,9 @@ import type { Command } from 'commander'
 import { formatCount } from '../../base/util/format.js'
 import { describeStaleRead } from '../../engine/compare/stale-read.js'
 import { ConfigError } from '../../engine/config/index.js'
-import { describeEntropy } from '../debug/check/commands.js'
-import { describeCoverage, isAllRefused } from '../debug/check/coverage.js'
+import { describeCoverage, describeFailedInputs, isAllRefused } from '../debug/check/coverage.js'
 import { describeLeak } from '../debug/check/describe-leak.js'
+import { nameEntropy } from '../debug/check/entropy.js'
 import { describeMissingHomeFile, hasNeverStarted, withoutLogAdvice } from '../debug/check/failures.js'
 import type { SettingsReport } from '../debug/check/find-settings.js'
 import type { Subject } from '../debug/check/lab.js'
@@ -25,7 +25,13 @@ import { CliError } from '../errors.js'
 import { readNamedText } from '../named-file.js'
 import { untilSignal } from '../operator/long-task.js'
 import { collect, interfaceOption, wholeNumber } from '../options.js'
-import { ADAPTER_HINT, describeHiddenSettings, mayNeedAdapter, remedyUnder } from '../project/adapters/advice.js'
+import {
+  ADAPTER_HINT,
+  adapterOf,
+  describeHiddenSettings,
+  mayNeedAdapter,
+  remedyUnder
+} from '../project/adapters/advice.js'
 import { type AdapterFlags, adapterOption, adapterOptionsOption, binargsOption } from '../project/adapters/choice.js'
 import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.js'
 import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.js'
@@ -104,13 +110,20 @@ function formatReport(report: Report, binsettings: unknown): string[] {
   return lines
 }
 
+/** A command's error looks like a refusal. If most of its inputs get one, it lacks something, and little was checked. */
+const listFailedInputs = (report: CheckReport, settings: unknown): string[] =>
+  adapterOf(settings) === 'stdio' ? describeFailedInputs(report) : []
+
 function formatRuns(report: CheckReport, settings: unknown): string[] {
   const { ok, ledgers, leaks, staleRead } = report
   const indent = (lines: string[]) => lines.map((line) => `  ${line}`)
   if (staleRead !== undefined) return describeStaleRead(staleRead)
   if (ok) {
     const same = `no difference found: ${formatCount(ledgers.length, 'ledger')} gave the same results in both environments`
-    return [isAllRefused(report) ? 'the contract refused every input' : same, ...indent(describeCoverage(report))]
+    const failed = listFailedInputs(report, settings)
+    const summary = failed.length > 0 ? 'the program failed on most inputs' : same
+    const details = [...failed.map(shorten), ...describeCoverage(report)]
+    return [isAllRefused(report) ? 'the contract refused every input' : summary, ...indent(details)]
   }
   const failed = ledgers.flatMap(({ seq, about, failure }) => (failure === null ? [] : [{ seq, about, ...failure }]))
   const lines = failed.flatMap(({ seq, about, reason, printed }, index) => [
@@ -187,8 +200,7 @@ async function checkAdapted(
   })
   const report = await search.find()
   const command = adaptedCommandOf(search.subject)
-  if (command !== null && report.leaks.some(({ cause }) => cause === 'timing'))
-    report.notes.push(...(await describeEntropy(command, root, named)))
+  if (command !== null) await nameEntropy(report, command, root, named)
   const { words: [program = '', ...args] = [], options: { data = [], local = [] } = {} } = command ?? {}
   // With -n, PHP reads no settings of the machine.
   if (!args.includes('-n')) report.notes.push(...describeHiddenSettings(program, settingsOf(search.subject)))
@@ -223,11 +235,13 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
     })
   ).finally(() => shown.end())
   const isEmpty = report.ok && isAllRefused(report)
-  if (options.json) printValue(isEmpty ? { ...report, ok: false } : report)
+  const isMostlyFailed = listFailedInputs(report, settings).length > 0
+  const failing = { ok: false, ...(isMostlyFailed && { okWithSettings: false }) }
+  if (options.json) printValue(isEmpty || isMostlyFailed ? { ...report, ...failing } : report)
   else printLine(printableLines(formatReport(report, settings).join('\n')))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (!report.hasEffect && !isHotPocket && mayNeedAdapter(settings)) printNote(ADAPTER_HINT)
-  if (report.needs !== undefined && report.okWithSettings)
+  if (report.needs !== undefined && report.okWithSettings && !isMostlyFailed)
     throw new CliError('the program passes only with the proposed settings: change its contract.json')
   if (report.needs !== undefined) throw new CliError('the program fails even with the proposed settings')
   if (report.leaks.length > 0) throw new CliError('the contract is not deterministic')
@@ -238,6 +252,8 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
     throw new CliError(
       'no input was accepted, so the check is incomplete: --user names a user who may send them, and --input sends others'
     )
+  if (isMostlyFailed)
+    throw new CliError('most inputs failed, so the check is incomplete: fix what the program reports, or send others')
 }
 
 export function addCheckCommand(program: Command): void {

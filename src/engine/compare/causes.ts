@@ -24,6 +24,10 @@ export const CAUSES = {
   ],
   sqlite: ['another version of SQLite', 'run one version on all validators'],
   'party-line': ['the order of party line messages', 'sort the messages by sender'],
+  'processor-entropy': [
+    'random bytes from the processor, most likely',
+    'use a build that takes its bytes from /dev/urandom alone'
+  ],
   timing: ['timing, or random numbers that depend on it', 'look for measured durations, races and temporary names']
 } as const satisfies Record<string, [name: string, remedy: string]>
 

@@ -11,6 +11,7 @@ import { isFrame, splitFrames } from '../../../base/codec/frames.js'
 import { encodeLine } from '../../../client/frames.js'
 import { readsCanRemember } from '../../../users/reads/service/checked-reader.js'
 import { checkServer } from './check-server.js'
+import { tryAsReads } from './command-reads.js'
 import { compareWorlds } from './compare-worlds.js'
 import { isAllRefused } from './coverage.js'
 import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './lab.js'
@@ -60,6 +61,10 @@ export async function checkContract(
     // A command that fails on every input needs other inputs or files, and no further rounds.
     if (!report.ok || (isAdapted && isAllRefused(report))) return report
     if (round + 1 < rounds) continue
+    if (isAdapted) {
+      const { needs, notes } = await tryAsReads(lab, inputs)
+      return { ...report, notes: [...report.notes, ...notes], ...(needs.length > 0 && { needs }) }
+    }
     if (!readsCanRemember(settingsOf(subject))) return report
     progress.begin('looking for outdated reads')
     const staleRead = await findStaleRead(lab, inputs, encoded)

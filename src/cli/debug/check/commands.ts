@@ -1,9 +1,6 @@
-/** What `hp-p2p check` finds out about a command-line program: its need of arguments or files, and its entropy. */
-import { resolve } from 'node:path'
+/** What `hp-p2p check` finds out about a command-line program: its need of arguments or files. */
 import type { AdaptedCommand } from '../../../adapters/options.js'
-import { findTexts } from '../../../base/util/file-texts.js'
 import { escapeText } from '../../../engine/compare/compare.js'
-import { findInPath } from '../../../engine/config/index.js'
 import { needOf } from './needs.js'
 import type { Profiled } from './profile.js'
 
@@ -44,44 +41,4 @@ export function describeInaction({ name, options }: AdaptedCommand, run: Profile
     "if it needs a settings file or a data file, put that into a project's state/, which is its home folder and working directory",
     ...(options.input === undefined ? ['if the inputs are command lines, add --adapter-option input=arguments'] : [])
   ]
-}
-
-const PROCESSOR = 'entropy from the processor'
-/** Texts in a program's file that show a source of entropy. The stdio adapter turns off those that have `isPreloaded`. */
-const SOURCES = [
-  { text: 'libgcrypt.so', found: `${PROCESSOR} in libgcrypt`, isPreloaded: true },
-  { text: '/etc/gcrypt/hwf.deny', found: `${PROCESSOR} in a static libgcrypt` },
-  { text: '_ZNSt13random_device', found: `${PROCESSOR} in C++'s random_device`, isPreloaded: true },
-  { text: 'jent_', found: `${PROCESSOR} by clock jitter` },
-  { text: 'rdrand', found: `${PROCESSOR} by RDRAND` },
-  { text: 'libnss3.so', found: "entropy from the machine's memory and files in NSS" }
-]
-
-/**
- * Returns a note for results that differ although nothing was varied. No trial can turn the processor's instructions off,
- * so this goes by the program's file.
- *
- * @param root the project's folder. Without one, `named` is the program.
- */
-export async function describeEntropy(
-  { name, options, words: [program = ''] }: AdaptedCommand,
-  root: string | undefined,
-  named: string
-): Promise<string[]> {
-  const own = root === undefined && program.startsWith('bin/') ? named : resolve(root ?? '', program)
-  const path = program.includes('/') ? own : await findInPath(program)
-  // Node.js contains OpenSSL's code for RDRAND, and does not use it.
-  if (path === null || program === 'node') return []
-  const hasPreload = name === 'stdio' && options.scratch !== false
-  const texts = await findTexts(
-    path,
-    SOURCES.map(({ text }) => text)
-  )
-  const source = SOURCES.find(({ text, isPreloaded }) => texts.has(text) && !(isPreloaded && hasPreload))
-  if (source === undefined) return []
-  const remedy =
-    source.isPreloaded && name === 'stdio'
-      ? 'set "scratch": true in "adapteroptions"'
-      : 'use a build that takes its bytes from /dev/urandom alone'
-  return [`the cause may be that ${program} takes ${source.found}, which nodes cannot agree on: ${remedy}`]
 }

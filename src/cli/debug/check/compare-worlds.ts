@@ -107,11 +107,12 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
     const sent = step.users.reduce((sum, { inputs }) => sum + inputs.length, 0)
     const due = tracker.dueAt(step)
     tracker.observe(step, node.state.stateDir)
+    const counted = isFramed && sent > 0 && !step.isRepeat && countRefusals(sent, outputs, web !== undefined)
     ledgers.push({
       seq: step.seq,
       about: due.length === 0 ? step.about : `${sent > 0 ? `${step.about}, and ` : ''}job ${listNames(due)}`,
       failure: reason === null ? null : { reason, printed },
-      ...(isFramed && sent > 0 && !step.isRepeat && { answers: countRefusals(sent, outputs, web !== undefined) })
+      ...(counted && { answers: { ...counted, ...(options && !web && counted.refused > 0 && { printed }) } })
     })
     // The tracer slows a program down, and another machine may be faster, so this is no failure.
     if (all.every(({ outcome }) => outcome.overrun !== undefined))
@@ -122,7 +123,7 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
     if (hint !== null) hints.add(hint)
     warning ??= ADAPTER_WARNING.exec(printed)?.[1]
     usesPartyLine ||= runs.some(({ outcome }) => outcome.nplMessages > 0)
-    hasEffect ||= (await first.result.summary()).changes.size > 0
+    hasEffect ||= [...(await first.result.summary()).changes.keys()].some((name) => name !== ITEMS.state + TIMES_FILE)
     const second = all.find((run) => fingerprintOf(run, unagreed) !== fingerprintOf(first, unagreed))
     if (second === undefined) continue
     // A request that times out in one world only needs more time. No trial would find a cause.

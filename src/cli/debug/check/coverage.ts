@@ -12,6 +12,7 @@ import { responseOf } from './browser.js'
 import type { JobsReport } from './jobs.js'
 
 const LISTED_MAX = 8
+const QUOTED = { inputs: 3, lines: 6 }
 
 /** The requests of one ledger. */
 export interface Answers {
@@ -19,6 +20,8 @@ export interface Answers {
   refused: number
   /** The contract's words for the first refusal. */
   reason: string | null
+  /** The end of what an adapted program has printed, if it was refused. */
+  printed?: string
 }
 
 /** The part of a check's report that says what it has reached. */
@@ -43,6 +46,20 @@ export function countRefusals(sent: number, outputs: readonly UserOutput[], isWe
 export function isAllRefused({ ledgers }: Reached): boolean {
   const counted = ledgers.flatMap(({ answers }) => answers ?? [])
   return counted.length > 0 && counted.every(({ sent, refused }) => refused >= sent)
+}
+
+/** If more than half of the inputs have failed, quotes the program's words for the first few. */
+export function describeFailedInputs({ ledgers }: Reached): string[] {
+  const inputs = ledgers.flatMap(({ about, answers }) =>
+    answers && /^input \d/.test(about) ? { about, ...answers } : []
+  )
+  const failed = inputs.filter(({ refused }) => refused > 0)
+  if (2 * failed.length <= inputs.length) return []
+  const distinct = failed.filter(({ printed }, at) => failed.findIndex((each) => each.printed === printed) === at)
+  return distinct.slice(0, QUOTED.inputs).flatMap(({ about, reason, printed = '' }) => {
+    const lines = printed.split('\n').filter((line) => line.trim() !== '')
+    return [`${about} failed: ${reason}`, ...lines.slice(-QUOTED.lines).map((line) => `  ${line}`)]
+  })
 }
 
 export function listNames(names: readonly string[]): string {

@@ -47,7 +47,7 @@ export function proposeDisposable(
   const given = options.disposable ?? []
   const fresh = [...new Set(guessed)].flatMap((entry) => (entry === null || given.includes(entry) ? [] : entry))
   if (guessed.includes(null) || fresh.length === 0) return []
-  const problem = `${trouble}, and writes only to what is named like a log or a cache: ${fresh.join(', ')}. Make sure that nobody needs what a GET writes there`
+  const problem = `${trouble}, and writes only to what is named like a log or a cache: ${fresh.join(', ')}. Make sure that nobody needs what a read writes there`
   return [needOf('disposable', [...given, ...fresh], problem)]
 }
 

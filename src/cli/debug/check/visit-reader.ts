@@ -1,4 +1,4 @@
-/** The server for reads of a visit (visits.ts): a node's runner for reads, on a replica of its state. */
+/** The reader of a visit (visits.ts) or a command (command-reads.ts): a node's runner for reads, on a replica of its state. */
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -92,23 +92,36 @@ export class VisitReader {
     return { ...response, trouble: { printed: this.#printed } }
   }
 
+  /** Sends a read to a command. Returns its answer or error, and what it has printed. */
+  async run(step: Step): Promise<{ text: string; isError: boolean; printed: string }> {
+    const { node } = this.bench
+    await this.#replica.update(node.state.committedTree, this.lab.signal)
+    const { outputs, reason } = await this.#execute(step, true)
+    const { kind, payload } = answerOfRead(Buffer.concat(outputs.map(({ content }) => content)))
+    const printed = await node.takePrinted(this.#logDir)
+    return { text: reason ?? Buffer.from(payload).toString(), isError: reason !== null || kind === 'error', printed }
+  }
+
   stop(): Promise<void> {
     return this.#runner.stop()
   }
 
-  async #ask(step: Step, isFresh: boolean): Promise<HttpResponse> {
+  async #execute(step: Step, continues: boolean) {
     const { secret: _, ...ledger } = this.bench.executionOf(step)
-    const execution = { ...ledger, isUntimed: true, stateRoot: this.bench.node.state.committedRoot }
+    const execution = { ...ledger, isUntimed: true, stateRoot: this.bench.node.state.committedRoot, continues }
     const { signal } = this.lab
     const kill = () => this.#runner.kill('stopped')
+    signal.throwIfAborted()
+    signal.addEventListener('abort', kill)
+    const outcome = await this.#runner.execute(execution).finally(() => signal.removeEventListener('abort', kill))
+    signal.throwIfAborted()
+    return outcome
+  }
+
+  async #ask(step: Step, isFresh: boolean): Promise<HttpResponse> {
     let wasSlow = false
     for (let count = 0; count < READS_FOR_A_START; count++) {
-      signal.throwIfAborted()
-      signal.addEventListener('abort', kill)
-      const { outputs, reason, durationMs } = await this.#runner
-        .execute({ ...execution, continues: !isFresh || count > 0 })
-        .finally(() => signal.removeEventListener('abort', kill))
-      signal.throwIfAborted()
+      const { outputs, reason, durationMs } = await this.#execute(step, !isFresh || count > 0)
       const { payload } = answerOfRead(Buffer.concat(outputs.map(({ content }) => content)))
       const response = responseOf(payload) ?? failureOf(reason ?? 'no response')
       if (headerOf(response.headers, STARTING[0]) === STARTING[1]) await delay(START_PAUSE_MS)
