@@ -64,8 +64,6 @@ const NO_CEILING_NS = 2n ** 63n - 1n
  * then run them up to this time after the start.
  */
 const START_MS = 1000
-/** Validators' clocks differ by less than this, so an older ledger is being caught up with or replayed. */
-const PAST_MS = 60_000
 /** The tracer serves src/contract/native/preload under this path. */
 const PRELOAD = '/proc/hp-preload.so'
 const VARIABLES = {
@@ -104,6 +102,8 @@ class TracedWorld {
   #requests = 0
   /** The real time of this ledger's first moment, or null before it. */
   #beganMs: number | null = null
+  /** How far the program's clocks had come at the end of the last ledger. */
+  #reachedMs = 0
   #hasGuessed = false
   /** Takes the place of this ledger's time if it is later. */
   #resumedMs = 0
@@ -225,13 +225,19 @@ class TracedWorld {
   /**
    * Makes the execution last as long as the program's clocks have run beyond the ledger's time. Validators date the next
    * ledger at least that much later. Sleeps have taken their real time, so this rarely has to wait.
+   *
+   * A replay must not wait, or it would never gain. A validator also proposes at least its own time, so the wait ends when
+   * that has passed the program's. And a lead that an earlier ledger has left, as after a start on this node alone, has
+   * been waited for once. The other nodes do not have it, and date their ledgers without it.
    */
   async endLedger(): Promise<void> {
     if (this.#ledger() === null || this.#beganMs === null) return
     const isSteady = this.#revision === REVISION.steadyClocks
     const dueMs = isSteady ? this.#nextMs() : this.#resumedMs
-    const endMs = Date.now() > dueMs + PAST_MS ? 0 : this.#beganMs + dueMs - (this.#facts?.timems ?? 0)
+    const aheadMs = dueMs - Math.max(this.#facts?.timems ?? 0, this.#reachedMs)
+    const endMs = Math.min(this.#beganMs + aheadMs, performance.now() + dueMs - Date.now())
     while (performance.now() < endMs) await delay(Math.ceil(endMs - performance.now()))
+    this.#reachedMs = dueMs
     if (isSteady && this.#hasGuessed) this.#chooseRevision()
     this.#hasGuessed = false
   }
@@ -306,6 +312,7 @@ class TracedWorld {
 
   /** This also makes the tracer forget by how much the clocks are ahead of the ledger. */
   #chooseRevision(): Revision {
+    this.#reachedMs = 0
     if (!this.#isGranted(ORDERS.chooseSecond, Buffer.of(Number(hasOwnNetwork())))) return REVISION.first
     return this.#revision === REVISION.steadyClocks || this.#isGranted(ORDERS.chooseThird)
       ? REVISION.steadyClocks

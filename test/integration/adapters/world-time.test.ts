@@ -174,6 +174,32 @@ while connection := listener.accept()[0]:
     expect(await run(['POST /'], { timeMs: 1.7e12, continues: false })).toEqual([1.7e12 + 3000])
   })
 
+  it.for([
+    ['agrees with the ledgers', -5000],
+    ['is an hour behind them', 3_600_000]
+  ] as const)(
+    'does not wait out the lead of a lone start in each replayed ledger, if its clock %s',
+    async ([, aheadMs]) => {
+      const script = `import socket, time
+time.sleep(3.2)
+listener = socket.create_server(('127.0.0.1', 8000))
+while connection := listener.accept()[0]:
+    if connection.recv(9999): connection.sendall(b'HTTP/1.0 200 OK\\r\\n\\r\\n%d' % (time.monotonic_ns() // 10**6))
+    connection.close()`
+      const { run } = adapt('http', [...PYTHON, '-c', script], [], {}, ['timeout=60', 'linger=0'])
+      const timeMs = Date.now() + aheadMs
+      await run(['POST /'], { timeMs })
+      let leadsMs = 0
+      const startMs = performance.now()
+      for (let count = 1; count <= 20; count++) {
+        const [seenMs] = (await run(['POST /'], { timeMs: timeMs + 10 * count })) as [number]
+        leadsMs += seenMs - 1_000_000 - ((timeMs + 10 * count) % BOOT_PERIOD_MS)
+      }
+      expect(leadsMs).toBeGreaterThan(50_000)
+      expect(performance.now() - startMs).toBeLessThan(leadsMs)
+    }
+  )
+
   const awaitTimer = (body: string) => `timer = threading.Timer(0.02, lambda: None); timer.start()
 while timer.is_alive(): time.monotonic(); ${body}
 seen = True`
