@@ -112,6 +112,11 @@ export class Invitations implements LedgerListener, ApprovalSource {
     return count
   }
 
+  /** The nodes that wait to become validators by an invitation that this node has made or approved. */
+  candidates(): PublicKey[] {
+    return this.#current().flatMap(({ holder, isClosed }) => (holder === null || isClosed ? [] : holder))
+  }
+
   /** The nodes that wait to become validators by an invitation that this node has made. */
   holders(): Guest[] {
     return this.#current().flatMap(({ holder, isClosed, admits, expiresMs }) =>

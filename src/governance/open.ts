@@ -62,6 +62,7 @@ export async function openGovernance(
     invitations,
     isAdapted: () => adapterOf(programs.installedOr(config.contract)) !== null,
     requestsPerLedger: () => requestsPerLedger(programs.installedOr(config.contract)),
+    invited: () => invitations.candidates(),
     namedObservers: () => [...config.network.observers, ...guests.lists.permanent()]
   }
 }

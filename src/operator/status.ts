@@ -17,6 +17,7 @@ import { diagnose } from './diagnosis/missing-peers.js'
 import { examineNode } from './diagnosis/running.js'
 import { findSlow } from './diagnosis/slow-validators.js'
 import { findStandstill } from './diagnosis/standstill.js'
+import { isFirstCopy } from './diagnosis/state.js'
 import { toWarnings } from './diagnosis/warnings.js'
 import { operateIntegrations } from './integrations.js'
 import { listLedgers, searchLedgers, showLedger } from './ledger-reads.js'
@@ -31,8 +32,6 @@ import { createWebhookOperations } from './webhooks.js'
 
 /** A node that has closed no ledger since its start counts as 'starting' for this long. */
 const STALL_MS = 3000
-/** A node whose executions lag by at most this long still counts as synced. */
-const LAG_MS = 500
 
 /** What the admin API shows of a running node. */
 export function createAdminSource(node: NodeView): AdminSource {
@@ -73,7 +72,7 @@ export function createAdminSource(node: NodeView): AdminSource {
 function statusOf(node: NodeView): NodeStatus {
   const { config, engine, ledgers, network, gateway } = node
   const consensus = node.chain.agreed
-  const tip = engine.status.tip
+  const { tip, lag } = engine.status
   const reach = network.reachability()
   const served = gateway.server?.status()
   const { cutOff } = node.reads
@@ -99,6 +98,7 @@ function statusOf(node: NodeView): NodeStatus {
     lclTimeMs: tip.seq === 0 ? null : tip.timeMs,
     timeAheadMs: timeAheadMs(node),
     sync: syncState(node, standstill !== null),
+    ...(lag && { lag }),
     ...(cutOff && { cutOff }),
     quorum: quorumStatus(node),
     ...(!isAbandoned && { resilience: judgeNode(node, standstill !== null) }),
@@ -152,8 +152,8 @@ function viewExecution({ engine }: NodeView): NodeStatus['lastExecution'] {
 function syncState(node: NodeView, isStalled: boolean): SyncState {
   if (node.signal.aborted || node.engine.status.isDraining) return 'stopping'
   if (node.engine.status.isAbandoned) return 'forked'
-  if (node.engine.status.diverged !== null) return 'diverged'
-  if (node.engine.status.isCatchingUp || node.engine.status.backlogMs > LAG_MS) return 'catching-up'
+  if (node.engine.status.diverged !== null) return isFirstCopy(node) ? 'catching-up' : 'diverged'
+  if (node.engine.status.isCatchingUp || node.engine.status.lag !== null) return 'catching-up'
   if (!reachesQuorum(node)) return 'waiting-for-quorum'
   if (isStalled) return 'stalled'
   if (node.engine.status.awaitsFirstLedger && node.engine.status.silenceMs < STALL_MS) return 'starting'

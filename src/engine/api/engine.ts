@@ -160,6 +160,8 @@ export interface GovernanceLayer {
   requestsPerLedger(): number
   /** The observers that this node admits by name. A restored validator waits for them. */
   namedObservers(): PublicKey[]
+  /** The nodes that have taken an invitation to become validators. This node makes room while they catch up. */
+  invited(): PublicKey[]
 }
 
 /** A node's identity and open stores, which every layer is given. Only the engine appends ledgers and commits states. */

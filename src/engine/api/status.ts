@@ -70,8 +70,10 @@ export interface EngineFacts {
   nextToExecute: number | null
   /** The closed ledgers that are not executed yet. */
   backlog: number
-  /** The time that they will take, or 0 for a usual backlog. */
-  backlogMs: number
+  /** Null while this node is in step with its network. */
+  lag: LagStatus | null
+  /** For how long this validator has paused since its start, so that others could catch up. */
+  pausedMs: number
   isExecuting: boolean
   lastExecution: LastExecution | null
   /** True if the network has agreed with this node's last settled result. */
@@ -121,6 +123,8 @@ export interface EngineQueries {
   heardWithin(ms: number): PublicKey[]
   /** True if the peer claims ledgers that this node lacks. */
   isBehind(peer: PublicKey): boolean
+  /** True if this validator has used up the pauses that it grants that peer. */
+  hasSpentPauses(peer: PublicKey): boolean
   /** True if the peer is known to be on another chain. */
   isForeign(peer: PublicKey): boolean
   /** The author of a proposal in the ledger that is closing. A fetched ledger comes without its proposals. */
@@ -142,6 +146,18 @@ export type ContractStatus = Pick<
   ContractRunner,
   'sandbox' | 'capabilities' | 'diskBytes' | 'lacksWorld' | 'worldLack' | 'lateWrite' | 'lostWrite'
 >
+
+/** How far a node is behind. That lasts until it has executed the newest ledger, and can propose again. */
+export interface LagStatus {
+  /** The age of the oldest ledger that it has not executed, in agreed time. */
+  ms: number
+  /** What takes the time: fetching ledgers, copying the state, or executing ledgers. */
+  activity: 'fetching' | 'copying' | 'executing'
+  /** Whether the lag shrinks. Null while that is not known, as during a copy. */
+  isGaining: boolean | null
+  /** The estimated time until the node is in step, or until its copy ends. Null if there is no estimate. */
+  leftMs: number | null
+}
 
 export interface PartyLineStatus {
   note: { kind: 'late' | 'silent'; seq: number; text: string } | null

@@ -110,6 +110,11 @@ export class LedgerTime {
     this.#costs.record(spent)
   }
 
+  /** A pause for a validator that catches up is no overhead. Longer ledgers would only lengthen the pauses. */
+  paused(ms: number): void {
+    if (this.#executedMs !== null) this.#executedMs += ms
+  }
+
   /** How many requests this user should sign together. A batch is never split, so a larger one would exceed the share. */
   fits(user: PublicKey = NEW_USER): number {
     // The pool may know nothing of these requests: the key has just moved there, or their execution was discarded.

@@ -26,6 +26,7 @@ import { connectContractPeers } from './execution/contract-peers.js'
 import type { DeliveredMark } from './execution/delivered.js'
 import { Executor } from './execution/executor.js'
 import { FastForward } from './execution/fast-forward.js'
+import type { NetworkProgress } from './execution/lag.js'
 import { connectPartyLine } from './execution/party-line.js'
 import { StateRepair } from './execution/state-repair.js'
 import { StateScrub } from './execution/state-scrub.js'
@@ -35,6 +36,7 @@ import { serve } from './fetch/services.js'
 import { serveState } from './fetch/state-copy.js'
 import { serveVotedUntil, VotedUntilPoll } from './fetch/voted-until.js'
 import type { FileWatch } from './file-watch.js'
+import { FlowControl } from './flow-control.js'
 import { Forwarding } from './forwarding/forwarding.js'
 import { Backfill } from './history/backfill.js'
 import { Checkpoints } from './history/checkpoints.js'
@@ -103,9 +105,10 @@ function addExecution(parts: WithInputs, { programs, trials, isAdapted }: Govern
   const { users, driver } = parts
   const execution = forPart(parts, 'execution')
   const answers = new Answers(parts, parts.ledgers.executions, parts.delivered)
+  const backlog = new Backlog(watchProgress(parts), parts.signal)
   const helpers = {
-    backlog: new Backlog(parts.catchUp, parts.signal),
-    fastForward: new FastForward({ ...execution, answers }),
+    backlog,
+    fastForward: new FastForward({ ...execution, answers, backlog }),
     stateRepair: new StateRepair(forPart(parts, 'state')),
     differences: new Differences(forPart(parts, 'differences')),
     checkpoints: new Checkpoints(forPart(parts, 'state'))
@@ -118,12 +121,26 @@ function addExecution(parts: WithInputs, { programs, trials, isAdapted }: Govern
   return { ...parts, ...helpers, executor, time, leases, partyLine }
 }
 
-function addUpkeep(parts: WithExecution, { approvals, programs }: GovernanceLayer) {
+function watchProgress({ catchUp, chain, driver, clock }: WithConsensus): NetworkProgress {
+  return {
+    get target() {
+      return catchUp.target
+    },
+    timeIfAhead() {
+      const { unl } = chain.agreed
+      return unl.filter((key) => catchUp.isBehind(key)).length > unl.length - driver.quorum ? clock.now() : null
+    }
+  }
+}
+
+function addUpkeep(parts: WithExecution, { approvals, programs, invited }: GovernanceLayer) {
   const backfill = new Backfill(forPart(parts, 'ledger'))
   const scrub = createScrub({ ...parts, holes: backfill.holes })
   const eraser = new Eraser({ ...forPart(parts, 'ledger'), programs })
   const pacemaker = new Pacemaker({ ...parts, approvals })
-  return { ...parts, backfill, scrub, eraser, pacemaker, stateScrub: new StateScrub(forPart(parts, 'state')) }
+  const flowControl = new FlowControl({ ...parts, invited, onPause: (ms) => parts.users.pending.time.paused(ms) })
+  const stateScrub = new StateScrub(forPart(parts, 'state'))
+  return { ...parts, backfill, scrub, eraser, pacemaker, flowControl, stateScrub }
 }
 
 /** The last one stops first. */
@@ -145,7 +162,7 @@ function orderStops({ lifecycle, ...parts }: Parts): void {
 function followLedgers(parts: Parts): void {
   const { chain } = parts
   chain.follow('verify', parts.recoveries, parts.forks)
-  chain.follow('adopt', parts.closes)
+  chain.follow('adopt', parts.closes, parts.flowControl)
   chain.follow('dequeue', parts.time, parts.source, parts.peers)
   // The pacemaker reads the unsettled execution, which the executor then settles.
   chain.follow('execute', parts.pacemaker, parts.executor)

@@ -84,7 +84,8 @@ function createFacts(parts: Parts): EngineFacts {
 
     nextToExecute: () => backlog.next,
     backlog: () => backlog.size,
-    backlogMs: () => backlog.lagMs,
+    lag: () => backlog.describeLag(stateRepair.copy?.running ? { leftMs: stateRepair.copyLeftMs } : null),
+    pausedMs: () => parts.flowControl.pausedMs,
     isExecuting: () => backlog.isExecuting,
     lastExecution: () => executor.lastExecution,
     isInAgreement: () => executor.isInAgreement,
@@ -118,6 +119,7 @@ function createQueries({ users: { pending }, ...parts }: Parts): EngineQueries {
     batchSizeFor: (user) => pending.time.fits(user),
     heardWithin: (ms) => parts.driver.heardWithin(ms),
     isBehind: (peer) => parts.catchUp.isBehind(peer),
+    hasSpentPauses: (peer) => parts.flowControl.isExhausted(peer),
     isForeign: (peer) => parts.forks.isForeign(peer),
     proposerOf: (proposal) => parts.pool.whole(proposal)?.signed.key,
     agreementOn: (seq) => parts.differences.agreementOn(seq),

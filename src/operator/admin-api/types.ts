@@ -7,6 +7,7 @@ import type { Agreement, DifferenceStatus } from '../../base/model/differences.j
 import type { Hash, PublicKey } from '../../base/model/index.js'
 import type { ProgramFault } from '../../base/model/program-fault.js'
 import type { SkippedEvent, WebhookStatus } from '../../base/model/webhook.js'
+import type { LagStatus } from '../../engine/api/status.js'
 import type { ContentView, LedgerSummary, LedgerView } from '../../engine/ledger/views.js'
 import type { Condition, Severity } from './conditions.js'
 import type { IntegrationOperations } from './integrations.js'
@@ -32,7 +33,7 @@ export interface NodeId {
 
 export type NodeRole = 'validator' | 'observer'
 /**
- * `synced`: the node has the newest ledger that it knows of. `catching-up`: it fetches or executes missed ledgers.
+ * `synced`: the node keeps up with the newest ledger that it knows of. `catching-up`: it fetches or executes missed ledgers.
  * `waiting-for-quorum`: no path leads to a quorum. `stalled`: a quorum is within reach, but no ledger closes.
  * `diverged`: the node's results differ from the agreed results. `forked`: the validators have gone on with another
  * chain, and the node serves no users.
@@ -129,6 +130,8 @@ export interface NodeStatus {
   /** How far agreed time is ahead of the clocks; 0 when it is not. */
   timeAheadMs: number
   sync: SyncState
+  /** Set while the node is behind, and so cannot propose. */
+  lag?: LagStatus
   /** Set while the network may have ledgers of which this node knows nothing. `ageMs` is the age of ledger `seq`. */
   cutOff?: { seq: number; ageMs: number; reason: string }
   quorum: QuorumStatus

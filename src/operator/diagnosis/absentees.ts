@@ -4,6 +4,7 @@
  * comes from a peer, so a hostile peer cannot give the operator instructions.
  */
 
+import type { PublicKey } from '../../base/model/index.js'
 import { OUTDATED_REMEDY } from '../../base/model/wire.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { explainAbstention, isAbstentionCause } from '../../consensus/abstention.js'
@@ -26,6 +27,9 @@ const APART: readonly Obstacle['cause'][] = ['unreachable', 'cut-off', 'banned',
 const BEHIND_LEDGERS = 10
 const OF_SLOW_LINK: readonly Obstacle['cause'][] = ['down', 'unreachable', 'frozen']
 const CHECK_OWN_LINK = "this node is itself behind, so first check this machine's link and load; if they are fine: "
+
+const NO_MORE_ROOM =
+  'it has been behind for so long that this node hardly slows down for it any more: give it a faster machine, or lower the load'
 
 const ASK_IT = '`hp-p2p doctor` on that node'
 
@@ -69,7 +73,9 @@ export function findAbsentees(
   const isBehind = node.network
     .peers()
     .some(({ inUnl, connected, seq }) => inUnl && connected && (seq ?? 0) > node.engine.status.tip.seq + BEHIND_LEDGERS)
-  const advise = (obstacle: Obstacle): string => {
+  const advise = (key: PublicKey, obstacle: Obstacle): string => {
+    const hasBacklog = obstacle.cause === 'self-reported' && obstacle.reason === 'backlog'
+    if (hasBacklog && node.engine.status.hasSpentPauses(key)) return NO_MORE_ROOM
     if (isAlone && hasLostVotes(obstacle)) return adviseAlone(node.config.dir)
     const first = isBehind && OF_SLOW_LINK.includes(obstacle.cause) ? CHECK_OWN_LINK : ''
     return first + adviseOn(obstacle, outlook, isHaltSure)
@@ -78,7 +84,7 @@ export function findAbsentees(
     publicKey,
     cause: nameCause(obstacle),
     found: describeObstacle(obstacle),
-    remedy: advise(obstacle)
+    remedy: advise(publicKey, obstacle)
   }))
 }
 
@@ -132,7 +138,7 @@ function describeNonVotingReason(reason: NonVotingReason): string {
   return {
     'no-state': 'lacks the agreed state',
     'no-program': 'lacks the deployed program',
-    backlog: 'is far behind with its executions',
+    backlog: 'is behind with its executions',
     other: 'does not vote, for a reason that only a newer release knows'
   }[reason]
 }
@@ -186,6 +192,7 @@ function adviseOnNonVoting(reason: NonVotingReason, outlook: Outlook): string {
   }
   if (isAbstentionCause(reason))
     return 'it repairs the ledger from peers; if no peer has that ledger, stop the node and give it an export with `hp-p2p ledger import`'
-  if (reason === 'backlog') return 'wait; if it stays behind, it needs a faster machine'
+  if (reason === 'backlog')
+    return 'wait, and stop no other validator; `hp-p2p status` on that node says whether it gains'
   return reason === 'other' ? `run ${ASK_IT}` : `it fetches that from peers; if this persists, ${ASK_IT} says why`
 }

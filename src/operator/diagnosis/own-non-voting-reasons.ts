@@ -1,18 +1,15 @@
 /**
  * Collects the reasons why this node cannot vote, such as a lost journal or a missing state. Peers receive them in
  * every hello and status, so that their operators see why a validator is silent, and do not add an observer that could
- * not vote. No rule of consensus reads them.
+ * not vote. Validators also slow down for one that reports a backlog. No rule of consensus reads them.
  */
 
 import type { EngineStatus } from '../../engine/api/status.js'
 import type { Programs } from '../../governance/deploy/programs.js'
 import type { Network, NonVotingReason } from '../../network/index.js'
 
-/** A smaller execution lag clears long before it would count as a standstill. */
-const BACKLOG_MS = 5000
-
 interface Parts {
-  engine: { status: Pick<EngineStatus, 'abstentionCauses' | 'diverged' | 'backlogMs'> }
+  engine: { status: Pick<EngineStatus, 'abstentionCauses' | 'diverged' | 'lag'> }
   programs: Pick<Programs, 'problem'>
   network: Pick<Network, 'updateSelf'>
 }
@@ -36,7 +33,7 @@ export class OwnNonVotingReasons {
     const nonVotingReasons: NonVotingReason[] = [...engine.status.abstentionCauses]
     if (engine.status.diverged !== null) nonVotingReasons.push('no-state')
     if (programs.problem !== null) nonVotingReasons.push('no-program')
-    if (engine.status.backlogMs > BACKLOG_MS) nonVotingReasons.push('backlog')
+    if (engine.status.lag !== null) nonVotingReasons.push('backlog')
     return nonVotingReasons
   }
 

@@ -6,10 +6,11 @@ import type { DoctorCheck, NodeStatus } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import { recoveryWarnings } from '../resilience/topology.js'
 import { check, raise } from './check.js'
+import { examineLag } from './lag.js'
 import { describeStandstill, type Standstill } from './standstill.js'
 
 export function examineSync(
-  { sync, role, seq, version, quorum, notVoting }: NodeStatus,
+  { sync, role, seq, version, quorum, notVoting, lag }: NodeStatus,
   standstill: Standstill | null,
   isolation: { found: string; remedy: string } | null = null
 ): DoctorCheck[] {
@@ -32,8 +33,9 @@ export function examineSync(
       )
     ]
   if (sync === 'forked') return [raise(sync, found, 'see "chain"', { name: 'node', isDetail: true })]
-  const own =
-    sync === 'diverged' ? raise(sync, found, 'see "state"', { name: 'node', isDetail: true }) : raise(sync, found)
+  let own = raise(sync, found)
+  if (sync === 'diverged') own = raise(sync, found, 'see "state"', { name: 'node', isDetail: true })
+  if (sync === 'catching-up' && lag !== undefined) own = examineLag(found, lag)
   return halt === null ? [own] : [own, raise('stalled', halt, null, { state: 'warning' })]
 }
 

@@ -15,6 +15,12 @@ type StateView = Pick<NodeView, 'engine' | 'state' | 'config'>
 /** True if this node's own copies cannot restore its last agreed state. The contract is not to blame for that. */
 const hasLostState = ({ engine, state }: StateView): boolean => engine.status.stateRepair.isDamaged || !state.isIntact
 
+/** True for a node that has joined and is getting its first state. Nothing is wrong with it. */
+export function isFirstCopy(node: StateView): boolean {
+  const { isValidator, agreedState, stateRepair } = node.engine.status
+  return !isValidator && agreedState === null && stateRepair.copy?.running === true && !hasLostState(node)
+}
+
 /** Why this node lacks the agreed state and cannot copy it; null when it has the state. */
 export function describeDiverged(node: StateView): string | null {
   const { diverged } = node.engine.status
@@ -49,7 +55,7 @@ export function examineState(node: NodeView): DoctorCheck {
   const { state } = node
   const { copy } = node.engine.status.stateRepair
   const diverged = describeDiverged(node)
-  if (diverged !== null)
+  if (diverged !== null && !isFirstCopy(node))
     return raise(
       'diverged',
       copy?.running ? `${diverged}; ${describeCopy(copy.progress)}` : diverged,

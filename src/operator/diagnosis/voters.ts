@@ -60,9 +60,10 @@ export class Voters {
     const reported = findNonVotingReason(peer.nonVotingReasons ?? [], size)
     if (reported !== null) return reported
     if (this.#isStalled && this.#isCutOff(peer, size)) return { cause: 'cut-off' }
+    const tip = this.#node.engine.status.tip.seq
+    if (this.#hasJustReturned(peer)) return { cause: 'lagging', seq: peer.seq, tip }
     // A message about a recent ledger is newer than any status.
     if (this.#isHeard(peer)) return null
-    const tip = this.#node.engine.status.tip.seq
     if (peer.seq === null || peer.seq < this.#node.engine.status.oldestSyncedSeq)
       return { cause: 'lagging', seq: peer.seq, tip }
     return this.#shouldBeHeard(peer) ? { cause: 'unheard' } : null
@@ -131,6 +132,14 @@ export class Voters {
   get #windowMs(): number {
     const { engine } = this.#node
     return this.#isStalled ? HEARD_MS : HEARD_MS + engine.status.silenceMs + (engine.status.lastLedgerMs ?? 0)
+  }
+
+  /** A validator that has missed ledgers learns that only from this node's hello, so its own could not report it. */
+  #hasJustReturned(peer: PeerInfo): boolean {
+    const { engine, approvals } = this.#node
+    const ms = connectedMs(peer)
+    const hasMissed = peer.inUnl && (peer.seq ?? 0) < engine.status.tip.seq
+    return hasMissed && ms < HEARD_MS && !approvals.hasHeard(peer.publicKey, ms)
   }
 
   /** Messages from before the connection do not count, because the peer may have restarted without its journal. */

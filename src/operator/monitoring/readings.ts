@@ -123,6 +123,16 @@ function readProgress(node: NodeView, status: NodeStatus): Reading[] {
       status.pendingChanges.length
     ],
     [
+      'lag_seconds',
+      'Age of the oldest ledger that this node has not executed, while it is behind; 0 while it is in step.',
+      toSeconds(status.lag?.ms ?? 0)
+    ],
+    [
+      'paused_seconds_total',
+      'Time for which this validator has delayed its proposals, so that another could catch up.',
+      toSeconds(node.engine.status.pausedMs)
+    ],
+    [
       'queued_ledgers',
       'Ledgers that this node has yet to fetch or to execute, or whose agreed outputs it waits for.',
       by('queue', {

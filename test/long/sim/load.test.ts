@@ -22,7 +22,13 @@ const RUNS: [string, Partial<WholeProfile>, WholeMark[]][] = [
     { n: 4, load: { scene: 'overload', entrance: 'observer', requestMs: 500 } },
     ['request refused for overload', 'input forwarded by an observer']
   ],
-  ['a halt while bad requests are isolated', IMPATIENCE.override!, ['halt while groups wait', 'request stopped']]
+  ['a halt while bad requests are isolated', IMPATIENCE.override!, ['halt while groups wait', 'request stopped']],
+  ...[0.5, 0.95, 1.5].map((utilization): (typeof RUNS)[number] => [
+    `the return of a validator at ${utilization} of the capacity`,
+    { n: 4, load: { scene: 'return', requestMs: 200, utilization } },
+    []
+  ]),
+  ['the return of two of seven validators', { n: 7, load: { scene: 'return', requestMs: 500, utilization: 1.5 } }, []]
 ]
 
 describe('whole nodes under honest load', { timeout: 600_000 }, () => {

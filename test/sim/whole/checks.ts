@@ -36,6 +36,8 @@ export type WholeViolationKind =
   | 'retry'
   | 'honest-failure'
   | 'backlog'
+  | 'stays-behind'
+  | 'hidden-lag'
   | 'discarded'
   | 'throughput'
   | 'config'

@@ -63,6 +63,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'LoadShedder.refused': perUser,
   'LocalResult.saved': 1024 + 64,
   'FastForward.late': 1024,
+  'OriginShares.held': perUser,
   'OriginShares.loads': perUser,
   'PendingInputs.deferred': perUser,
   'PendingInputs.entries': ({ users }) => 1024 * users,

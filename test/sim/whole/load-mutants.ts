@@ -61,5 +61,23 @@ export const LOAD_MUTANTS: WholeMutant[] = [
     replacements: [{ file: 'consensus/retries.ts', from: 'wire < WIRE.patientGroups ? 1 : PATIENCE_FACTOR', to: '1' }],
     expected: ['honest-failure'],
     override: { n: 4, load: { scene: 'halt', entrance: 'validator', haltMs: 70_000 } }
+  },
+  {
+    name: 'load: nobody makes room for a validator that returns',
+    replacements: [{ file: 'engine/replication/flow-control.ts', from: 'factor: 2 / 5', to: 'factor: 0' }],
+    expected: ['stays-behind'],
+    override: { n: 4, delayMs: 2, load: { scene: 'return', requestMs: 200, utilization: 1.5 } }
+  },
+  {
+    name: 'load: the lag is guessed from the count of ledgers',
+    replacements: [
+      {
+        file: 'engine/replication/execution/backlog.ts',
+        from: 'if (!this.isBehind) return null',
+        to: 'if (this.size * 20 <= 500) return null'
+      }
+    ],
+    expected: ['hidden-lag'],
+    override: { n: 4, load: { scene: 'return', requestMs: 200, utilization: 1.5 } }
   }
 ]

@@ -10,8 +10,9 @@ export interface Load {
    * - `burst`: a steady load, and once `burstMs` of work on top of it.
    * - `overload`: twice the capacity for a while, and a light load afterwards.
    * - `halt`: hanging requests share a ledger with honest ones, and the network halts while it isolates them.
+   * - `return`: as many validators as may fail are away for a while, and return under a steady load.
    */
-  scene: 'burst' | 'overload' | 'halt'
+  scene: 'burst' | 'overload' | 'halt' | 'return'
   /** Where the users send: to all validators, to the first one, or to an observer. */
   entrance: 'validators' | 'validator' | 'observer'
   /** The mean time of a request. */
@@ -50,6 +51,7 @@ export function drawLoad(seed: number, load: NonNullable<LoadProfile['load']>): 
     keys: random.pick([64, 4096]),
     // An overload of mixed times drains too slowly for the goal: see the limits in protocols/retries.md.
     spread: load.scene === 'overload' ? 0 : random.pick([0, 0, 0.9]),
+    ...(load.scene === 'return' && { entrance: 'validator', spread: 0, utilization: random.pick([0.5, 0.95, 1.5]) }),
     ...load
   }
 }

@@ -16,6 +16,7 @@ import type { Faults } from './faults.js'
 import type { Load } from './load-profile.js'
 import { type LoadRequest, LoadUsers, type Manner } from './load-users.js'
 import type { Stage } from './stage.js'
+import type { WholeNode } from './whole-node.js'
 
 /** The nodes have measured a few executions by then. */
 const WARM_UP_MS = 5000
@@ -28,6 +29,8 @@ const BURST = { drainedMs: 1000, factorMax: 1.5 }
 const OVERLOAD = { utilization: 2, ms: 20_000, leastAnswered: 0.8, utilizationAfter: 0.1, recoveryMs: 10_000 }
 /** Each hanging request costs a budget. After a halt the nodes must also start, connect and agree on a round. */
 const HALT = { requests: 24, hangEvery: 6, recoveryMs: 60_000 }
+/** A node that calls itself in step has executed all but the ledger that closed last, and one that overtook it. */
+const RETURN = { awayMs: 30_000, inStepMs: 30_000, staysMs: 10_000, leastThroughput: 0.7, unexecutedMax: 2 }
 const POLL_MS = 50
 
 const isHonest = ({ text }: LoadRequest): boolean => !text.startsWith('hang')
@@ -59,10 +62,15 @@ export class LoadScenes {
   begin(): void {
     const { nodes, checks } = this.#stage
     this.#stage.note(`the load is ${JSON.stringify(this.#load)}`)
-    const scenes = { burst: () => this.#burst(), overload: () => this.#overload(), halt: () => this.#halt() }
+    const scenes = {
+      burst: () => this.#burst(),
+      overload: () => this.#overload(),
+      halt: () => this.#halt(),
+      return: () => this.#return()
+    }
     const isReady = (): boolean => checks.newest >= 3 && nodes.every(({ isUp }) => isUp)
     this.#when(isReady, () => {
-      this.#steady = { utilization: this.#load.utilization, manner: {} }
+      this.#steady = { utilization: this.#load.utilization, manner: { givesUp: this.#load.utilization > 1 } }
       this.#sendSteadily()
       this.#after(WARM_UP_MS, scenes[this.#load.scene])
     })
@@ -121,6 +129,46 @@ export class LoadScenes {
       this.#expectDrainedIn(haltMs + HALT.recoveryMs)
     }
     this.#when(hasGroups, () => this.#after(this.#random.between(0, 3000), halt))
+  }
+
+  #return(): void {
+    const { clock, checks, nodes, profile } = this.#stage
+    const returning = nodes.slice(profile.quorum, profile.n)
+    for (const node of returning) this.#faults.crashFor(node, RETURN.awayMs)
+    const backMs = clock.nowMs + RETURN.awayMs
+    const missedSeq = checks.newest + RETURN.unexecutedMax
+    let inStepSinceMs: number | null = null
+    const hasReturned = (): boolean => {
+      const areInStep = returning.map((node) => this.#callsItselfInStep(node, missedSeq))
+      inStepSinceMs = areInStep.every(Boolean) ? (inStepSinceMs ?? clock.nowMs) : null
+      if (inStepSinceMs === null && clock.nowMs > backMs + RETURN.inStepMs)
+        checks.fail('stays-behind', `a validator is behind ${secondsOf(clock.nowMs - backMs)} after its return`)
+      return inStepSinceMs !== null && clock.nowMs > inStepSinceMs + RETURN.staysMs
+    }
+    this.#when(hasReturned, () => {
+      const share = this.#workRate(backMs, clock.nowMs) / this.#workRate(backMs - RETURN.awayMs, backMs)
+      const words = `in step after ${secondsOf((inStepSinceMs ?? 0) - backMs)}, with ${(100 * share).toFixed(0)} % of the throughput`
+      this.#stage.note(words)
+      if (share < RETURN.leastThroughput) checks.fail('throughput', words)
+      this.#steady = { utilization: OVERLOAD.utilizationAfter, manner: {} }
+      this.#expectDrainedIn(2 * OVERLOAD.recoveryMs)
+    })
+  }
+
+  /** Its `status` would allow the next stop then. Before it has any missed ledger, it knows of none. */
+  #callsItselfInStep(of: WholeNode, missedSeq: number): boolean {
+    const { checks } = this.#stage
+    const status = of.isUp ? of.node?.engine.status : undefined
+    if (status === undefined || status.tip.seq <= missedSeq || of.run(() => status.lag) !== null) return false
+    const unexecuted = checks.newest + 1 - (status.nextToExecute ?? 0)
+    if (unexecuted > RETURN.unexecutedMax)
+      checks.fail('hidden-lag', `${of.name} calls itself in step, and has not executed ${unexecuted} ledgers`)
+    return true
+  }
+
+  #workRate(fromMs: number, toMs: number): number {
+    const isWithin = ({ end }: LoadRequest) => end?.as === 'answered' && end.atMs > fromMs && end.atMs <= toMs
+    return sumOf(this.#users.requests.filter(isWithin)) / (toMs - fromMs)
   }
 
   /** Each request comes at a random moment of its own interval, so that the load does not drift from its mean. */

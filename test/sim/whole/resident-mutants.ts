@@ -45,8 +45,8 @@ export const RESIDENT_MUTANTS: WholeMutant[] = [
   ),
   mutant(
     'memory outlasts a copied state',
-    'backlog.skipTo(seq)',
-    'this.#runs.agreedRun = ledger.header.result.stateRoot\nbacklog.skipTo(seq)',
+    'backlog.skipTo(ledger)',
+    'this.#runs.agreedRun = ledger.header.result.stateRoot\nbacklog.skipTo(ledger)',
     { ...RESIDENT, flaky: 1, flakyRate: 0.7 }
   )
 ]

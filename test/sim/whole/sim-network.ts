@@ -5,6 +5,7 @@ import type {
   HandlerOptions,
   NetworkEvents,
   NetworkOptions,
+  NonVotingReason,
   PeerInfo,
   PublishOptions,
   ReachabilityInfo,
@@ -28,10 +29,13 @@ interface Service {
   handler: RequestHandler
   options: HandlerOptions
 }
-interface Known {
-  node: SimNetwork
+interface Place {
   seq: number
   lcl: Hash
+  nonVotingReasons: NonVotingReason[]
+}
+interface Known extends Place {
+  node: SimNetwork
 }
 
 /** What createNetwork makes in a simulated process: the part of Network that the node uses. */
@@ -224,7 +228,7 @@ export class SimNetwork {
       wireVersion: known?.node.wire ?? null,
       isResponsive: known !== undefined,
       lastWireVersion: this.#lastWires.get(publicKey) ?? null,
-      nonVotingReasons: known === undefined ? null : [],
+      nonVotingReasons: known?.nonVotingReasons ?? null,
       connectedSince: null,
       bannedUntil: null,
       lastError: null,
@@ -279,10 +283,11 @@ export class SimNetwork {
     })
   }
 
-  /** How far this node is, as it says. */
-  get #place(): { seq: number; lcl: Hash } {
-    const { seq, lcl } = runIn(this.process, () => this.#options.node.describe())
-    return { seq: this.#hub.manners.get(this.publicKey)?.claims(seq) ?? seq, lcl }
+  /** How far this node is, as it says. Of its reasons for not voting, only a backlog is simulated. */
+  get #place(): Place {
+    const { seq, lcl, nonVotingReasons: reasons = [] } = runIn(this.process, () => this.#options.node.describe())
+    const nonVotingReasons = reasons.filter((reason) => reason === 'backlog')
+    return { seq: this.#hub.manners.get(this.publicKey)?.claims(seq) ?? seq, lcl, nonVotingReasons }
   }
 
   /** On the connection to that peer: a cut way holds it up and loses nothing. */
@@ -297,15 +302,14 @@ export class SimNetwork {
       })
       return
     }
-    const { seq, lcl } = this.#place
-    this.#hub.clock.schedule(this.#hub.delay(), () => node.#hear(this, seq, lcl))
+    const place = this.#place
+    this.#hub.clock.schedule(this.#hub.delay(), () => node.#hear(this, place))
   }
 
-  #hear(from: SimNetwork, seq: number, lcl: Hash): void {
+  #hear(from: SimNetwork, place: Place): void {
     const known = this.#peers.get(from.publicKey)
     if (!this.isOpen || !this.process.isAlive || known?.node !== from) return
-    known.seq = seq
-    known.lcl = lcl
+    const { seq, lcl } = Object.assign(known, place)
     this.#emit('peer:status', { publicKey: from.publicKey, status: { seq, lcl } } as NetworkEvents['peer:status'])
   }
 
@@ -314,8 +318,8 @@ export class SimNetwork {
   }
 
   meet(other: SimNetwork): void {
-    const { seq, lcl } = other.#place
-    this.#peers.set(other.publicKey, { node: other, seq, lcl })
+    const { seq, lcl, nonVotingReasons } = other.#place
+    this.#peers.set(other.publicKey, { node: other, seq, lcl, nonVotingReasons })
     this.#lastWires.set(other.publicKey, other.wire)
     this.#emit('peer:connect', { publicKey: other.publicKey, role: 'validator', address: '/sim' })
     this.#emit('peer:status', { publicKey: other.publicKey, status: { seq, lcl } } as NetworkEvents['peer:status'])

@@ -47,6 +47,16 @@ it('approves the holder only while it says that it is ready', async () => {
   expect(invitations.approvals()).toEqual([])
 })
 
+it('names its holder as a candidate, for which the validator makes room, until it is revoked', async () => {
+  const { invitations, claim } = await createRig()
+  await claim(bob, 'check')
+  expect(invitations.candidates()).toEqual([])
+  await claim(ann, 'take')
+  expect(invitations.candidates()).toEqual([ann])
+  await invitations.revoke()
+  expect(invitations.candidates()).toEqual([])
+})
+
 it('serves one node, across restarts, and not again after its removal', async () => {
   const { agreed, claim, restart } = await createRig()
   await expect(claim(bob, 'take', ann)).rejects.toThrow(/not valid/)

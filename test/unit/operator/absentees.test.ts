@@ -1,4 +1,5 @@
 import { expect, it, vi } from 'vitest'
+import type { LagStatus } from '../../../src/engine/api/status.js'
 import { findAbsentees } from '../../../src/operator/diagnosis/absentees.js'
 import { OwnNonVotingReasons } from '../../../src/operator/diagnosis/own-non-voting-reasons.js'
 import { examineQuorum } from '../../../src/operator/diagnosis/quorum.js'
@@ -114,7 +115,7 @@ it('tells distance by the shortest round trip beside that of the quorum, and onl
 
 it('a node notifies its peers when its reasons for not voting change, though no ledger closes', () => {
   const parts = {
-    engine: { status: { abstentionCauses: [], diverged: null as string | null, backlogMs: 600 } },
+    engine: { status: { abstentionCauses: [], diverged: null as string | null, lag: null as LagStatus | null } },
     programs: { problem: null as string | null },
     network: { updateSelf: vi.fn() }
   }
@@ -123,9 +124,25 @@ it('a node notifies its peers when its reasons for not voting change, though no 
   nonVotingReasons.poll()
   expect(parts.network.updateSelf).not.toHaveBeenCalled()
   parts.engine.status.diverged = parts.programs.problem = 'words'
-  parts.engine.status.backlogMs = 6000
+  parts.engine.status.lag = { ms: 600, activity: 'executing', isGaining: null, leftMs: null }
   nonVotingReasons.poll()
   nonVotingReasons.poll()
   expect(nonVotingReasons.current).toEqual(['no-state', 'no-program', 'backlog'])
   expect(parts.network.updateSelf).toHaveBeenCalledOnce()
+})
+
+it('a validator that has missed ledgers does not count before it proposes, although its hello reports nothing', async () => {
+  const { node, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  facts[key(3)] = { seq: TIP - 1, connectedSince: Date.now() - 1000 }
+  expect(findAbsentees(node, false)).toMatchObject([{ publicKey: key(3), cause: 'lagging' }])
+  node.approvals.hear(key(3), TIP + 1, [])
+  expect(findAbsentees(node, false)).toEqual([])
+})
+
+it('says when a validator has used up the room that this one makes for it', async () => {
+  const { node, facts, status } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  facts[key(3)] = { nonVotingReasons: ['backlog'] }
+  expect(findAbsentees(node, false)[0]?.remedy).toMatch(/^wait/)
+  status.hasSpentPauses = () => true
+  expect(findAbsentees(node, false)[0]?.remedy).toMatch(/faster machine/)
 })

@@ -68,6 +68,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     quorum: quorumOf(unl.length, threshold),
     tip: { seq: TIP, timeMs: Date.now() },
     slowValidators: [] as PublicKey[],
+    hasSpentPauses: (_peer: PublicKey): boolean => false,
     heardWithin: (ms: number) => validators().filter((each) => (facts[each]?.heardAgoMs ?? 0) < ms),
     ...{ isCatchingUp: false, diverged: null, oldestSyncedSeq: TIP, silenceMs: 500, lastLedgerMs: 1000 },
     get connectedValidators() {

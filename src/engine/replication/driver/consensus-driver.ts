@@ -208,8 +208,14 @@ export class ConsensusDriver {
   }
 
   executed(seq: number, result: ExecutionResult): void {
-    if (this.#isHolding && this.mayVote) this.#heldResult = { seq, result }
-    else this.#push({ type: 'executed', seq, result, measures: this.#effects.measure() })
+    const measures = this.#effects.measure()
+    const report = (): void => {
+      if (this.#isHolding && this.mayVote) this.#heldResult = { seq, result }
+      else this.#push({ type: 'executed', seq, result, measures })
+    }
+    const flowControl = seq === this.tip.seq && this.mayVote ? this.#partners.flowControl : undefined
+    if (flowControl === undefined) report()
+    else flowControl.admit(seq + 1, report)
   }
 
   /** While this is set, the core gets no result, and so neither proposes nor attests. It still takes fetched ledgers. */
@@ -287,6 +293,7 @@ export class ConsensusDriver {
     this.#options.approvals.hear(validator, seq, approvals)
     this.observer?.proposed(validator, seq)
     if (seq === this.seq) this.#effects.noteProposal()
+    this.#partners.flowControl?.proposed(validator, seq)
   }
 
   #fail(error: unknown): void {

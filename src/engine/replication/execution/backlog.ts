@@ -3,15 +3,17 @@
  * fall behind, for example after a restart.
  *
  * The backlog keeps a few ledgers in memory, and times each execution. `copyLimitOf` uses these times to decide
- * whether copying a newer state from peers would be quicker than executing the rest.
+ * whether copying a newer state from peers would be quicker than executing the rest. `Lag` tells how far behind it is.
  */
 
 import type { Hash, Ledger } from '../../../base/model/index.js'
+import { workOf } from '../../../base/model/retry.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { pause } from '../../../base/util/pause.js'
-import { USUAL_BACKLOG } from '../../api/status.js'
+import { type LagStatus, USUAL_BACKLOG } from '../../api/status.js'
 import {
   afterAbortedCopy,
+  afterArrival,
   afterCopy,
   afterExecution,
   afterRefusal,
@@ -19,9 +21,11 @@ import {
   type Conditions,
   copyLimitOf,
   FEW_LEDGERS,
+  isCopyTooSlow,
   type Moment,
   UNMEASURED
 } from './copy-or-replay.js'
+import { Lag, type NetworkProgress } from './lag.js'
 
 /** Ledgers beyond this many are read back from the store when their turn comes. */
 const LEDGERS_IN_MEMORY = 16
@@ -38,27 +42,31 @@ const ARRIVALS_MIN = 16
 /** Far behind, ledgers arrive in bursts. A burst pays for a pause at that rate, of up to one request's 256 ledgers. */
 const BURST_PAUSE_MAX_MS = 4000
 const ARRIVAL_WAIT_MAX_MS = 120_000
-/** Node.js fires a longer timer immediately. */
-const TIMER_MAX_MS = 2 ** 31 - 1
+const COPY_POLL_MS = 100
+
+/** The time that the running copy of the state still needs, or null while that is not known. */
+type CopyLeft = () => number | null
 
 /** All times in this class come from performance.now(). */
 export class Backlog {
   /** The agreed state roots of the newest ledgers, so that a long catch-up need not read each header back. */
   readonly roots = new BoundedMap<number, Hash>(ROOTS_IN_MEMORY)
-  readonly #catchUp: { readonly target: number }
+  readonly #catchUp: NetworkProgress
+  readonly #lag: Lag
   readonly #signal: AbortSignal
   readonly #recent = new Map<number, Ledger>()
   #measured = UNMEASURED
   #next: number | null = null
   #newest = 0
+  #newestTimeMs = 0
   #startedMs: number | null = null
   #startedSeq: number | null = null
   #catchUpFirstUntilMs = 0
   #nextBurstByMs = 0
 
-  /** @param catchUp knows the newest ledger that any peer claims to have, which may be a lie */
-  constructor(catchUp: { readonly target: number }, signal: AbortSignal) {
+  constructor(catchUp: NetworkProgress, signal: AbortSignal) {
     this.#catchUp = catchUp
+    this.#lag = new Lag(catchUp, this)
     this.#signal = signal
   }
 
@@ -76,21 +84,36 @@ export class Backlog {
   get isExecuting(): boolean {
     return this.#startedMs !== null
   }
-  /** The time that the backlog will take; 0 while it is no longer than usual. */
-  get lagMs(): number {
-    if (this.size <= USUAL_BACKLOG) return 0
-    const runningMs = this.#startedMs === null ? 0 : performance.now() - this.#startedMs
-    return Math.max(this.size * this.#measured.executionMs, runningMs)
+  get isBehind(): boolean {
+    return this.#lag.isBehind
   }
 
-  startAt(next: number, newest: number): void {
+  /** Returns null while the node is in step. @param copy the running copy of the state */
+  describeLag(copy: { leftMs: number | null } | null): LagStatus | null {
+    if (!this.isBehind) return null
+    const { gain, isFetching } = this.#lag
+    const ms = Math.round(this.#lag.ms)
+    if (copy !== null) return { ms, activity: 'copying', isGaining: null, leftMs: copy.leftMs }
+    const activity = isFetching && this.size <= USUAL_BACKLOG ? 'fetching' : 'executing'
+    return { ms, activity, isGaining: gain === null ? null : gain > 0, leftMs: gain ? Math.round(ms / gain) : null }
+  }
+
+  /** @param times the agreed times of those two ledgers */
+  startAt(next: number, newest: number, times = { nextMs: 0, newestMs: 0 }): void {
     this.#next = next
     this.#newest = Math.max(newest, this.#newest)
+    this.#newestTimeMs ||= times.newestMs
+    this.#lag.startAt(times.nextMs, times.newestMs)
     this.#catchUpFirstUntilMs = performance.now() + CATCH_UP_FIRST_MS
   }
 
   add(ledger: Ledger): void {
-    this.#newest = ledger.header.seq
+    const { seq, timeMs } = ledger.header
+    const arrival = { inputs: workOf(ledger).length, intervalMs: timeMs - this.#newestTimeMs }
+    this.#measured = afterArrival(this.#measured, arrival)
+    this.#newest = seq
+    this.#newestTimeMs = timeMs
+    this.#lag.arrived(timeMs)
     const nowMs = performance.now()
     const earnedMs = Math.max(0, this.#nextBurstByMs - nowMs) + ARRIVAL_POLL_MS / ARRIVALS_MIN
     this.#nextBurstByMs = nowMs + Math.min(earnedMs, BURST_PAUSE_MAX_MS)
@@ -105,7 +128,8 @@ export class Backlog {
     return ledger
   }
 
-  began(): void {
+  began({ header }: Ledger): void {
+    this.#lag.began(header.timeMs)
     // A ledger that has to be tried again, as when its program is missing, makes a replay cost that much more.
     if (this.#startedSeq === this.#next) this.#measure({})
     this.#startedSeq = this.#next
@@ -116,10 +140,12 @@ export class Backlog {
     this.#measure(conditions)
     this.#startedMs = null
     this.#next = seq + 1
+    this.#lag.executed(this.#recent.get(seq + 1)?.header.timeMs)
   }
 
-  skipTo(seq: number): void {
+  skipTo({ header: { seq, timeMs } }: Ledger): void {
     this.#next = seq
+    this.#lag.skipped(timeMs)
     for (const old of this.#recent.keys()) if (old < seq) this.#recent.delete(old)
   }
 
@@ -129,21 +155,27 @@ export class Backlog {
   }
 
   /**
-   * Tries to copy the state, with the estimated time for executing the backlog as its time limit.
+   * Tries to copy the state, and goes on while the rest of the copy is quicker than executing the backlog.
    *
    * @param copy stops when its signal is aborted, and returns whether it has advanced the backlog
    */
-  async tryCopy(copy: (signal: AbortSignal) => Promise<boolean>): Promise<boolean> {
+  async tryCopy(copy: (signal: AbortSignal) => Promise<boolean>, leftMs: CopyLeft = () => null): Promise<boolean> {
     await this.#awaitMissedLedgers()
     const from = this.#next ?? 0
     const startMs = performance.now()
     const limitMs = this.#findCopyLimit()
     if (limitMs === null) return false
     const limit = new AbortController()
-    const timer = setTimeout(() => limit.abort(), Math.min(limitMs, TIMER_MAX_MS))
-    const isCopied = await copy(AbortSignal.any([this.#signal, limit.signal])).finally(() => clearTimeout(timer))
+    let neededMs = 0
+    const timer = setInterval(() => {
+      const progress = { tookMs: performance.now() - startMs, leftMs: leftMs() }
+      if (limit.signal.aborted || !isCopyTooSlow(limitMs, progress)) return
+      neededMs = progress.tookMs + (progress.leftMs ?? 0)
+      limit.abort()
+    }, COPY_POLL_MS)
+    const isCopied = await copy(AbortSignal.any([this.#signal, limit.signal])).finally(() => clearInterval(timer))
     if (isCopied) this.#measured = afterCopy(this.#measured, (this.#next ?? 0) - from, performance.now() - startMs)
-    else if (limit.signal.aborted) this.#measured = afterAbortedCopy(this.#measured, limitMs, this.#moment)
+    else if (limit.signal.aborted) this.#measured = afterAbortedCopy(this.#measured, limitMs, this.#moment, neededMs)
     else this.#measured = afterRefusal(this.#measured)
     return isCopied
   }

@@ -3,17 +3,17 @@
  * or copy a newer state from peers and fast-forward to it. Neither cost is known beforehand, so both are measured.
  * `Backlog` asks before each ledger. This file has no I/O and no clock, and all times are in ms.
  *
- * A copy gets as much time as the replay would take, and is aborted after that. A copy that finishes has thus gained at
- * least as much as a replay. After an aborted copy, the next is tried only when the replay has become twice as long,
- * during that copy or after it, or has gained nothing for a long time.
+ * The network goes on meanwhile, and adds the same work either way. So a copy is the quicker way exactly while what is
+ * left of it takes less than replaying the backlog, which is its limit. What it has already taken does not count. After
+ * an aborted copy, the next is tried only when the replay has become twice as long, and as long as that copy would have
+ * been, or has gained nothing for a long time.
  *
- * Every try ends a resident program, so the next execution includes its start. After a copy, executions also compete
- * with fetching the outputs of the skipped ledgers. Both are costs of the copy. If they counted as the cost of a ledger,
- * each copy would make the next one look necessary.
+ * Every try ends a resident program, so the next execution includes its start. That is a cost of the copy. If it counted
+ * as the cost of a ledger, each copy would make the next one look necessary.
  *
  * `copyLimitOf` is the choice. The other functions return the measurements after an event.
  *
- * For example, 500 ledgers at 20 ms each give a copy 10 s. For 50 such ledgers, no copy is tried.
+ * For example, 500 ledgers at 20 ms each give a copy a limit of 10 s. For 50 such ledgers, no copy is tried.
  */
 
 import { backoffAfter } from '../../../base/util/pause.js'
@@ -23,10 +23,14 @@ import { USUAL_BACKLOG } from '../../api/status.js'
 export const FEW_LEDGERS = 16
 /** A replay up to this long is preferred to a copy. The second limit applies to at most `FEW_LEDGERS` ledgers. */
 const REPLAY_MAX_MS = 2000
-const REPLAY_FEW_MAX_MS = 20_000
-/** A node that stays behind this long may execute no faster than its network. */
+const REPLAY_FEW_MAX_MS = 5000
+/** A node whose backlog has not shrunk for this long may execute no faster than its network. */
 const BEHIND_MAX_MS = 15_000
+/** Until an execution is measured, a ledger counts as this long for each input, but no longer than the network took. */
 const FIRST_ESTIMATE_MS = 20
+/** A copy's speed is judged after this share of its limit. It ends at this multiple of it, as peers may only promise. */
+const COPY_JUDGED_AFTER = 1 / 4
+const COPY_OVERRUN_MAX = 3
 /** The estimate follows about this many executions. */
 const AVERAGED = 8
 /** After a try it follows more, so that one slow execution does not send the node back to copying. */
@@ -42,15 +46,15 @@ const REPLAY_TRIAL_FACTOR = 8
 
 /** A program that has just started is slow for a while, so it gets as long again to warm up, but at most this. */
 const WARM_UP_MAX_MS = 60_000
-/** Peers decide how long outputs take, so executions count again after this time. */
-const AFTER_COPY_MAX_MS = 60_000
 
 export interface Measured {
   /** The moving average of what one ledger takes. */
   readonly executionMs: number
+  /** The ledgers from which that is estimated. Null once an execution has been measured. */
+  readonly guessed: number | null
   /** The executions in that average. It starts over at a try, because it may include a pause of the whole process. */
   readonly averaged: number
-  /** The cost of the last try since this node fell behind. A copy of fewer ledgers should cost proportionally less. */
+  /** The cost of the last try since this node fell behind. A copy of fewer ledgers should cost less. */
   readonly copy: { ms: number; ledgers: number } | null
   /** What that try has cost afterwards. A copy of fewer ledgers does not make a program start sooner. */
   readonly afterCopyMs: number
@@ -62,7 +66,8 @@ export interface Measured {
   readonly refusals: number
   /** No copy is tried before this time. */
   readonly notBeforeMs: number
-  readonly behindSinceMs: number | null
+  /** The smallest backlog since this node fell behind, and when it had that first. */
+  readonly least: Moment | null
   /** After an aborted copy: the backlog on which the replay must gain, and the time that it has for that. */
   readonly trial: { size: number; sinceMs: number; forMs: number } | null
 }
@@ -79,12 +84,11 @@ export interface Conditions {
   isSkipped?: boolean | undefined
   /** An adapter starts its server only for a request, and so later than the program. */
   startsServer?: boolean | undefined
-  /** The node was also fetching the outputs of ledgers that a copy has skipped. */
-  isFetching?: boolean
 }
 
 export const UNMEASURED: Measured = {
   executionMs: FIRST_ESTIMATE_MS,
+  guessed: 0,
   averaged: AVERAGED,
   copy: null,
   afterCopyMs: 0,
@@ -92,26 +96,45 @@ export const UNMEASURED: Measured = {
   probes: null,
   refusals: 0,
   notBeforeMs: 0,
-  behindSinceMs: null,
+  least: null,
   trial: null
 }
 
 /** Returns the time limit for a copy, or null if the next ledger should be executed instead. */
 export function copyLimitOf(measured: Measured, { size, nowMs }: Moment): number | null {
-  const { executionMs, copy, afterCopyMs, probes, notBeforeMs, behindSinceMs, trial } = measured
-  if (probes !== null || nowMs < notBeforeMs) return null
+  const { executionMs, copy, afterCopyMs, probes, notBeforeMs, least, trial } = measured
+  if (size <= USUAL_BACKLOG || probes !== null || nowMs < notBeforeMs) return null
   const replayMs = size * executionMs
   const isLong = replayMs > (size > FEW_LEDGERS ? REPLAY_MAX_MS : REPLAY_FEW_MAX_MS)
-  const isStuck = nowMs - (behindSinceMs ?? nowMs) > BEHIND_MAX_MS
+  const isStuck = nowMs - (least?.nowMs ?? nowMs) > BEHIND_MAX_MS
   const hasReplayFailed = trial !== null && nowMs > trial.sinceMs + trial.forMs && size >= trial.size - USUAL_BACKLOG
-  const copyMs = copy === null || hasReplayFailed ? 0 : copy.ms * Math.min(1, size / copy.ledgers) + afterCopyMs
+  // Later ledgers rewrite many of the same blocks, so half as many ledgers change more than half as much.
+  const copyMs =
+    copy === null || hasReplayFailed ? 0 : copy.ms * Math.sqrt(Math.min(1, size / copy.ledgers)) + afterCopyMs
   return (isLong || isStuck) && replayMs >= copyMs ? Math.max(replayMs, REPLAY_MAX_MS) : null
 }
 
+/** True if a running copy should be aborted. `leftMs` is null until the copy knows its size and its speed. */
+export function isCopyTooSlow(limitMs: number, { tookMs, leftMs }: { tookMs: number; leftMs: number | null }): boolean {
+  if (leftMs === null) return tookMs >= limitMs
+  if (leftMs === 0 || tookMs < Math.max(REPLAY_MAX_MS, COPY_JUDGED_AFTER * limitMs)) return false
+  return leftMs > limitMs || tookMs > COPY_OVERRUN_MAX * limitMs
+}
+
+/** A node that has just started has measured nothing, and executing a ledger to find out would start its program twice. */
+export function afterArrival(measured: Measured, ledger: { inputs: number; intervalMs: number }): Measured {
+  const { guessed, executionMs } = measured
+  if (guessed === null) return measured
+  const guessMs = Math.max(FIRST_ESTIMATE_MS, Math.min(ledger.inputs * FIRST_ESTIMATE_MS, ledger.intervalMs))
+  return { ...measured, guessed: guessed + 1, executionMs: executionMs + (guessMs - executionMs) / (guessed + 1) }
+}
+
 /** Notes whether the node is behind. The short backlog right after a copy says nothing, as the start is still to come. */
-export function atBacklog(measured: Measured, { size, nowMs }: Moment): Measured {
-  if (size > USUAL_BACKLOG) return { ...measured, behindSinceMs: measured.behindSinceMs ?? nowMs }
-  return { ...measured, behindSinceMs: null, ...(!measured.isCold && { copy: null, refusals: 0, notBeforeMs: 0 }) }
+export function atBacklog(measured: Measured, moment: Moment): Measured {
+  const { least, isCold } = measured
+  if (moment.size > USUAL_BACKLOG)
+    return least !== null && least.size <= moment.size ? measured : { ...measured, least: moment }
+  return { ...measured, least: null, ...(!isCold && { copy: null, refusals: 0, notBeforeMs: 0 }) }
 }
 
 export function afterExecution(measured: Measured, tookMs: number, conditions: Conditions, moment: Moment): Measured {
@@ -121,12 +144,11 @@ export function afterExecution(measured: Measured, tookMs: number, conditions: C
   // Common starts may fill a whole backlog. A copy costs only one start, and they must not postpone it for ever.
   if (conditions.startsServer)
     return { ...measured, afterCopyMs: Math.max(afterCopyMs, tookMs), probes: leftMs > 0 ? { leftMs } : null }
-  if (conditions.isFetching && copy !== null && afterCopyMs < AFTER_COPY_MAX_MS)
-    return { ...measured, afterCopyMs: afterCopyMs + tookMs }
   const averaged = Math.min(measured.averaged + 1, copy === null ? AVERAGED : AVERAGED_AFTER_TRY)
   const isProbing = averaged < PROBES && leftMs > 0
   return {
     ...measured,
+    guessed: null,
     averaged,
     executionMs: executionMs + (tookMs - executionMs) / averaged,
     probes: isProbing ? { leftMs } : null
@@ -145,10 +167,11 @@ function afterStart(measured: Measured, tookMs: number, { size, nowMs }: Moment)
   }
 }
 
-export function afterCopy({ executionMs }: Measured, ledgers: number, tookMs: number): Measured {
+export function afterCopy({ executionMs, guessed }: Measured, ledgers: number, tookMs: number): Measured {
   return {
     ...UNMEASURED,
     executionMs,
+    guessed,
     isCold: true,
     copy: { ms: tookMs, ledgers },
     averaged: 0,
@@ -156,7 +179,8 @@ export function afterCopy({ executionMs }: Measured, ledgers: number, tookMs: nu
   }
 }
 
-export function afterAbortedCopy(measured: Measured, limitMs: number, { size, nowMs }: Moment): Measured {
+/** @param neededMs what the whole copy would have taken, as far as that was known */
+export function afterAbortedCopy(measured: Measured, limitMs: number, { size, nowMs }: Moment, neededMs = 0): Measured {
   const replayMs = size * measured.executionMs
   // A backlog that has doubled during the copy grows faster than a replay works it off, as while missed ledgers still
   // arrive. No copy can finish before they have, so the next one need not wait for another doubling.
@@ -164,7 +188,7 @@ export function afterAbortedCopy(measured: Measured, limitMs: number, { size, no
   return {
     ...measured,
     isCold: true,
-    copy: { ms: 2 * (hasDoubled ? limitMs : Math.max(limitMs, replayMs)), ledgers: 0 },
+    copy: { ms: Math.max(neededMs, 2 * (hasDoubled ? limitMs : Math.max(limitMs, replayMs))), ledgers: 0 },
     afterCopyMs: 0,
     averaged: 0,
     probes: { leftMs: limitMs },

@@ -106,7 +106,8 @@ export class Executor implements LedgerListener {
     else if (first === null)
       log.error('the state directory holds no agreed state of the kept ledgers: it is copied from peers')
     fastForward.resume(first ?? tip)
-    backlog.startAt(first ?? tip, tip)
+    const timeOf = async (seq: number) => (await orNull(ledgers.header(seq)))?.timeMs ?? 0
+    backlog.startAt(first ?? tip, tip, { nextMs: await timeOf(first ?? tip), newestMs: await timeOf(tip) })
     if (run !== null) {
       this.agreedState.committed(run.ledger)
       this.#report({ ...run, isResumed: true })
@@ -170,18 +171,19 @@ export class Executor implements LedgerListener {
 
   /** Executes the next ledger, or copies a newer state and fast-forwards the backlog to it. */
   async #step(): Promise<void> {
-    const { backlog } = this.#options
+    const { backlog, stateRepair } = this.#options
     await backlog.yieldToCatchUp()
     const seq = backlog.next as number
     const unanswered = this.#unsettled?.ledger.header.seq ?? seq
     if (backlog.isTooLong() && performance.now() >= this.#nextFastForwardMs) {
-      if (await backlog.tryCopy((limit) => this.#fastForwardTo(unanswered, limit))) return
+      const copy = (limit: AbortSignal) => this.#fastForwardTo(unanswered, limit)
+      if (await backlog.tryCopy(copy, () => stateRepair.copyLeftMs)) return
       this.#nextFastForwardMs = performance.now() + REPAIR_RETRY_MS
     }
     this.#signal.throwIfAborted()
     const ledger = backlog.take(seq) ?? (await this.#read(seq))
     if (ledger === null) return await this.#awaitAgreedState(unanswered)
-    backlog.began()
+    backlog.began(ledger)
     const settled = await this.#settle(ledger)
     if (settled === 'copied') return
     if (!settled) return await this.#awaitAgreedState(unanswered)
@@ -215,14 +217,14 @@ export class Executor implements LedgerListener {
 
   /** Hands a result to consensus, for the next proposal. */
   #report(run: Run): void {
-    const { ledgers, backlog, answers, pending, driver, fastForward } = this.#options
+    const { ledgers, backlog, answers, pending, driver } = this.#options
     const { seq } = run.ledger.header
     this.#signal.throwIfAborted()
     this.#unsettled = run
     // Another node may answer well before this one. A user who moves here in between must not be answered again.
     this.#audience = driver.hadNoUsers ? answers.connectedUsers() : null
     const { isSkipped, startsServer } = run
-    backlog.executed(seq, { isSkipped, startsServer, isFetching: fastForward.isFetching })
+    backlog.executed(seq, { isSkipped, startsServer })
     ledgers.holdFrom(seq)
     if (seq === ledgers.tip().seq) pending.ledgerExecuted()
     pending.time.executed(spentIn(run))
@@ -371,11 +373,13 @@ export class Executor implements LedgerListener {
     this.#runs.agreedRun = null
     this.#runs.runsServer = false
     const ledger = await stateRepair.copyNewest(backlog, signal)
+    if (ledger === null && signal.aborted && !this.#signal.aborted)
+      log.info('the copy of the state is given up, because executing the missed ledgers is quicker')
     if (ledger === null) return false
     const { seq } = ledger.header
     log.info(`the state of ledger ${seq} is in place: this node does not execute ledgers ${unanswered} to ${seq - 1}`)
     this.#unsettled = null
-    backlog.skipTo(seq)
+    backlog.skipTo(ledger)
     await fastForward.settle(unanswered, seq)
     return true
   }

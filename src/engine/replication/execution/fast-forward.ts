@@ -4,12 +4,12 @@
  *
  * The outputs come from the execution record if it is there, and otherwise from peers, verified against the outputs
  * root in the next ledger's header. For up to two seconds they are delivered in ledger order, ahead of the next
- * execution. The rest is fetched in the background and delivered in any order.
+ * execution. The rest is fetched in the background and delivered in any order, slowly while the node is behind.
  */
 
 import type { Logger } from 'pino'
 import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
-import { backoffAfter, pause } from '../../../base/util/pause.js'
+import { backoffAfter, pause, restAfter } from '../../../base/util/pause.js'
 import { Deadline } from '../../../network/wire/deadline.js'
 import type { Settlement } from '../../api/data.js'
 import { isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
@@ -22,6 +22,7 @@ export interface FastForwardOptions {
   ledgers: LedgerStore
   peers: Pick<PeerChoice, 'fetchOutputs'>
   answers: Pick<Answers, 'give' | 'hasUsers'>
+  backlog: { readonly isBehind: boolean }
   lifecycle: Pick<Lifecycle, 'signal' | 'fail'>
   log: Logger
 }
@@ -39,6 +40,8 @@ const BACKOFF = { firstMs: 1000, mostMs: 60_000 }
 const FAILED_PASSES_MAX = 16
 /** A fetch that has brought nothing for this long only waits. */
 const IDLE_AFTER_MS = 3000
+/** While executions are behind, they go first. The fetch does not stop, because a slow node may never be in step. */
+const GIVE_WAY = { factor: 19, mostMs: 2000 }
 
 export class FastForward {
   readonly #options: FastForwardOptions
@@ -58,7 +61,7 @@ export class FastForward {
     return this.#late.length
   }
 
-  /** True while outputs arrive in the background. Their writes share one queue with those of the executions. */
+  /** True while outputs arrive in the background. */
   get isFetching(): boolean {
     return this.waiting > 0 && performance.now() - this.#fetchedMs < IDLE_AFTER_MS
   }
@@ -120,11 +123,13 @@ export class FastForward {
     let [missedInPass, failedPasses] = [0, 0]
     while (!this.#signal.aborted && this.#late.length > 0) {
       const seqs = this.#late.slice(0, CONCURRENT_FETCHES)
-      const missing = await this.#answerAll(seqs, true, performance.now() + LATE_MS)
+      const startMs = performance.now()
+      const missing = await this.#answerAll(seqs, true, startMs + LATE_MS)
       this.#late = this.#late.filter((seq) => !seqs.includes(seq))
       this.#late.push(...missing)
       if (missing.length < seqs.length) [missedInPass, failedPasses] = [0, 0]
       else missedInPass += missing.length
+      if (this.#options.backlog.isBehind) await pause(restAfter(performance.now() - startMs, GIVE_WAY), this.#signal)
       if (missing.length === 0) continue
       let pauseMs = BACKOFF.firstMs
       // Peers that have pruned the oldest outputs may still have the newer ones, so each ledger gets its turn first.
@@ -169,7 +174,7 @@ export class FastForward {
   }
 }
 
-export type SettlementSources = Omit<FastForwardOptions, 'answers'>
+export type SettlementSources = Omit<FastForwardOptions, 'answers' | 'backlog'>
 
 /**
  * Reads the outcome of a ledger below the tip, and fetches its outputs from peers if they are not stored.

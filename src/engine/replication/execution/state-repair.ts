@@ -59,6 +59,8 @@ export class StateRepair {
   /** The last pass over the state directory. It is not whole if a file could not be read. */
   lastPass: { endMs: number; isWhole: boolean } | null = null
   readonly #options: StateRepairOptions
+  /** How far the running copy was when it began to fetch content, and when, by performance.now(). */
+  #content: { doneBytes: number; sinceMs: number } | null = null
   #isDamaged = false
   #isRewritten = false
   #nextCopyMs = 0
@@ -77,6 +79,15 @@ export class StateRepair {
   /** True when the snapshot is damaged too, and nothing can be executed before a copy. */
   get isDamaged(): boolean {
     return this.#isDamaged
+  }
+
+  /** What the running copy still needs at its speed so far. It is 0 once all has arrived, and null before anything has. */
+  get copyLeftMs(): number | null {
+    if (!this.copy?.running || this.#content === null) return null
+    const { phase, totalBytes, doneBytes } = this.copy.progress
+    if (phase !== 'content') return 0
+    const bytesPerMs = (doneBytes - this.#content.doneBytes) / (performance.now() - this.#content.sinceMs)
+    return bytesPerMs > 0 ? Math.ceil((totalBytes - doneBytes) / bytesPerMs) : null
   }
 
   /** Restores the last agreed state. @returns false when its snapshot is damaged */
@@ -210,7 +221,9 @@ export class StateRepair {
     const { network, state, log } = this.#options
     if (signal.aborted || performance.now() < this.#nextCopyMs) return false
     this.#inStep = 0
+    this.#content = null
     const onProgress = (progress: SyncProgress): void => {
+      if (progress.phase === 'content') this.#content ??= { doneBytes: progress.doneBytes, sinceMs: performance.now() }
       this.copy = { progress, atMs: Date.now(), running: true }
     }
     try {

@@ -146,7 +146,7 @@ export class Backfill extends BackgroundTask {
   async #giveWay(): Promise<void> {
     const { fastForward, backlog, ledgers } = this.#options
     // Slowing a replay down would make another state copy look necessary, which would leave more holes.
-    const isReplaying = ledgers.tip().seq - (backlog.next ?? 0) > FEW_LEDGERS
+    const isReplaying = backlog.isBehind || ledgers.tip().seq - (backlog.next ?? 0) > FEW_LEDGERS
     // Users may wait for the outputs that the fast-forward fetches.
     if (fastForward.isFetching || isReplaying) await pause(POLL_MS, this.signal)
     const disk = this.holes.list.length > 0 || ledgers.older.wanted !== null ? measureSizedDisk(ledgers.path) : null

@@ -23,7 +23,7 @@ export const backgroundRest = (isBusy: boolean) => ({ factor: isBusy ? 4 : 1 })
 
 export interface HolesOptions {
   ledgers: LedgerStore
-  backlog: { readonly next: number | null }
+  backlog: { readonly next: number | null; readonly isBehind: boolean }
   users: { readonly isBusy: boolean }
   log: Logger
 }

@@ -11,6 +11,10 @@ import {
 
 const PERIOD_MS = 400
 
+const ledgerOf = (seq: number, timeMs = 0, inputs = 0) =>
+  ({ header: { seq, timeMs, result: {} }, inputs: Array(inputs) }) as Ledger
+const timeIfAhead = () => null
+
 interface Scene {
   missed: number
   /** What the nth execution takes. */
@@ -30,6 +34,7 @@ afterEach(() => void vi.useRealTimers())
 async function follow({ missed, executionMs, copyMs, executesFrom = 0, lie = 0 }: Scene, forMs: number, inStep = 1) {
   const stop = new AbortController()
   const claims = {
+    timeIfAhead,
     get target(): number {
       return backlog.newest + lie
     }
@@ -38,16 +43,13 @@ async function follow({ missed, executionMs, copyMs, executesFrom = 0, lie = 0 }
   const seen = { inStepMs: Number.POSITIVE_INFINITY, copies: 0, executions: 0, longest: 0 }
   const startMs = performance.now()
   backlog.startAt(1, missed)
-  const closing = setInterval(
-    () => backlog.add({ header: { seq: backlog.newest + 1, result: {} } } as Ledger),
-    PERIOD_MS
-  )
+  const closing = setInterval(() => backlog.add(ledgerOf(backlog.newest + 1)), PERIOD_MS)
   const copy = async (signal: AbortSignal): Promise<boolean> => {
     const seq = backlog.newest
     await pause(copyMs(backlog.size), signal)
     if (signal.aborted) return false
     seen.copies++
-    backlog.skipTo(seq)
+    backlog.skipTo(ledgerOf(seq))
     return true
   }
   const running = (async () => {
@@ -55,7 +57,7 @@ async function follow({ missed, executionMs, copyMs, executesFrom = 0, lie = 0 }
       if (performance.now() - startMs > forMs / 2) seen.longest = Math.max(seen.longest, backlog.size)
       if (backlog.isTooLong() && (await backlog.tryCopy(copy))) continue
       const seq = backlog.next as number
-      backlog.began()
+      backlog.began(ledgerOf(seq))
       await pause(seq < executesFrom ? 2000 : executionMs(seen.executions++), stop.signal)
       if (seq >= executesFrom) backlog.executed(seq)
     }
@@ -157,15 +159,15 @@ describe('a node whose missed ledgers arrive slowly', () => {
   /** Returns when it is in step, counted from the last missed ledger's arrival. No copy can begin before that. */
   async function join(missed: number, perSecond: number, copyMs: number): Promise<number> {
     const stop = new AbortController()
-    const backlog = new Backlog({ target: missed }, stop.signal)
+    const backlog = new Backlog({ target: missed, timeIfAhead }, stop.signal)
     backlog.startAt(1, 1)
     const arriving = setInterval(() => {
-      if (backlog.newest < missed) backlog.add({ header: { seq: backlog.newest + 1, result: {} } } as Ledger)
+      if (backlog.newest < missed) backlog.add(ledgerOf(backlog.newest + 1))
     }, 1000 / perSecond)
     const copy = async (signal: AbortSignal): Promise<boolean> => {
       while (backlog.newest < missed && !signal.aborted) await pause(25, signal)
       await pause(copyMs, signal)
-      if (!signal.aborted) backlog.skipTo(missed)
+      if (!signal.aborted) backlog.skipTo(ledgerOf(missed))
       return !signal.aborted
     }
     const arrivedMs = performance.now() + (1000 * missed) / perSecond
@@ -173,7 +175,7 @@ describe('a node whose missed ledgers arrive slowly', () => {
     const running = (async () => {
       while (!stop.signal.aborted && (backlog.newest < missed || backlog.size > 1)) {
         if (backlog.isTooLong() && (await backlog.tryCopy(copy))) continue
-        backlog.began()
+        backlog.began(ledgerOf(backlog.next as number))
         await pause(EXECUTION_MS, stop.signal)
         backlog.executed(backlog.next as number)
       }
@@ -209,15 +211,51 @@ it.for([0, 10])('a node that falls behind by common starts copies again, with %i
 })
 
 it.for([1, 64, 256])('a copy waits for missed ledgers that arrive quickly, %i at a time', async (burst) => {
-  const backlog = new Backlog({ target: 4096 }, new AbortController().signal)
+  const backlog = new Backlog({ target: 4096, timeIfAhead }, new AbortController().signal)
   backlog.startAt(1, 256)
   const arrive = (): void => {
-    for (let count = 0; count < burst && backlog.newest < 4096; count++)
-      backlog.add({ header: { seq: backlog.newest + 1, result: {} } } as Ledger)
+    for (let count = 0; count < burst && backlog.newest < 4096; count++) backlog.add(ledgerOf(backlog.newest + 1))
   }
   arrive()
   setInterval(arrive, 10 * burst)
   const copied = backlog.tryCopy(async () => backlog.newest >= 4096 - 16)
   await vi.advanceTimersByTimeAsync(60_000)
   expect(await copied).toBe(true)
+})
+
+describe('a node that has just started, 15 ledgers of 2 s and 80 requests behind', () => {
+  /** Returns whether the copy was finished, and for how long it ran. It knows its speed after a second. */
+  async function tryCopy(copyMs: number, leftAfter = (tookMs: number) => copyMs - tookMs, inputs = 80) {
+    const backlog = new Backlog({ target: 15, timeIfAhead }, new AbortController().signal)
+    backlog.startAt(1, 0)
+    for (let seq = 1; seq <= 15; seq++) backlog.add(ledgerOf(seq, 2000 * seq, inputs))
+    const startMs = performance.now()
+    const tookMs = () => performance.now() - startMs
+    const copy = (signal: AbortSignal) => pause(copyMs, signal).then(() => !signal.aborted)
+    const result = backlog
+      .tryCopy(copy, () => (tookMs() < 1000 ? null : leftAfter(tookMs())))
+      .then((isCopied) => ({ isCopied, tookMs: tookMs() }))
+    await vi.advanceTimersByTimeAsync(600_000)
+    return await result
+  }
+
+  it('finishes a copy of 14 s', async () => {
+    expect(await tryCopy(14_000)).toEqual({ isCopied: true, tookMs: 14_000 })
+  })
+
+  it('finishes a copy that outlasts the replay, once its rest is the quicker way', async () => {
+    expect(await tryCopy(28_000)).toEqual({ isCopied: true, tookMs: 28_000 })
+  })
+
+  it('gives up a hopeless copy early', async () => {
+    expect(await tryCopy(300_000)).toEqual({ isCopied: false, tookMs: 6000 })
+  })
+
+  it('gives up a copy whose peers keep it almost finished', async () => {
+    expect(await tryCopy(500_000, () => 1000)).toMatchObject({ isCopied: false, tookMs: 72_100 })
+  })
+
+  it('tries no copy if each ledger has one request', async () => {
+    expect(await tryCopy(14_000, undefined, 1)).toEqual({ isCopied: false, tookMs: 0 })
+  })
 })

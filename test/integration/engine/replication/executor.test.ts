@@ -90,6 +90,7 @@ class Rig {
   readonly executor: Executor
   readonly fastForward: FastForward
   readonly lifecycle = new Lifecycle(tmpdir(), pino({ level: 'silent' }))
+  readonly timeIfAhead = () => null
   readonly backlog = new Backlog(this, this.lifecycle.signal)
   readonly #started: Promise<void>
 
@@ -739,6 +740,7 @@ describe('many ledgers that were missed', () => {
     const rig = new Rig()
     rig.target = 2 ** 52
     rig.closeTo(500)
+    await vi.waitFor(() => expect(rig.backlog.next).not.toBeNull())
     await rig.lifecycle.stop()
     expect(rig.backlog.size).toBeGreaterThan(0)
   })

@@ -62,23 +62,15 @@ it('a node that executes faster than its network always arrives, whatever a star
   fc.assert(fc.property(scenes, arrives), { seed: 1, numRuns: 250 })
 })
 
-/** A copy of 200 ledgers took 1 s, and the start 4 s. Each run is the time of an execution, and whether outputs arrived. */
-function copiesAgain(size: number, runs: [number, boolean][]): boolean {
-  let [measured, nowMs] = [afterCopy(UNMEASURED, 200, 1000), 0]
-  return [[4000, true] as const, ...runs].some(([tookMs, isFetching]) => {
-    nowMs += tookMs
-    measured = afterExecution(measured, tookMs, { isFetching }, { size, nowMs })
-    return copyLimitOf(measured, { size, nowMs }) !== null
-  })
-}
-
 it('expects the whole start again, however few ledgers a copy would skip', () => {
-  expect([40, 80].map((size) => copiesAgain(size, Array(100).fill([80, false])))).toEqual([false, true])
-})
-
-it('does not judge a replay while the outputs of skipped ledgers slow it, unless that never ends', () => {
-  const slowed = (count: number) => Array(count).fill([400, true])
-  expect(copiesAgain(100, [...slowed(25), ...Array(100).fill([80, false])])).toBe(false)
-  expect(copiesAgain(100, [...slowed(25), ...Array(100).fill([400, false])])).toBe(true)
-  expect(copiesAgain(500, slowed(200))).toBe(true)
+  // A copy of 200 ledgers took 1 s, and the start 4 s.
+  const copiesAgain = (size: number): boolean => {
+    let [measured, nowMs] = [afterCopy(UNMEASURED, 200, 1000), 0]
+    return [4000, ...Array(100).fill(80)].some((tookMs) => {
+      nowMs += tookMs
+      measured = afterExecution(measured, tookMs, {}, { size, nowMs })
+      return copyLimitOf(measured, { size, nowMs }) !== null
+    })
+  }
+  expect([40, 80].map(copiesAgain)).toEqual([false, true])
 })

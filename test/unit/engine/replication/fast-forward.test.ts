@@ -15,11 +15,13 @@ async function setUp(
   const { ledgers, close } = await openStore()
   for (let count = 0; count < length; count++) await close(resultOf('answer'))
   const told: number[] = []
+  const backlog = { isBehind: false }
   const stopping = new AbortController()
   const fastForward = new FastForward({
     ledgers,
     peers: { fetchOutputs },
     answers: { hasUsers: true, give: async ({ ledger }) => void told.push(ledger.header.seq) },
+    backlog,
     lifecycle: { signal: stopping.signal, fail: (error) => expect.fail(String(error)) },
     log
   })
@@ -28,7 +30,7 @@ async function setUp(
     await fastForward.stop()
   })
   const untilTold = (seqs: number[]) => vi.waitFor(() => expect(told.toSorted()).toEqual(seqs), 30_000)
-  return { ledgers, fastForward, untilTold }
+  return { ledgers, fastForward, backlog, told, untilTold }
 }
 
 it('answers the ledgers around a damaged one', async () => {
@@ -81,4 +83,24 @@ it('answers from the record, without a peer, a ledger that was executed just bef
   await ledgers.executions.answerOnce((await ledgers.link(1))!, () => [])
   fastForward.resume(3)
   await untilTold([2])
+})
+
+it('gives way to the executions while the node is behind, and still ends', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const { fastForward, backlog, told } = await setUp(async () => {
+    vi.advanceTimersByTime(10)
+    return outputsOf('answer')
+  }, 20)
+  backlog.isBehind = true
+  fastForward.resume(20)
+  while (told.length < 8 || fastForward.waiting > 11) await setImmediate()
+  expect(vi.getTimerCount()).toBe(1)
+  const sinceMs = performance.now()
+  vi.advanceTimersToNextTimer()
+  expect(performance.now() - sinceMs).toBe(19 * 80)
+  while (told.length < 19) {
+    await setImmediate()
+    vi.advanceTimersByTime(10)
+  }
 })

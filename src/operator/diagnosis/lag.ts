@@ -1,0 +1,32 @@
+/** Explains the lag of a node that is behind: whether it gains, how long it needs, and what helps if it cannot. */
+
+import { describeSpan } from '../../base/util/duration.js'
+import type { LagStatus } from '../../engine/api/status.js'
+import type { DoctorCheck } from '../admin-api/index.js'
+import { raise } from './check.js'
+
+const LESS_LOAD = 'lower the load, or raise `minroundtime` if ledgers are short'
+const OTHERS = 'The other validators make room for a validator for about seven minutes, and those of 0.11 not at all'
+
+const about = (ms: number): string => describeSpan(Math.max(1000, ms))
+
+/** @param found begins the sentence */
+export function examineLag(found: string, { ms, activity, isGaining, leftMs }: LagStatus): DoctorCheck {
+  const behind = `${found}: it is ${about(ms)} behind`
+  if (activity === 'copying') {
+    const left = leftMs === null ? '' : `, for about ${about(leftMs)} more`
+    return raise(
+      'catching-up',
+      `${behind} and copies the state${left}. It then executes what has closed meanwhile`,
+      'wait'
+    )
+  }
+  if (isGaining === null) return raise('catching-up', `${behind}; whether it gains is not known yet`)
+  if (isGaining) return raise('catching-up', `${behind} and gains, so it needs about ${about(leftMs ?? 0)}`, 'wait')
+  const [why, means] =
+    activity === 'fetching'
+      ? ['ledgers arrive no faster than the network closes them', 'a faster link']
+      : ['it executes ledgers no faster than the network closes them', 'more CPU time or a faster disk']
+  const remedy = `stop no other validator. Give this node ${means}, ${LESS_LOAD}. ${OTHERS}`
+  return raise('catching-up', `${behind} and does not gain, because ${why}`, remedy, { state: 'warning' })
+}
