@@ -18,6 +18,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   multisig: () => import('./multisig/index.js'),
   office: () => import('./office/index.js'),
   publish: () => import('./bank/publish.js'),
+  return: () => import('./return/index.js'),
   rival: () => import('./rival/index.js'),
   scale: () => import('./scale.js'),
   slow: () => import('./slow.js'),
