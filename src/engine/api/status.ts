@@ -6,6 +6,7 @@
 import type { Equivocation } from '../../base/codec/equivocation.js'
 import type { Agreement, DifferenceStatus } from '../../base/model/differences.js'
 import type { Hash, PublicKey } from '../../base/model/index.js'
+import type { LagStatus } from '../../base/model/lag.js'
 import type { ProgramFault } from '../../base/model/program-fault.js'
 import type { FileLoss } from '../../base/system/watched-file.js'
 import type { AbstentionReason } from '../../consensus/abstention.js'
@@ -146,18 +147,6 @@ export type ContractStatus = Pick<
   ContractRunner,
   'sandbox' | 'capabilities' | 'diskBytes' | 'lacksWorld' | 'worldLack' | 'lateWrite' | 'lostWrite'
 >
-
-/** How far a node is behind. That lasts until it has executed the newest ledger, and can propose again. */
-export interface LagStatus {
-  /** The age of the oldest ledger that it has not executed, in agreed time. */
-  ms: number
-  /** What takes the time: fetching ledgers, copying the state, or executing ledgers. */
-  activity: 'fetching' | 'copying' | 'executing'
-  /** Whether the lag shrinks. Null while that is not known, as during a copy. */
-  isGaining: boolean | null
-  /** The estimated time until the node is in step, or until its copy ends. Null if there is no estimate. */
-  leftMs: number | null
-}
 
 export interface PartyLineStatus {
   note: { kind: 'late' | 'silent'; seq: number; text: string } | null

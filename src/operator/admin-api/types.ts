@@ -5,9 +5,9 @@
 
 import type { Agreement, DifferenceStatus } from '../../base/model/differences.js'
 import type { Hash, PublicKey } from '../../base/model/index.js'
+import type { LagStatus } from '../../base/model/lag.js'
 import type { ProgramFault } from '../../base/model/program-fault.js'
 import type { SkippedEvent, WebhookStatus } from '../../base/model/webhook.js'
-import type { LagStatus } from '../../engine/api/status.js'
 import type { ContentView, LedgerSummary, LedgerView } from '../../engine/ledger/views.js'
 import type { Condition, Severity } from './conditions.js'
 import type { IntegrationOperations } from './integrations.js'

@@ -1,7 +1,7 @@
 /** Explains the lag of a node that is behind: whether it gains, how long it needs, and what helps if it cannot. */
 
+import type { LagStatus } from '../../base/model/lag.js'
 import { describeSpan } from '../../base/util/duration.js'
-import type { LagStatus } from '../../engine/api/status.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { raise } from './check.js'
 

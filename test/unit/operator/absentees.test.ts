@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import type { LagStatus } from '../../../src/engine/api/status.js'
+import type { LagStatus } from '../../../src/base/model/lag.js'
 import { findAbsentees } from '../../../src/operator/diagnosis/absentees.js'
 import { OwnNonVotingReasons } from '../../../src/operator/diagnosis/own-non-voting-reasons.js'
 import { examineQuorum } from '../../../src/operator/diagnosis/quorum.js'

@@ -7,10 +7,11 @@
  */
 
 import type { Hash, Ledger } from '../../../base/model/index.js'
+import type { LagStatus } from '../../../base/model/lag.js'
 import { workOf } from '../../../base/model/retry.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { pause } from '../../../base/util/pause.js'
-import { type LagStatus, USUAL_BACKLOG } from '../../api/status.js'
+import { USUAL_BACKLOG } from '../../api/status.js'
 import {
   afterAbortedCopy,
   afterArrival,
