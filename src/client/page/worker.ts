@@ -2,10 +2,13 @@
  * A service worker that lets a page open while its node is down. The page holds its user's key, so it must not be loaded
  * from another node instead.
  *
- * - The node is asked first for every page, and any answer but a server error wins.
+ * - The node is asked first for every page, and any answer wins, except a server error or a 404. Traefik, for one,
+ *   answers 404 while its container is down.
+ * - A login proxy redirects only what looks like a navigation, and a worker's `fetch` changes the `Sec-Fetch-*` headers.
+ *   So the browser sends navigations itself, by navigation preload.
  * - File names need not change with a deploy, so versions must not mix. Each version has its own worker and cache, and
  *   replaces the one before only once it has all its files. HTML of another version gets no kept file.
- * - A browser holds on to a worker whose script is gone, so the worker removes itself.
+ * - A browser holds on to a worker whose script is gone, so the worker removes itself once another page answers.
  * - A version is installed only once: Chromium even revives a removed worker without an installation. So each visit
  *   fetches the files that the cache lacks.
  */
@@ -31,6 +34,7 @@ interface WorkerEvent {
   request: Request
   clientId: string
   resultingClientId: string
+  preloadResponse?: Promise<Response | undefined>
   waitUntil(work: Promise<unknown>): void
   respondWith(response: Promise<Response>): void
 }
@@ -58,7 +62,7 @@ export async function keepPage(workerUrl: string): Promise<void> {
   }
 }
 
-/** Call this in the script of `keepPage`. It serves the kept page if the node is unreachable, gives a 5xx status, or is silent for 4 seconds. */
+/** Call this in the script of `keepPage`. It serves the kept page if the node is unreachable, gives a 404 or 5xx status, or is silent for 4 seconds. */
 export function runPageWorker({ version, files }: KeptPage): void {
   const scope = globalThis as unknown as WorkerScope
   const cacheName = CACHE_PREFIX + version
@@ -87,40 +91,55 @@ export function runPageWorker({ version, files }: KeptPage): void {
     // The server of a single-page application answers unknown paths with its HTML.
     const isGone = status === 404 || (ok && headers.get('content-type')?.startsWith('text/html'))
     if (!isGone) return
+    const page = await fetch(home, { cache: 'no-store', redirect: 'manual' })
+    if (isOutage(page) || (await hasVersion(page))) return
     await scope.registration.unregister()
     await deleteCaches((names) => names)
   }
 
   async function serveHtml(event: WorkerEvent): Promise<Response> {
     const kept = await findKept(home)
-    const response = await askNode(event.request, kept)
+    const response = await askNode(event, kept)
     const source = response === kept ? 'kept' : (await hasVersion(response)) ? 'same version' : 'other version'
     if (event.resultingClientId) tabs.set(event.resultingClientId, source)
     if (source === 'other version') event.waitUntil(removeIfGone().catch(() => {}))
     return response
   }
 
-  async function serveFile({ request, clientId }: WorkerEvent, url: string): Promise<Response> {
+  async function serveFile(event: WorkerEvent, url: string): Promise<Response> {
     const kept = await findKept(url)
-    return kept && tabs.get(clientId) === 'kept' ? kept : await askNode(request, kept)
+    return kept && tabs.get(event.clientId) === 'kept' ? kept : await askNode(event, kept)
   }
 
+  const preload = (isOn: boolean) =>
+    scope.registration.navigationPreload?.[isOn ? 'enable' : 'disable']().catch(() => {})
+
+  // The setting outlives this worker. After a rollback, a worker that ignores it would send each navigation twice.
+  scope.registration.addEventListener('updatefound', () => {
+    const next = scope.registration.installing
+    if (next === null) return
+    void preload(false)
+    // If the installation fails, this worker stays.
+    next.addEventListener('statechange', () => next.state === 'redundant' && preload(true), { once: true })
+  })
   scope.addEventListener('install', (event) => event.waitUntil(fillCache().then(() => scope.skipWaiting())))
   scope.addEventListener('message', (event) => {
-    if (event.data === UPDATE.unchanged) event.waitUntil(fillCache().catch(() => {}))
+    if (event.data === UPDATE.unchanged) event.waitUntil(Promise.allSettled([preload(true), fillCache()]))
     if (event.data === UPDATE.failed) event.waitUntil(removeIfGone().catch(() => {}))
   })
   scope.addEventListener('activate', (event) => {
     // The next version may be filling its cache already.
     const older = (names: string[]) => (scope.registration.installing ? [] : names.filter((name) => name !== cacheName))
-    event.waitUntil(Promise.all([deleteCaches(older), scope.clients.claim()]))
+    event.waitUntil(Promise.all([preload(true), deleteCaches(older), scope.clients.claim()]))
   })
   scope.addEventListener('fetch', (event) => {
     const { request, clientId } = event
-    if (request.method !== 'GET' || request.headers.has('range')) return
-    const url = request.url.replace(/[?#].*/, '')
+    if (request.method !== 'GET') return
+    const url = request.headers.has('range') ? '' : request.url.replace(/[?#].*/, '')
     if (url === home || url === `${home}index.html`) event.respondWith(serveHtml(event))
     else if (hashes.has(url) && tabs.get(clientId) !== 'other version') event.respondWith(serveFile(event, url))
+    // The browser would otherwise repeat the preloaded request, and a login's callback works only once.
+    else if (request.mode === 'navigate') event.respondWith(send(event))
   })
 }
 
@@ -136,20 +155,52 @@ async function deleteCaches(pick: (names: string[]) => string[]): Promise<void> 
   await Promise.all(pick(names).map((name) => caches.delete(name)))
 }
 
-/** Returns the node's answer, or `kept` in place of a failure. A node may also fall silent in the middle of a file. */
-async function askNode(request: Request, kept: Response | undefined): Promise<Response> {
-  if (kept === undefined) return await fetch(request)
+const isOutage = ({ status }: Response): boolean => status === 404 || status >= 500
+
+/** A proxy with a login page answers 401 too, but the browser shows no dialog for it. */
+const isPasswordChallenge = ({ status, headers }: Response): boolean =>
+  status === 401 && /\b(basic|digest|ntlm|negotiate)\b/i.test(headers.get('www-authenticate') ?? '')
+
+async function send({ request, preloadResponse }: WorkerEvent, signal?: AbortSignal): Promise<Response> {
+  if (request.mode !== 'navigate') return await fetch(request, { signal: signal ?? null })
+  const preloaded = await preloadResponse?.catch(() => undefined)
+  if (preloaded !== undefined && !isPasswordChallenge(preloaded)) return preloaded
+  signal?.throwIfAborted()
+  // A preload opens no dialog for a password or a client certificate. Any option here would change `Sec-Fetch-Mode` too.
+  return await fetch(request)
+}
+
+/** Resolves once the whole body has arrived, because a node may also fall silent in the middle of a file. */
+async function receive(event: WorkerEvent, signal: AbortSignal): Promise<Response> {
+  const response = await send(event, signal)
+  const copy = response.clone()
+  // The connection closes only once both copies are cancelled.
+  signal.addEventListener('abort', () => response.body?.cancel().catch(() => {}))
+  await copy.body?.pipeTo(new WritableStream(), { signal })
+  return response
+}
+
+/** While the browser asks for a proxy's password, the node only seems silent. A request without credentials tells. */
+async function asksForPassword(url: string, signal: AbortSignal): Promise<boolean> {
+  const response = await fetch(url, { method: 'HEAD', credentials: 'omit', cache: 'no-store', signal }).catch(
+    () => null
+  )
+  return response !== null && isPasswordChallenge(response)
+}
+
+/** Returns the node's answer, or `kept` in place of a failure. */
+async function askNode(event: WorkerEvent, kept: Response | undefined): Promise<Response> {
+  if (kept === undefined) return await send(event)
   const silence = new AbortController()
   const timer = setTimeout(() => silence.abort(), SILENCE_MS)
-  // While the browser asks for a proxy's password, the node only seems silent. A request without credentials tells.
   const probe = setTimeout(async () => {
-    const options = { method: 'HEAD', credentials: 'omit', cache: 'no-store', signal: silence.signal } as const
-    if ((await fetch(request.url, options).catch(() => null))?.status === 401) clearTimeout(timer)
+    if (await asksForPassword(event.request.url, silence.signal)) clearTimeout(timer)
   }, SILENCE_MS / 2)
+  // No signal can end a navigation.
+  const isSilent = new Promise<Response>((done) => silence.signal.addEventListener('abort', () => done(kept)))
   try {
-    const response = await fetch(request, { signal: silence.signal })
-    await response.clone().arrayBuffer()
-    return response.status >= 500 ? kept : response
+    const response = await Promise.race([receive(event, silence.signal), isSilent])
+    return isOutage(response) ? kept : response
   } catch {
     return kept
   } finally {

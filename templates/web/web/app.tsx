@@ -1,10 +1,12 @@
 /** The frame around every page: the menu, signing in, and what has become of a late action. */
-import { type ComponentType, useEffect, useRef, useSyncExternalStore } from 'react'
+import { type ComponentType, useEffect, useRef, useState, useSyncExternalStore } from 'react'
 import { createRoot } from 'react-dom/client'
 import { parseLink } from '../src/links.js'
 import { Account } from './account.js'
 import { useLive } from './live.js'
 import { Members } from './members.js'
+import { keyPair, NO_ANSWER, PATIENCE_MS } from './network.js'
+import { OfflineSignOut } from './offline.js'
 import { hashOf, type PageProps, parseHash } from './page.js'
 import { Problem, Progress } from './parts.js'
 import { addresses, goToAddressOf, hasSeenPhrase, isAddressOf, isPasskeyShared } from './session.js'
@@ -60,6 +62,22 @@ function KeyWarning({ organization }: { organization: string }) {
   )
 }
 
+/** A node may take the connection, and then fail before it has said who is signed in. */
+function Loading({ hasProblem }: { hasProblem: boolean }) {
+  const [isLate, setLate] = useState(false)
+  useEffect(() => {
+    const timer = setTimeout(setLate, PATIENCE_MS, true)
+    return () => clearTimeout(timer)
+  }, [])
+  if (!isLate && !hasProblem) return <p aria-busy>Loading…</p>
+  return (
+    <>
+      {!hasProblem && <Problem>{NO_ANSWER}</Problem>}
+      <OfflineSignOut user={keyPair} />
+    </>
+  )
+}
+
 function App({ pages }: { pages: Pages }) {
   const { value: session, problem } = useLive('session', undefined, { topics: [] })
   const hash = useSyncExternalStore(onHashChange, () => location.hash)
@@ -71,7 +89,7 @@ function App({ pages }: { pages: Pages }) {
   const isLink = hash.startsWith('#join')
 
   function content() {
-    if (session === undefined) return <p aria-busy>Loading…</p>
+    if (session === undefined) return <Loading hasProblem={problem !== undefined} />
     if (me && current) {
       const [name, Page] = current
       return (

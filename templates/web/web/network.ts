@@ -1,16 +1,26 @@
 /** The page's connection. The browser keeps the user's key, and the client signs each request with it. */
 import { HotPocketClient, HotPocketClientError, type KeyPair, loadOrCreateStoredKey } from 'hp-p2p/client'
 import { keepPage } from 'hp-p2p/page'
+import { hideOffline, showOffline } from './offline.js'
 import { settings, settingsOf } from './settings.js'
+import { KEY_NAME, watchKey } from './stored-key.js'
 
-/** The key's name in `localStorage`. Signing out removes all entries that begin with it. */
-export const KEY_NAME = 'member'
 const RETRY_MS = 3000
+/** After so long without an answer, the page says so. */
+export const PATIENCE_MS = 5000
 /** This outlasts the service worker's wait for a silent node. */
 const FETCH_MS = 10_000
 
 const { isTrial, network, recoveries, ownNode = location.origin, addresses = {} } = settings
 const urls = [ownNode, ...Object.values(addresses)]
+
+const isAlone = urls.every((url) => url === ownNode)
+
+/** What the page says while no node answers. */
+export const NO_ANSWER = isAlone
+  ? 'Your own server does not answer, and this page knows no other. It keeps trying.'
+  : 'The network cannot be reached. This page keeps trying.'
+const TRIES_OTHERS = 'Your own server does not answer. This page tries the others.'
 
 export async function connect(keyPair: KeyPair): Promise<HotPocketClient> {
   // The program that founds a network cannot know the network's id, and so could verify no answer.
@@ -33,19 +43,7 @@ export function explainRefusal(error: HotPocketClientError): string | null {
 
 function explainFailure(error: Error): string {
   if (!(error instanceof HotPocketClientError) || ['unsupported', 'bad_key'].includes(error.code)) return error.message
-  return explainRefusal(error) ?? 'The network cannot be reached. This page keeps trying.'
-}
-
-/** React starts only with a connection, so this writes into the page itself. */
-function showFailure(text: string): void {
-  const main = document.querySelector('#app main')
-  if (main === null || main.querySelector('p')?.textContent === text) return
-  const make = (tag: string, properties: object) => Object.assign(document.createElement(tag), properties)
-  main.replaceChildren(
-    make('h1', { textContent: document.title }),
-    make('p', { textContent: text, role: 'alert' }),
-    make('button', { textContent: 'Try again', onclick: () => location.reload() })
-  )
+  return explainRefusal(error) ?? NO_ANSWER
 }
 
 /** Lets the browser keep the page that its node serves now, with the service worker that build.mjs writes. */
@@ -64,12 +62,22 @@ export async function versionAfterReload(): Promise<string | null | undefined> {
 }
 
 async function start(): Promise<{ keyPair: KeyPair; client: HotPocketClient }> {
+  let keyPair: KeyPair | undefined
+  // An attempt at a silent node fails only much later.
+  const slow = setTimeout(() => showOffline(isAlone ? NO_ANSWER : TRIES_OTHERS, keyPair), PATIENCE_MS)
   for (;;) {
     try {
-      const keyPair = await loadOrCreateStoredKey(KEY_NAME)
-      return { keyPair, client: await connect(keyPair) }
+      if (keyPair === undefined) {
+        keyPair = await loadOrCreateStoredKey(KEY_NAME)
+        watchKey(keyPair)
+      }
+      const client = await connect(keyPair)
+      clearTimeout(slow)
+      hideOffline()
+      return { keyPair, client }
     } catch (error) {
-      showFailure(explainFailure(error as Error))
+      clearTimeout(slow)
+      showOffline(explainFailure(error as Error), keyPair)
       await new Promise((done) => setTimeout(done, RETRY_MS))
       const served = await versionAfterReload()
       if (served !== undefined && served !== settings.version) await new Promise(() => location.reload())

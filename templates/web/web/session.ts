@@ -1,4 +1,4 @@
-/** Joining, signing in and out, and replacing a key. Each changes the stored key, and loads the page again as that user. */
+/** Joining, signing in, and replacing a key. Each changes the stored key, and loads the page again as that user. */
 import {
   fromPasskey,
   fromRecoveryPhrase,
@@ -11,11 +11,12 @@ import { findHome } from 'hp-p2p/page'
 import { message } from '../src/api.js'
 import { signLink, signNewKey } from '../src/links.js'
 import { act, api, runAction } from './actions.js'
-import { connect, KEY_NAME, keyPair } from './network.js'
+import { connect, keyPair } from './network.js'
 import { refuseIfOutdated } from './outdated.js'
 import { settings } from './settings.js'
+import { isProven, KEY_NAME, type Method, methodEntry, methodOf, provenEntry, reload } from './stored-key.js'
 
-type Method = 'passkey' | 'phrase'
+export { signOut } from './stored-key.js'
 
 export interface NewKey {
   user: KeyPair
@@ -35,17 +36,12 @@ export function goToAddressOf(organization: string): void {
   if (address !== undefined) home.choose(address)
 }
 
-const methodEntry = (user: KeyPair) => `${KEY_NAME}/method/${user.publicKey}`
-const provenEntry = (user: KeyPair) => `${KEY_NAME}/proven/${user.publicKey}`
 const nextEntry = (publicKey: string) => `${KEY_NAME}/next/${publicKey}`
 /** This one outlasts signing out, so that a member is reminded once. */
 const notedEntry = (user: KeyPair) => `phrase-seen/${user.publicKey}`
 
-/** What brings this key back on another device. It is null for a visitor who has not tried to sign in. */
-export const method = localStorage.getItem(methodEntry(keyPair)) as Method | null
-
-/** True if a passkey of this host has given this key at a sign-in. Earlier versions of this page did not note that. */
-export const isPasskeyProven = localStorage.getItem(provenEntry(keyPair)) === location.hostname
+export const method = methodOf(keyPair)
+export const isPasskeyProven = isProven(keyPair)
 
 /** True if this key comes from an older passkey, for which every organization's page can ask. */
 export const isPasskeyShared = settings.passkeyDomain !== undefined && method === 'passkey' && !isPasskeyProven
@@ -65,12 +61,6 @@ async function askPasskey(create?: string, domain = location.hostname): Promise<
   return { user: await fromPasskey({ create, domain }), by: 'passkey', domain }
 }
 
-/** It never resolves, so that the form stays busy. The link leaves the address bar. */
-function reload(hash: string): Promise<never> {
-  history.replaceState(null, '', `/${hash}`)
-  return new Promise(() => location.reload())
-}
-
 /** Whoever has followed a link to a row gets there after signing in. */
 const wantedPage = () => (/^#[^=]+\//.test(location.hash) ? location.hash : '')
 
@@ -85,18 +75,6 @@ export async function signInWithPhrase(phrase: string): Promise<void> {
   keep({ user, by: 'phrase' })
   await reload(wantedPage())
 }
-
-export async function signOut(): Promise<void> {
-  for (const entry of Object.keys(localStorage)) if (entry.startsWith(KEY_NAME)) localStorage.removeItem(entry)
-  await reload('')
-}
-
-// Signing in or out in one tab does so in all.
-addEventListener('storage', ({ key, newValue }) => {
-  if (key === KEY_NAME && !newValue?.endsWith(keyPair.publicKey)) location.reload()
-})
-// A page that the Back button restores still holds its key, and has missed such events.
-addEventListener('pageshow', ({ persisted }) => persisted && location.reload())
 
 /** The time tells a new passkey from one that it replaces. A second attempt in this page gets the same name. */
 const OPENED = new Date().toLocaleString(undefined, { dateStyle: 'short', timeStyle: 'short' })

@@ -43,12 +43,19 @@ it('a kept page is whole, and gives way to its node', {
   const slow: typeof serve = (...exchange) => setTimeout(serve, 5000, ...exchange)
   let conduct = serve
   const port = await findFreePort()
-  const server = createServer((...exchange) => conduct(...exchange)).listen(port, '127.0.0.1')
+  /** The path and the mode of each request since the last `open`. */
+  const requests: string[] = []
+  const waitForRequest = (...words: string[]) => expect.poll(() => requests, WAIT).toContain(words.join(' '))
+  const server = createServer((request, response) => {
+    requests.push(`${request.url} ${request.headers['sec-fetch-mode']}`)
+    conduct(request, response)
+  }).listen(port, '127.0.0.1')
   onCleanup(async () => server.close().closeAllConnections())
   await once(server, 'listening')
   const { page } = await openPage()
   async function open(next: typeof serve): Promise<string> {
     conduct = next
+    requests.length = 0
     await page.goto(`http://localhost:${port}/`)
     return await page.title()
   }
@@ -91,11 +98,44 @@ it('a kept page is whole, and gives way to its node', {
   expect(await open(failing(502))).toBe('v3 v3')
   expect(await page.evaluate('caches.keys()')).toEqual(['hp-p2p/page/v3'])
 
-  // Some proxies give 404 for everything while the node is down. The same version then returns.
+  // Some proxies give 404 for everything while the node is down.
+  expect(await open(failing(404))).toBe('v3 v3')
+  await page.evaluate(`${LIBRARY}; hp.keepPage('/worker.js')`)
+  await waitForRequest('/', 'cors')
+  expect(await open(failing(502))).toBe('v3 v3')
+
+  // A login proxy redirects only a navigation. Its callback works once.
+  const login: typeof serve = (request, response) => {
+    const { url, headers } = request
+    if (url !== '/' && url !== '/worker.js') return response.end(`<title>${url}</title>`)
+    const kind = ['mode', 'dest', 'site'].map((name) => headers[`sec-fetch-${name}`]).join()
+    return kind === 'navigate,document,none'
+      ? response.writeHead(302, { Location: '/login' }).end()
+      : failing(401)(request, response)
+  }
+  const countCallbacks = async () => {
+    await page.goto(`http://localhost:${port}/callback`)
+    return requests.filter((each) => each.startsWith('/callback')).length
+  }
+  expect([await open(login), await countCallbacks()]).toEqual(['/login', 1])
+  // Its 401 opens no dialog, so a silent node behind it is still an outage.
+  expect(await open((request, response) => request.method === 'HEAD' && failing(401)(request, response))).toBe('v3 v3')
+
+  // A rollback brings a worker that leaves other navigations to the browser.
+  site = { ...siteOf('v3'), '/worker.js': `skipWaiting(); onfetch = (event) => event.request.url` }
+  await open(serve)
+  await keep()
+  expect([await open(login), await countCallbacks()]).toEqual(['/login', 1])
+  site = siteOf('v3')
+  await visitUntilWhole()
+
+  // The worker is removed while a tab holds on to it. The same version then returns.
   const other = await page.context().newPage()
   await other.goto(page.url())
-  expect(await open(failing(404))).toBe('404')
+  site = { '/': '<title>plain</title>' }
+  expect(await open(serve)).toBe('plain')
   await waitUntilRemoved()
+  site = siteOf('v3')
   await visitUntilWhole()
   expect(await open(failing(502))).toBe('v3 v3')
   await other.close()
@@ -123,9 +163,19 @@ it('a kept page is whole, and gives way to its node', {
 
   // The user takes a while to type a proxy's password. The page behind it has no worker any more.
   site = { '/': '<title>plain</title>' }
-  expect(await open((request, response) => (request.method === 'HEAD' ? failing(401) : slow)(request, response))).toBe(
-    'plain'
-  )
+  const askForPassword: typeof serve = (_, response) =>
+    response.writeHead(401, { 'WWW-Authenticate': 'Basic realm="a"' }).end('401')
+  expect(
+    await open((request, response) => (request.method === 'HEAD' ? askForPassword : slow)(request, response))
+  ).toBe('plain')
   await waitUntilRemoved()
   expect(await open(failing(502))).toBe('502')
+
+  // The browser asks for the password, although a preloaded navigation cannot.
+  site = siteOf('v5')
+  await visitUntilWhole()
+  await page.context().setHTTPCredentials({ username: 'nora', password: 'secret' })
+  expect(await open((...exchange) => (exchange[0].headers.authorization ? serve : askForPassword)(...exchange))).toBe(
+    'v5 v5'
+  )
 })

@@ -190,6 +190,60 @@ it("a member's key stays at her firm's address, and her page outlives its node",
   expect([await page.evaluate('edition'), faults]).toEqual([3, []])
 })
 
+it('a page that knows no other node says so, and its member can sign out', OPTIONS, async () => {
+  const { base, followTo, type } = await startReader()
+  await followTo(/^npm install/)
+  const front = await startFront(base)
+  const [link = ''] = linksIn(await type(`npm run deployment -- add North=http://north.orders.localhost:${front.port}`))
+  await type('hp-p2p new ../node --binary . --closed')
+  await type('hp-p2p run ../node', 'the node runs as validator')
+  await type('hp-p2p deploy ../node . --wait', 'in force')
+  await waitForServed(base, '"network"', '/')
+  const faults: string[] = []
+  const page = await newDevice((await openPage()).page.context().browser()!, faults)
+  await joinBy(page, link, 'Nora')
+  await expect.poll(() => page.evaluate(`caches.match('/').then(Boolean)`), WAIT).toBe(true)
+  await page.waitForFunction('navigator.serviceWorker.controller')
+  const key = await keyIn(page)
+  const signOut = page.getByRole('button', { name: 'Sign out' })
+  async function reloadInOutage(): Promise<void> {
+    await page.reload()
+    await see(page, 'this page knows no other')
+    await signOut.waitFor()
+  }
+
+  for (const begin of [front.silence, front.down]) {
+    begin()
+    await reloadInOutage()
+  }
+  await front.up()
+  await page.getByRole('link', { name: 'Account' }).waitFor()
+
+  // The node takes the connection, and then answers no read.
+  await page.addInitScript(`{
+    const { send } = WebSocket.prototype
+    WebSocket.prototype.send = function (data) { if (!this.hasSent) send.call(this, data); this.hasSent = true }
+  }`)
+  await reloadInOutage()
+  await page.getByRole('navigation').waitFor()
+  expect(await page.getByText('Loading…').count()).toBe(0)
+
+  // Without a passkey, the phrase is the only way back.
+  await page.evaluate(
+    `Object.keys(localStorage).filter((it) => /proven/.test(it)).map((it) => localStorage.removeItem(it))`
+  )
+  front.down()
+  await reloadInOutage()
+  await signOut.click()
+  await page.getByText('Show my recovery phrase').click()
+  expect((await page.locator('code').innerText()).split(' ')).toHaveLength(24)
+  await page.getByLabel('I have written down').check()
+  await Promise.all([page.waitForEvent('load'), signOut.click()])
+  await see(page, 'this page knows no other')
+  expect(await page.evaluate('JSON.stringify(localStorage)')).not.toContain(key)
+  expect([await signOut.count(), faults]).toEqual([0, []])
+})
+
 it(
   'members of a project of 0.10 keep signing in, and move to passkeys of their own host',
   OPTIONS,
@@ -212,7 +266,7 @@ it(
 
     await type(`hp-p2p init ../fresh --template web &&
     cp ../fresh/{build,settings}.mjs . && cp ../fresh/src/{deployment,testing}.ts src/ &&
-    cp ../fresh/web/{{network,outdated,session,settings}.ts,{account,app,parts,welcome}.tsx,style.css} web/ && npm test`)
+    cp ../fresh/web/{{network,outdated,session,settings,stored-key}.ts,{account,app,offline,parts,welcome}.tsx,style.css} web/ && npm test`)
     const version = await deploy()
     await waitForServed(base, version, '/')
     await page.reload()
