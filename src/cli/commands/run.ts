@@ -3,14 +3,17 @@
  * unhandled errors, logging, the exit code, and restarting the node in the same process when it asks for that.
  */
 
+import { chmod, stat } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
 import { acquireNodeLock } from '../../base/system/directory-lock.js'
 import { makeDurable } from '../../base/util/durable-file.js'
 import { exists } from '../../base/util/files.js'
+import { shellWord } from '../../base/util/shell-word.js'
 import { StrayErrors } from '../../base/util/stray-errors.js'
 import {
+  CLOSED_DIR_MODE,
   checkPorts,
   contractPaths,
   ensureContractDirs,
@@ -62,6 +65,16 @@ function catchStrayErrors(log: Logger): StrayErrors {
   return strayErrors
 }
 
+/** For a network that was closed by an edit of hp.cfg or by a variable. A mode that already keeps others out stays. */
+async function closeToOthers({ dir, warnings }: NodeConfig): Promise<void> {
+  if (((await stat(dir)).mode & 0o007) === 0) return
+  await chmod(dir, CLOSED_DIR_MODE).catch(() => {
+    warnings.push(
+      `other accounts can read this closed network's state: run \`chmod o= ${shellWord(dir)}\` as its owner`
+    )
+  })
+}
+
 async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeConfig> {
   const config = await loadConfig(dir, { variables: ownVariables() })
   // The lock comes first: the directory may belong to another user, or its running node may hold the ports.
@@ -69,7 +82,10 @@ async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeCon
   await ensureContractDirs(dir)
   const { bin, cfg, ledgers } = contractPaths(dir)
   // Before the first start, operators copy a program into bin/ or edit hp.cfg with tools that sync nothing.
-  if (!(await exists(ledgers))) await makeDurable(bin, cfg)
+  if (!(await exists(ledgers))) {
+    await makeDurable(bin, cfg)
+    if (config.network.restrict) await closeToOthers(config)
+  }
   // These errors name hp.cfg, so an address from the command line is left to the console's own error.
   await checkPorts(admin === undefined ? config : { ...config, admin: undefined })
   const gone = await noteVariables(dir)

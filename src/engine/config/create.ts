@@ -14,7 +14,7 @@ import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { crossCheck } from './cross-checks.js'
 import { ConfigProblems, configError, variableOf } from './errors.js'
-import { CONFIG_KEYS } from './keys.js'
+import { CONFIG_KEYS, type RawConfig } from './keys.js'
 import { contractPaths } from './paths.js'
 import { checkConfigShape, parseConfigText, readConfigText } from './read.js'
 import {
@@ -46,6 +46,9 @@ export interface CreateOptions {
   /** The node's variables, by default those of this command. A key that they give is used, and stays out of hp.cfg. */
   variables?: Variables
 }
+
+/** Keeps other accounts out of a closed network's node. The modes within the state are the same on every node. */
+export const CLOSED_DIR_MODE = 0o700
 
 /** A new hp.cfg lists these keys with their defaults, so that operators find them. */
 const SHOWN_KEYS = [
@@ -84,13 +87,15 @@ function newConfig(options: CreateOptions, keys: KeyPair, isOutside: boolean): R
 }
 
 /** Throws `ConfigError` if the configuration would not load with these variables. A key from outside is not read. */
-function checkConfig(value: Record<string, unknown>, variables: Variables): void {
+function checkConfig(value: Record<string, unknown>, variables: Variables): RawConfig {
   const overridden = keysOf(variables)
   const applied = applyVariables(value, variables)
   const whole = isKeyOutside(applied, variables) ? withKey(applied, createKeyPair()) : applied
   const problems = new ConfigProblems(overridden)
-  crossCheck(checkConfigShape(whole, overridden), problems.report)
+  const raw = checkConfigShape(whole, overridden)
+  crossCheck(raw, problems.report)
   problems.throwIfAny()
+  return raw
 }
 
 const formatConfig = (value: Record<string, unknown>): string => `${JSON.stringify(value, null, 2)}\n`
@@ -147,11 +152,11 @@ export async function createContractDir(dir: string, options: CreateOptions = {}
   const given = await readGivenKey(dir, variables)
   const keys = options.keys ?? given ?? createKeyPair()
   const value = newConfig(options, keys, keys.publicKey === given?.publicKey)
-  checkConfig(value, variables)
+  const { restrict } = checkConfig(value, variables)
   const paths = contractPaths(dir)
   try {
     await makeDirs(dirname(paths.dir))
-    await mkdir(paths.dir)
+    await mkdir(paths.dir, restrict ? CLOSED_DIR_MODE : 0o777)
   } catch (error) {
     const code = errorCodeOf(error)
     if (code === 'EEXIST') throw configError('dir-exists', null, await describeTaken(paths.dir))

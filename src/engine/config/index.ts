@@ -1,5 +1,6 @@
 export { AGREED_KEYS, AGREED_NUMBERS, agreedKeysOf } from './agreed-keys.js'
 export {
+  CLOSED_DIR_MODE,
   type CreateOptions,
   createContractDir,
   describeTaken,

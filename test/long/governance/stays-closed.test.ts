@@ -3,7 +3,7 @@
  * runs. HP_P2P_MAIN names another build, to see that the table finds its holes.
  */
 import { execFile } from 'node:child_process'
-import { cp, mkdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { cp, mkdir, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { pino } from 'pino'
@@ -252,6 +252,12 @@ describe('a closed network', { timeout: 600_000 }, () => {
     const { seq } = await adminRequest(founder.dir, '/v1/status')
     for (const node of others) await node.waitFor('a new ledger', (status) => status.seq > seq, PATIENT.timeoutMs)
   })
+})
+
+it('keeps other accounts out of a node that an edit has closed, and of one that joins it', async () => {
+  const founder = await found({ restrict: true }, [])
+  const guest = await joinBy([await invite(founder, '--observer')])
+  for (const { dir } of [founder, guest]) expect((await stat(dir)).mode & 0o777).toBe(0o700)
 })
 
 it('leaves a container of an open network open, also while its inviter is down', { timeout: 600_000 }, async () => {

@@ -41,6 +41,15 @@ describe('createContractDir', () => {
     expect(config.warnings).toEqual([])
   })
 
+  it.each([{ extra: { restrict: true } }, { variables: { HP_P2P_CFG_RESTRICT: 'true' } }])(
+    "keeps other accounts out of a closed network's node: %j",
+    async (options) => {
+      await createContractDir(dir, options)
+      await createContractDir(join(base, 'open'))
+      expect([await modeOf(dir), await modeOf(join(base, 'open'))]).toEqual([0o700, await modeOf(join(dir, 'bin'))])
+    }
+  )
+
   it('makes other keys each time', async () => {
     const first = await createContractDir(dir)
     const second = await createContractDir(join(base, 'b'))
