@@ -28,6 +28,7 @@ interface Options extends JsonOption {
   validators?: string[]
   page?: boolean
   evidence?: boolean
+  failOnRefusal?: boolean
 }
 
 /** A longer request or answer is shown in full only with --json. */
@@ -38,6 +39,7 @@ const UNSEEN = /\p{Cf}|[^\S ]|(?<= {2}) /gu
 
 const HELP = `
 It does not contact a node. Exits with code 1 unless every receipt in the file is proven.
+A proven refusal gives code 0, unless you add --fail-on-refusal.
 
 Example:
   hp-p2p verify receipt.json --network 5c1f…
@@ -118,10 +120,10 @@ async function readSavedReceipts(path: string): Promise<unknown[]> {
 
 async function runVerify(
   file: string | undefined,
-  { network, recovery, validators, json, page, evidence }: Options
+  { network, recovery, validators, json, page, evidence, failOnRefusal }: Options
 ): Promise<void> {
   if (page) {
-    if ((file ?? network ?? recovery ?? validators ?? json ?? evidence) !== undefined)
+    if ((file ?? network ?? recovery ?? validators ?? json ?? evidence ?? failOnRefusal) !== undefined)
       throw usageError('--page takes nothing else: the auditor gives the page the receipt and the id')
     return void process.stdout.write(await readFile(join(PACKAGE_DIR, 'dist/program/check-receipt.html')))
   }
@@ -132,27 +134,32 @@ async function runVerify(
     )
   }
   if (evidence) {
-    if ((recovery ?? validators) !== undefined) throw usageError('--evidence takes only --network and --json')
+    if ((recovery ?? validators ?? failOnRefusal) !== undefined)
+      throw usageError('--evidence takes only --network and --json')
     return await reportEvidence(file, network, json)
   }
   const receipts = await readSavedReceipts(file)
   // Anybody can make evidence against a key of their own, so it must not pass where a script expects a receipt.
   if (receipts.some(isEvidence)) throw new CliError(`${describeFile(file)} is not a receipt: check it with --evidence`)
+  const nameOf = (index: number) =>
+    receipts.length === 1 ? 'the receipt' : `receipt ${index + 1} of ${receipts.length}`
   const proven = receipts.map((receipt, index) => {
     try {
       return verifyReceipt(receipt, { network, recoveries: recovery, validators })
     } catch (error) {
       if (!(error instanceof ReceiptError)) throw error
-      const which = receipts.length === 1 ? 'the receipt' : `receipt ${index + 1} of ${receipts.length}`
       if (json) printValue({ proven: false, code: error.code, reason: error.message, index })
       throw new CliError(
-        `${which} proves nothing: ${error.message}${error.code === 'recovery' ? ', with --recovery' : ''}`
+        `${nameOf(index)} proves nothing: ${error.message}${error.code === 'recovery' ? ', with --recovery' : ''}`
       )
     }
   })
   const hasValidators = validators !== undefined || parseNetworkId(network)?.named !== null
   if (json) printValue({ proven: true, receipts: proven.map(toJson) })
   else printLine(proven.map((one) => formatProven(one, network, hasValidators)).join('\n\n'))
+  const refused = proven.findIndex(({ answer }) => answer?.kind === 'error')
+  if (failOnRefusal && refused >= 0)
+    throw new CliError(`${nameOf(refused)} proves that the contract refused the request`)
 }
 
 export function addVerifyCommand(program: Command): void {
@@ -170,6 +177,7 @@ export function addVerifyCommand(program: Command): void {
       'accept this recovery; as SEQ:HASH, also refuse receipts from the ledgers that it abandoned; repeatable',
       collectNumberedRecovery
     )
+    .option('--fail-on-refusal', 'also exit with code 1 if the contract refused a request')
     .option('--evidence', "check a file of a node's hist/evidence instead: that a key signed conflicting messages")
     .option('--page', 'print a web page that does the same check in a browser, offline')
     .option('--json', 'print JSON')

@@ -38,6 +38,16 @@ describe('hp-p2p verify', () => {
     )
   })
 
+  it('fails for a refusal, if it is told to', async () => {
+    const flags = ['--network', network.id, '--fail-on-refusal']
+    const refusal = JSON.stringify(await network.receiptOf(ALICE, 'no'))
+    expect([(await verify(json, flags)).code, (await verify(refusal)).code]).toEqual([0, 0])
+    expect(await verify(refusal, flags)).toMatchObject({ code: 1, stdout: expect.stringContaining('REFUSED') })
+    const both = await verify(`[${json},${refusal}]`, [...flags, '--json'])
+    expect(both).toMatchObject({ code: 1, stderr: expect.stringContaining('receipt 2 of 2') })
+    expect(JSON.parse(both.stdout).proven).toBe(true)
+  })
+
   it('shows JSON without escaped quotes, unless it hides something', async () => {
     const show = async (text: string) => (await verify(JSON.stringify(await network.receiptOf(ALICE, text)))).stdout
     expect(await show('{"pay":5}')).toMatch(/\nrequest +\{"pay":5\}\n/)
