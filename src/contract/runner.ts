@@ -294,7 +294,7 @@ export class ContractRunner {
       ...(report && { report, costs: clock?.costs }),
       ...(clock?.jobs && { jobs: clock.jobs }),
       ...(clock?.overrun && { overrun: clock.overrun }),
-      ...(party && { party }),
+      ...(party && { party: { ...party, ...clock?.party } }),
       ...(clock?.mayBeInherited(failure) && !party?.isAbandoned && { mayBeInherited: true }),
       ...(supervisor.faults.length > 0 && { faults: supervisor.faults }),
       status: result.reason === null ? 'ok' : 'failed',

@@ -171,7 +171,13 @@ export interface PartyLineUse {
   isAbandoned: boolean
   /** The long wait in which the execution failed, or the longest one of a successful execution. */
   wait?: PartyLineWait | undefined
+  /** The library says that a call has run out of time. Other nodes may have got its result. */
+  hasTimedOut?: boolean
+  /** What the library says of each validator's values, in the calls of `collect` that have checked them. */
+  verdicts?: ReadonlyMap<PublicKey, PartyVerdict>
 }
+
+export type PartyVerdict = 'accepted' | 'rejected' | 'silent'
 
 export interface PartyLineWait {
   ms: number

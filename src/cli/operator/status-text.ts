@@ -78,6 +78,8 @@ function formatResilience({ resilience, quorum, conditions }: NodeStatus, label:
   const { found, remedy } = describeResilience(resilience, quorum, label)
   // An alarm has the remedy that matters now.
   const hasAlarm = conditions.some(({ severity }) => severity !== 'note')
+  const rejected = conditions.filter(({ code }) => code === 'party-line-rejected').length
+  if (rejected > 0) return [`${found} for ledgers, but ${rejected} fewer for signing`]
   return [remedy === null || hasAlarm ? found : `${found} -> ${remedy}`]
 }
 

@@ -23,7 +23,7 @@ import type { ConsensusConfig, PublicKey } from '../../base/model/index.js'
 import { isInJobRange, JOB_INDEXES, type JobReport, standsForJobs } from '../../base/model/jobs.js'
 import type { RequestReport, StopCause } from '../../base/model/retry.js'
 import { WIRE, wireOf } from '../../base/model/wire.js'
-import type { Execution } from '../types.js'
+import type { Execution, PartyVerdict } from '../types.js'
 import { JobMeter } from './job-meter.js'
 import { suspectAmongJobs } from './job-suspect.js'
 import { type LineActivity, SharedPause } from './shared-pause.js'
@@ -39,7 +39,8 @@ const UNDO_BUDGETS = 2
 const GAP_MS_MAX = 250
 const MARK_BYTES = 12
 const FILE_BYTES_MAX = 16 * 1024 * 1024
-const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7 }
+const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7, partyTimeout: 11 }
+const VERDICT_KINDS: Record<number, PartyVerdict> = { 8: 'accepted', 9: 'rejected', 10: 'silent' }
 
 interface Mark {
   kind: number
@@ -91,9 +92,12 @@ export class RequestClock {
   readonly costs = new Map<PublicKey, number>()
   /** Says what has first exceeded its budget, also in an untimed execution, which goes on. */
   overrun: string | undefined
+  /** What the library has said of its calls on the party line. */
+  readonly party = { hasTimedOut: false, verdicts: new Map<PublicKey, PartyVerdict>() }
   readonly #execution: Execution
   readonly #budget: Budget
   #keys: PublicKey[] | undefined
+  #validators: PublicKey[] | undefined
   #fd: number | null = null
   #last: Mark | null = null
   readonly #line: LineActivity
@@ -261,6 +265,17 @@ export class RequestClock {
     return failure === 'limit' && isLate ? 'full' : failure
   }
 
+  /** Returns false for a mark of another kind. */
+  #takePartyMark(kind: number, place: number): boolean {
+    this.party.hasTimedOut ||= kind === KINDS.partyTimeout
+    const verdict = VERDICT_KINDS[kind]
+    if (verdict === undefined) return kind === KINDS.partyTimeout
+    this.#validators ??= this.#execution.unl.toSorted()
+    const validator = this.#validators[place]
+    if (validator !== undefined) this.party.verdicts.set(validator, verdict)
+    return true
+  }
+
   /** Reads the marks that are new, and returns the last one. */
   #read(): Mark | null {
     if (this.#fd === null) return null
@@ -281,6 +296,7 @@ export class RequestClock {
       const kind = bytes.readUInt16BE(at)
       const user = this.#keys[bytes.readUInt16BE(at + 2)]
       const index = bytes.readUInt32BE(at + 4)
+      if (this.#takePartyMark(kind, index)) continue
       if (kind === KINDS.nextJob) {
         this.#nextJobMs = (Math.floor(this.#execution.timeMs / 1000) + index) * 1000
         continue

@@ -15,7 +15,8 @@ const UNEXPECTED = 'the contract failed on this request'
 const ON_LEDGER = /^(onLedger|on_ledger|OnLedger) is undone: (.{0,300})/m
 /** The libraries up to release 0.4 name no ledger. So only this fixed text counts, and only as the very last line. */
 const OLD_ON_LEDGER = new RegExp(`(?:^|\\n)(onLedger|on_ledger|OnLedger): ${UNEXPECTED}\\n$`)
-const JOB = /^job [\w./:-]{1,200} has failed(?:, as have others)?, and is tried again every (?:minute|ten minutes)$/m
+const JOB =
+  /^job [\w./:-]{1,200} has failed(?:, as have others)?, and is tried again every (?:few seconds|minute|ten minutes)$/m
 const CAUSE = /^the cause: (it [a-z ]{1,60})$/m
 /** Only the libraries up to release 0.7 add the last words, which are untrue of a step that has moved. */
 const EDITED = /^migration (\d{1,9}) has changed since it ran\b(, and does not run again)?/m
@@ -49,8 +50,9 @@ export function findProgramFaults(printed: string, ledger: Hash): ProgramFault[]
     faults.push({
       kind: 'error',
       found: `the ${job}${cause === undefined ? '' : ` (${cause})`}`,
-      remedy:
-        'correct the program, or let it unschedule the job; `hp-p2p query --jobs` lists all jobs, and a node keeps errors in log/contract.stderr.log'
+      remedy: job.endsWith('seconds')
+        ? 'if this lasts, repair the validators that log/contract.stderr.log names as rejected or silent'
+        : 'correct the program, or let it unschedule the job; `hp-p2p query --jobs` lists all jobs, and a node keeps errors in log/contract.stderr.log'
     })
   const [, edited, isOldLibrary] = EDITED.exec(reported) ?? []
   if (edited !== undefined)

@@ -152,6 +152,8 @@ export interface PartyLineStatus {
   note: { kind: 'late' | 'silent'; seq: number; text: string } | null
   /** The last ledger whose execution used the line. */
   usedSeq: number | null
+  /** The validators whose last checked value `party.collect` has rejected, each with that ledger. */
+  rejected: ReadonlyMap<PublicKey, number>
 }
 
 export interface StateRepairStatus {

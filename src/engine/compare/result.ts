@@ -21,8 +21,17 @@ const SAVED_BYTES_MAX = 4 * 1024 * 1024
 const SECRET_START_BYTES = 8
 const NO_BYTES = new Uint8Array(0)
 
-/** An item of a result is named `output/<user>`, `state/<path>` or `config`. The item `sqlite` is the version that the program has named. */
-export const ITEMS = { output: 'output/', state: 'state/', config: 'config', sqlite: 'sqlite' } as const
+/**
+ * An item of a result is named `output/<user>`, `state/<path>` or `config`. The item `sqlite` is the version that the
+ * program has named, and `timeout` exists if a call on the party line has run out of time.
+ */
+export const ITEMS = {
+  output: 'output/',
+  state: 'state/',
+  config: 'config',
+  sqlite: 'sqlite',
+  timeout: 'timeout'
+} as const
 export const ITEM_KINDS = ['nothing', 'data', 'executable', 'directory', 'symlink'] as const
 
 export interface Item {
@@ -52,6 +61,7 @@ export interface ResultParts {
   /** The config that the contract asked for. */
   config?: ConsensusConfig | undefined
   sqliteVersion?: string | undefined
+  hasTimedOut?: boolean | undefined
   before: DirNode
   after: DirNode
   /** Files are read from here, for as long as they have the content that `after` names. */
@@ -145,6 +155,7 @@ export class LocalResult implements Result {
   /** A name is looked up in the tree and never on the disk, so a peer cannot reach any other file. */
   #find(name: string): { kind: Item['kind']; content: Uint8Array | FileNode } {
     const { outputs, config, sqliteVersion, after } = this.parts
+    if (name === ITEMS.timeout && this.parts.hasTimedOut) return { kind: 'data', content: NO_BYTES }
     if (name === ITEMS.sqlite && sqliteVersion !== undefined)
       return { kind: 'data', content: Buffer.from(sqliteVersion) }
     if (name === ITEMS.config && config !== undefined) {

@@ -92,7 +92,10 @@ function createFacts(parts: Parts): EngineFacts {
     lastDifference: () => differences.last,
     failureStreak: () => executor.failures.streak,
     failsOnInputsSince: () => executor.failures.onInputsSince,
-    partyLine: () => ({ note: executor.partyLine.note, usedSeq: executor.partyLine.usedSeq }),
+    partyLine: () => {
+      const { note, usedSeq, rejected } = executor.partyLine
+      return { note, usedSeq, rejected }
+    },
     contract: () => describeContract(runner),
 
     agreedState: () => executor.agreedState.current,

@@ -145,6 +145,8 @@ const PROGRAM = {
     'run `hp-p2p status` on the named validators, and start those that are down'),
   'party-line-late': note('party line', 'the node was late for the party line, and has copied the agreed result',
     'wait; if it stays late, give it a faster machine or link'),
+  'party-line-rejected': warning('party line', "`party.collect` rejects a validator's value, such as its signature",
+    "check that validator's signing key and its `hp-p2p logs`, and stop no other validator meanwhile"),
   'program-fault': warning('program', 'a job, `onLedger` or a migration fails',
     'read `hp-p2p logs`, and deploy a corrected program'),
   'library-bug': warning('program', 'the program contains a library with a known bug',

@@ -119,6 +119,20 @@ function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
   return raise('execution-failed', found, `\`hp-p2p replay ${shellWord(config.dir)} --seq ${seq}\` runs it again`)
 }
 
+function examineRejections({ engine }: NodeView, { publicKey }: NodeStatus): DoctorCheck[] {
+  return [...engine.status.partyLine.rejected].map(([subject, seq]) => {
+    const who = `${subject}${subject === publicKey ? ' (this node)' : ''}`
+    const found = `\`party.collect\` rejects the value of ${who}, so it does not count as a signer (last in ledger ${seq})`
+    return raise('party-line-rejected', found, null, { subject })
+  })
+}
+
+/** A job that has timed out on this node alone has not failed in the agreed state. */
+function examineFaults({ engine }: NodeView, { lastExecution: last }: NodeStatus): DoctorCheck[] {
+  if (last?.agreement === 'outvoted' && last.seq === engine.status.partyLine.usedSeq) return []
+  return (last?.faults ?? []).map(({ found, remedy }) => raise('program-fault', found, remedy))
+}
+
 export function examineProgram(node: NodeView, status: NodeStatus): DoctorCheck[] {
   const unmet = describeUnmetNeeds(node)
   const { note } = node.engine.status.partyLine
@@ -126,10 +140,11 @@ export function examineProgram(node: NodeView, status: NodeStatus): DoctorCheck[
     examineContract(node, status),
     ...examineResults(status, node.config.dir),
     ...(note === null ? [] : [raise(`party-line-${note.kind}`, note.text)]),
+    ...examineRejections(node, status),
     ...(unmet === null ? [] : [raise('grant-missing', unmet)]),
     ...examineCalls(node, 'requests'),
     ...examineReads(node),
-    ...(status.lastExecution?.faults ?? []).map(({ found, remedy }) => raise('program-fault', found, remedy)),
+    ...examineFaults(node, status),
     ...toFaultChecks(node.programs.faults.reports)
   ]
 }

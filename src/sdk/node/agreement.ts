@@ -86,6 +86,11 @@ export abstract class Agreement<Choice extends number | string, Result> {
     return this.options.unl.filter((node) => !this.#heard.has(node))
   }
 
+  /** The validators whose value has come, and is unusable. */
+  get rejected(): string[] {
+    return this.options.unl.filter((node) => this.#heard.has(node) && !this.values.has(node))
+  }
+
   /** Records a validator's vote. The message is untrusted, and is ignored if it is malformed. */
   take(node: string, message: unknown): void {
     if (!Array.isArray(message) || message.length !== 3 || !Number.isInteger(message[1])) return

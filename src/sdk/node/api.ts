@@ -174,7 +174,7 @@ export interface ServeOptions {
   onLedger?: (ledger: Ledger) => unknown
   /**
    * The functions of the jobs that `ledger.schedule` names. Due jobs run before a ledger's requests. If one throws, its changes
-   * are undone, and it is tried again every minute.
+   * are undone, and it is tried again every minute, or within seconds if the party line has refused it.
    */
   jobs?: Record<string, (job: Job, ledger: Ledger) => unknown>
   /**

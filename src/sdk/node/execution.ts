@@ -236,6 +236,7 @@ export class Execution {
       this.#fileDisk.save()
       this.#state.save(Number(facts.time))
       this.#jobs.save()
+      this.#party.report()
       this.#job.onJobs?.(this.#jobs.ran, this.#jobs.isBehind)
     }
     this.#transaction.commit(this.#job.leaveToNode)
@@ -276,6 +277,7 @@ export class Execution {
       hasRequests,
       hasOnLedger: Boolean(this.#contract.onLedger),
       transact: (name, work) => this.#transact(`job ${name}`, () => work(this.#ledger)),
+      partyOutcome: () => this.#party.outcome,
       // Jobs that wait keep requests out, which is worse than a signal in place of rows.
       hasRoom: () => !this.#outputs.isHalfFull && (hasRequests || this.#announcements.hasRoom),
       onFailure: (name, refusal) => {

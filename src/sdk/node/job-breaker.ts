@@ -16,6 +16,9 @@ type Faults = [since: number, stops: number, errors: number]
 /** Returns the end of the function's last pause, or 0. */
 export const pausedUntil = (store: Store, kind: string): number => store.get<number>(`paused/${kind}`, 0)
 
+/** Lets requests and other functions pass the function's jobs until that time. */
+export const pauseUntil = (store: Store, kind: string, time: number): void => store.set(`paused/${kind}`, time)
+
 /**
  * @param fault a `stop` by the nodes, a `repeated stop` of the same run, or an `error` of the function
  * @param errorMs the estimated time of one error
@@ -37,7 +40,7 @@ export function countFault(
   const isSpent = stops * budgetMs + 2 * errors * errorMs >= 2 * budgetMs
   // Runs that are known to be bad return for ever, and would keep the function's healthy runs waiting.
   const pauses = isSpent && fault !== 'repeated stop'
-  if (pauses) store.set(`paused/${kind}`, now + PAUSE)
+  if (pauses) pauseUntil(store, kind, now + PAUSE)
   // One stop is carried over, so that a function that still hangs costs only one more budget.
   store.set(`faults/${kind}`, pauses ? [now + PAUSE, Math.min(stops, 1), 0] : [since, stops, errors])
 }

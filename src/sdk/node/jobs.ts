@@ -15,14 +15,15 @@
  * - Jobs run in the order of their `due/` keys, and no request runs while one of them is due. The jobs of a paused
  *   function (job-breaker.ts) do not count as due.
  * - Jobs cannot keep each other due for ever, so requests get their turn.
- * - The libraries for Python and Go write the same bytes.
+ * - The libraries for Python and Go write the same bytes, except that Go has no shorter pauses for the party line.
  */
 import { type Job, type Ledger, limits, Refusal, type Schedule, type ServeOptions } from './api.js'
 import { IS_BEFORE_EDITION_0_6 } from './edition.js'
-import { countFault, pausedUntil } from './job-breaker.js'
+import { countFault, pausedUntil, pauseUntil } from './job-breaker.js'
 import { JobPace } from './job-pace.js'
 import { KeyFiles } from './key-files.js'
 import { marks } from './marks.js'
+import type { CallOutcome } from './party.js'
 import { Store } from './state.js'
 import { isThere } from './state-files.js'
 import { Tree } from './tree.js'
@@ -32,6 +33,8 @@ const NAME = /^[\w./:-]{1,200}$/
 const MINUTE = 60
 /** The pause of a job that the nodes have stopped. It is longer, because each try holds up users' requests. */
 const STOPPED_PAUSE = 10 * MINUTE
+/** The pause after a failure on the party line, which is usually over soon. It doubles with each further one. */
+const PARTY_PAUSE = { first: 2, most: 16 }
 /** Each stop has cost a discarded execution, and the nodes repeat a ledger only for a limited time. */
 const STOPS_MAX = 2
 /** The most steps with which one execution passes over paused jobs. */
@@ -50,6 +53,7 @@ const FAILURES: Record<number, string> = {
   [STATUS.crash]: 'it crashed the program or broke a limit',
   [STATUS.differed]: 'it is not deterministic'
 }
+const NOT_AGREED = 'it got no agreement on the party line'
 const PAUSED = 'it waits, because other runs of its function have failed'
 
 /** `time` is what the job is told, and `due` when it runs next, which is later after a failure. `every` is 0 for none. */
@@ -78,6 +82,8 @@ export interface JobHost {
   transact(name: string, work: (ledger: Ledger) => unknown): Promise<Refusal | null>
   /** False once the outputs are so full that a healthy job might fail for lack of room. */
   hasRoom(): boolean
+  /** How the last run's calls on the party line have ended. */
+  partyOutcome(): CallOutcome
   onFailure(name: string, refusal: Refusal): void
 }
 
@@ -243,16 +249,28 @@ export class Jobs {
         stops++
         // The next job may be bad too, and would get the work before this one discarded once more.
         pace.fill()
-        this.#store.set('stopped', this.#now)
-        countFault(this.#store, kind, this.#now, wasStopped ? 'repeated stop' : 'stop', pace.estimateOf(kind).errorMs)
-        this.#fail(job, STATUS[stop], STOPPED_PAUSE)
-        host.onFailure(job.name, new Refusal(FAILURES[STATUS[stop]] as string))
+        this.#recordStop(job, stop, pace.estimateOf(kind).errorMs)
+        host.onFailure(job.name, new Refusal(this.#failureOf({ ...job, status: STATUS[stop] }) as string))
       } else if (wasStopped && this.#now < this.#store.get('stopped', 0) + MINUTE) {
         // Many such jobs would otherwise leave no time for anything else.
         this.#fail(job, job.status, MINUTE)
       } else await this.#run(job, host, pace)
     }
     return true
+  }
+
+  #recordStop(job: ScheduledJob, stop: 'time' | 'crash' | 'differed', errorMs: number): void {
+    const kind = kindOf(job.name)
+    const last = this.#store.get<number | undefined>(`failed/${job.name}`)
+    const pause = last === undefined ? PARTY_PAUSE.first : 2 * last
+    // The results of a sound job differ too, if a call times out on only some validators. That rarely repeats.
+    if (stop === 'differed' && pause < MINUTE && this.#store.get(`party/${kind}`, false)) {
+      this.#fail(job, STATUS.error, pause)
+      return
+    }
+    this.#store.set('stopped', this.#now)
+    countFault(this.#store, kind, this.#now, job.status > STATUS.error ? 'repeated stop' : 'stop', errorMs)
+    this.#fail(job, STATUS[stop], STOPPED_PAUSE)
   }
 
   /** Passes over all jobs of a paused function that are due in the same second as this one. */
@@ -288,19 +306,30 @@ export class Jobs {
       if (result instanceof Error) throw result
     })
     this.#running = undefined
+    const outcome = host.partyOutcome()
+    if (outcome !== 'none' && !this.#store.get(`party/${kind}`, false)) {
+      this.#store.set(`party/${kind}`, true)
+      this.endRequest(true)
+    }
     if (refusal === null) return
-    marks.jobError()
-    const { errorMs } = pace.estimateOf(kind)
-    // The next tick will say what this error has cost.
-    if (errorMs === 0) pace.fill()
-    countFault(this.#store, kind, this.#now, 'error', errorMs)
-    this.#fail(job, STATUS.error, MINUTE)
+    // Waiting for other validators is no fault of the function. But its other jobs would wait too, and keep users out.
+    if (outcome === 'timeout') pauseUntil(this.#store, kind, this.#now + PARTY_PAUSE.first)
+    else {
+      marks.jobError()
+      const { errorMs } = pace.estimateOf(kind)
+      // The next tick will say what this error has cost.
+      if (errorMs === 0) pace.fill()
+      countFault(this.#store, kind, this.#now, 'error', errorMs)
+    }
+    const last = this.#store.get(`failed/${name}`, MINUTE)
+    const partyPause = last < MINUTE ? Math.min(2 * last, PARTY_PAUSE.most) : PARTY_PAUSE.first
+    this.#fail(job, STATUS.error, outcome === 'timeout' || outcome === 'refused' ? partyPause : MINUTE)
     host.onFailure(name, refusal)
   }
 
   #fail(job: ScheduledJob, status: number, pause: number): void {
     this.#put({ ...job, due: this.#now + pause, status })
-    this.#store.set(`failed/${job.name}`, status === STATUS.error ? MINUTE : STOPPED_PAUSE)
+    this.#store.set(`failed/${job.name}`, status === STATUS.error ? pause : STOPPED_PAUSE)
     this.endRequest(true)
   }
 
@@ -314,6 +343,7 @@ export class Jobs {
   #failureOf({ name, status }: ScheduledJob): string | null {
     const pause = this.#store.get<number>(`failed/${name}`)
     if (pause === undefined) return null
+    if (pause < MINUTE) return NOT_AGREED
     return FAILURES[status] ?? (FAILURES[pause === STOPPED_PAUSE ? STATUS.crash : STATUS.error] as string)
   }
 
@@ -324,8 +354,9 @@ export class Jobs {
     if (key === undefined) return []
     const name = key.slice('failed/'.length)
     const others = page?.next === null ? '' : ', as have others'
-    const interval = pause === STOPPED_PAUSE ? 'ten minutes' : 'minute'
-    const cause = FAILURES[this.#store.get(dueKeyOf(this.dueOf(name) ?? 0, name), 0)]
+    const isParty = Number(pause) < MINUTE
+    const interval = isParty ? 'few seconds' : pause === STOPPED_PAUSE ? 'ten minutes' : 'minute'
+    const cause = isParty ? NOT_AGREED : FAILURES[this.#store.get(dueKeyOf(this.dueOf(name) ?? 0, name), 0)]
     const warning = `job ${name} has failed${others}, and is tried again every ${interval}`
     return cause === undefined ? [warning] : [warning, `the cause: ${cause}`]
   }

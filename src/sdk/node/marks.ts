@@ -25,6 +25,8 @@ export interface BudgetFacts {
 }
 
 const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7 }
+/** The kinds that say what has become of a validator's values in `party.collect`, and that a call has timed out. */
+const PARTY_KINDS = { accepted: 8, rejected: 9, silent: 10, timeout: 11 }
 const JOB_RANGE = 2 ** 27
 /** Where the indexes for scheduled jobs begin, which no real message has. */
 const JOB_INDEXES = { run: 9 * JOB_RANGE, differed: 10 * JOB_RANGE, limit: 11 * JOB_RANGE, function: 12 * JOB_RANGE }
@@ -128,6 +130,11 @@ class Marks {
   /** Says that the last job has ended with an error. */
   jobError(): void {
     this.#tell(KINDS.jobError, JOB_INDEXES.function)
+  }
+
+  /** @param place the validator's index among the sorted keys */
+  party(kind: keyof typeof PARTY_KINDS, place = 0): void {
+    this.#tell(PARTY_KINDS[kind], place)
   }
 
   /** Writes a mark that belongs to no request. */

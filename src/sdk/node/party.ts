@@ -4,6 +4,8 @@
  *
  * Each message is `<topic> <JSON>`. The topic numbers the request and the call within it, so matching calls find each
  * other as long as all nodes make them in the same order. Messages from other nodes are untrusted.
+ *
+ * A call that has no time left sends nothing. Its value may be a signature, which a refusal cannot take back.
  */
 import type { Agreement, AgreementOptions } from './agreement.js'
 import { type CollectOptions, limits, type PartyLine, Refusal } from './api.js'
@@ -35,6 +37,12 @@ const MACHINE_CLOCK: Clock = { now: runningNow, after: (ms, then) => setRunningT
 
 /** An agreement's unit of time is its timeout divided by this number. */
 const AGREEMENT_UNITS = 50
+const NO_LINE = 'a read has no party line'
+
+/** The worst end of a request's calls, other than `send` and `receive`. */
+export type CallOutcome = 'none' | 'agreed' | 'refused' | 'timeout'
+
+const nameAll = (nodes: string[]): string => nodes.map((node) => node.slice(0, 8)).join(', ') || 'none'
 
 /** Runs the contract's `accept`, and says why it rejects a value. A faulty validator's value may well make it throw. */
 function findObjection(accept: () => unknown): string | null {
@@ -51,6 +59,7 @@ function findObjection(accept: () => unknown): string | null {
 }
 
 export class Party implements PartyLine {
+  outcome: CallOutcome = 'none'
   /** Unread messages by topic. A topic is the number of a request and of a round within it. */
   readonly #inbox = new Map<string, { node: string; json: string }[]>()
   readonly #wakers = new Set<() => void>()
@@ -60,6 +69,10 @@ export class Party implements PartyLine {
   readonly #clock: Clock
   /** The validators that said nothing in the last call of each kind. A median gives up on them too soon for a set. */
   readonly #absent = { median: new Set<string>(), collect: new Set<string>() }
+  /** What has become of each validator's values in the calls of `collect` that check them. */
+  readonly #verdicts = new Map<string, 'accepted' | 'rejected' | 'silent'>()
+  #hasTimedOut = false
+  #hasLoggedNoTime = false
   #isListening = false
   #used = { messages: 0, bytes: 0, waitMs: 0 }
   #countedUntilMs = 0
@@ -76,6 +89,13 @@ export class Party implements PartyLine {
   nextRequest(): void {
     this.#request++
     this.#round = 0
+    this.outcome = 'none'
+  }
+
+  /** Tells the node what its status should show, at the end of an execution. */
+  report(): void {
+    for (const [node, verdict] of this.#verdicts) marks.party(verdict, this.#unl.indexOf(node))
+    if (this.#hasTimedOut) marks.party('timeout')
   }
 
   send(value: unknown): void {
@@ -88,7 +108,7 @@ export class Party implements PartyLine {
   }
 
   async everybody<Value>(value: Value, timeoutMs = 5000): Promise<Record<string, Value>> {
-    const said = await this.#exchange(value, timeoutMs, () => false)
+    const said = await this.#exchange('everybody', value, timeoutMs, ({ length }) => length === this.#unl.length)
     if (said.size < this.#unl.length) throw new Refusal('not every validator answered in time')
     return Object.fromEntries(
       [...said.keys()].sort().map((node) => [node, parseExact(said.get(node) as string) as Value])
@@ -98,7 +118,7 @@ export class Party implements PartyLine {
   async quorum<Value>(value: Value, timeoutMs = 5000): Promise<Value> {
     const winnerOf = (said: string[]) =>
       said.find((json) => 3 * said.filter((other) => other === json).length > 2 * this.#unl.length)
-    const said = await this.#exchange(value, timeoutMs, (values) => winnerOf(values) !== undefined)
+    const said = await this.#exchange('quorum', value, timeoutMs, (values) => winnerOf(values) !== undefined)
     const winner = winnerOf([...said.values()])
     if (winner === undefined) throw new Refusal('no quorum of validators said the same')
     return parseExact(winner) as Value
@@ -121,26 +141,36 @@ export class Party implements PartyLine {
         console.error(`party.collect leaves out this node's own value: accept ${objection}`)
       return objection === null
     }
-    const texts = await this.#agree('collect', timeoutMs, (setup) => new Collect(toJson(value), setup, isAccepted))
+    const start = (setup: AgreementOptions) => new Collect(toJson(value), setup, isAccepted)
+    const texts = await this.#agree('collect', timeoutMs, start, options.accept !== undefined)
     if (texts === null) throw new Refusal('the validators agreed on no set of values')
     return Object.fromEntries(Object.entries(texts).map(([node, json]) => [node, parseExact(json) as Value]))
   }
 
-  /** Runs an agreement under the next topic. Returns null if it has no result in time. */
+  /**
+   * Runs an agreement under the next topic. Returns null if it has no result in time.
+   *
+   * @param isChecked the contract checks the values, so the verdicts say something about their senders
+   */
   async #agree<Choice extends number | string, Result>(
     kind: 'median' | 'collect',
     timeoutMs: number,
-    start: (options: AgreementOptions) => Agreement<Choice, Result>
+    start: (options: AgreementOptions) => Agreement<Choice, Result>,
+    isChecked = false
   ): Promise<Result | null> {
-    const topic = `${this.#request}.${++this.#round}`
-    const endMs = this.#clock.now() + timeoutMs
+    const { topic, endMs, hasTime } = this.#begin(timeoutMs)
+    // Even a call without time checks its value, so that all nodes refuse a bad one in the same words.
     const agreement = start({
       unl: this.#unl,
       self: this.#self,
       absent: this.#absent[kind],
       unitMs: timeoutMs / AGREEMENT_UNITS,
-      say: (vote) => this.#say(topic, vote)
+      say: (vote) => (hasTime ? this.#say(topic, vote) : undefined)
     })
+    if (!hasTime) {
+      this.#refuseUnsent(kind)
+      return null
+    }
     for (let wakeMs = endMs; agreement.result === undefined; wakeMs = agreement.step(this.#clock.now())) {
       if (!(this.#clock.now() < endMs) || this.#used.waitMs >= limits.partyWaitMs) break
       const first = await this.#next(topic, Math.min(wakeMs, endMs))
@@ -150,32 +180,76 @@ export class Party implements PartyLine {
     }
     // A refused `collect` may not have waited for anybody, and the next one would then lack a healthy validator.
     if (kind === 'median' || agreement.result) this.#absent[kind] = new Set(agreement.silent)
-    return agreement.result ?? null
+    const { result, rejected, silent } = agreement
+    if (isChecked) this.#judge(rejected, silent, Boolean(result))
+    if (result !== undefined && result !== null) return result
+    const unusable = `${kind === 'median' ? 'without a number' : 'rejected'}: ${nameAll(rejected)}`
+    this.#refuse(kind, result === null ? 'refused' : 'timeout', `${unusable}; silent: ${nameAll(silent)}`)
+    return null
   }
 
-  async #exchange(value: unknown, timeoutMs: number, isEnough: (said: string[]) => boolean) {
-    const topic = `${this.#request}.${++this.#round}`
-    const endMs = this.#clock.now() + timeoutMs
+  #begin(timeoutMs: number): { topic: string; endMs: number; hasTime: boolean } {
+    if (this.#line === null) throw new Refusal(NO_LINE)
+    if (this.outcome === 'none') this.outcome = 'agreed'
+    const hasTime = timeoutMs > 0 && this.#used.waitMs < limits.partyWaitMs
+    return { topic: `${this.#request}.${++this.#round}`, endMs: this.#clock.now() + timeoutMs, hasTime }
+  }
+
+  #judge(rejected: string[], silent: string[], hasResult: boolean): void {
+    // If no value passes, the request or the program is at fault, and no validator.
+    if (rejected.length + silent.length === this.#unl.length) return
+    for (const node of this.#unl) {
+      const known = this.#verdicts.get(node)
+      if (rejected.includes(node)) this.#verdicts.set(node, 'rejected')
+      else if (!silent.includes(node) && known !== 'rejected') this.#verdicts.set(node, 'accepted')
+      // Without a result, this node may itself have been late.
+      else if (known === undefined && hasResult) this.#verdicts.set(node, 'silent')
+    }
+  }
+
+  /** The names go only to the log, because they may differ between nodes. */
+  #refuse(call: string, outcome: 'refused' | 'timeout', detail: string | null): void {
+    if (this.outcome !== 'timeout') this.outcome = outcome
+    this.#hasTimedOut ||= outcome === 'timeout'
+    if (detail !== null) console.error(`party.${call} ${outcome === 'timeout' ? 'timed out' : 'failed'}; ${detail}`)
+  }
+
+  #refuseUnsent(call: string): void {
+    this.#refuse(call, 'timeout', this.#hasLoggedNoTime ? null : 'it had no time left, and has sent nothing')
+    this.#hasLoggedNoTime = true
+  }
+
+  async #exchange(call: string, value: unknown, timeoutMs: number, isEnough: (said: string[]) => boolean) {
+    const { topic, endMs, hasTime } = this.#begin(timeoutMs)
     const said = new Map<string, string>()
+    if (!hasTime) {
+      this.#refuseUnsent(call)
+      return said
+    }
     this.#say(topic, value)
     while (said.size < this.#unl.length && !isEnough([...said.values()])) {
       const message = await this.#next(topic, endMs)
       if (message === undefined) break
       if (!said.has(message.node)) said.set(message.node, message.json)
     }
+    const silent = this.#unl.filter((node) => !said.has(node))
+    if (!isEnough([...said.values()]))
+      this.#refuse(call, silent.length > 0 ? 'timeout' : 'refused', `silent: ${nameAll(silent)}`)
     return said
   }
 
   get #openLine(): Line {
-    if (this.#line === null) throw new Refusal('a read has no party line')
+    if (this.#line === null) throw new Refusal(NO_LINE)
     return this.#line
   }
 
   #say(topic: string, value: unknown): void {
     const message = Buffer.from(`${topic} ${toJson(value)}`)
     const room = Math.min(limits.partyMessageBytes, limits.partyBytes - this.#used.bytes)
-    if (message.length > room || this.#used.messages >= limits.partyMessages)
+    if (message.length > room || this.#used.messages >= limits.partyMessages) {
+      this.#refuse('send', 'refused', null)
       throw new Refusal('too much for the party line')
+    }
     this.#openLine.send(message)
     this.#used.messages++
     this.#used.bytes += message.length

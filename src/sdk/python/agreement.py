@@ -83,6 +83,9 @@ class _Agreement(ABC):
     def silent(self) -> set[str]:
         return set(self._unl) - self._heard
 
+    def rejected(self) -> set[str]:
+        return self._heard - set(self._values)
+
     def take(self, node: str, message: object) -> None:
         """Records a validator's vote. The message is untrusted, and is ignored if it is malformed."""
         if not isinstance(message, list) or len(message) != 3 or _finite_of(message[1]) is None:

@@ -45,6 +45,9 @@ class _Jobs:
     MINUTE, SECONDS_MAX = 60, 10**11
     # The pause of a job that the nodes have stopped, and the most such jobs in one execution.
     STOPPED_PAUSE, STOPS_MAX = 600, 2
+    # The first and the longest pause after a failure on the party line, which is usually over soon.
+    PARTY_PAUSE, PARTY_PAUSE_MAX = 2, 16
+    NOT_AGREED = "it got no agreement on the party line"
     # The most steps with which one execution passes over paused jobs.
     SKIPS_MAX = 5000
     # A time within the first ten years of the epoch was meant as a delay, unless a test has set the clock that far back.
@@ -128,7 +131,7 @@ class _Jobs:
         """Runs the jobs that are due, and returns whether the ledger's requests may run after them.
 
         `sender` is the place of the user under whom the jobs are marked, and `ticks` the input of the clock.
-        `run(prepare, job)` runs one as a request of its own.
+        `run(prepare, job)` runs one as a request of its own, and returns its refusal and the outcome of its party line calls.
         """
         is_empty = not self.first()
         had_backlog = self._opened is not None and self._opened.get("backlog") is True
@@ -184,10 +187,8 @@ class _Jobs:
                 stops += 1
                 # The next job may be bad too, and would get the work before this one discarded once more.
                 pace.fill()
-                self._store().set("stopped", self._now)
-                self._count_fault(job, True, marks.job_budget_ms, pace.estimate_of(job.kind)[1])
-                self._fail(job, self.STOPPED[stop], self.STOPPED_PAUSE)
-                print(f"job {job.name} is undone: {self.FAILURES[self.STOPPED[stop]]}", file=sys.stderr, flush=True)
+                cause = self._record_stop(job, stop, marks.job_budget_ms, pace.estimate_of(job.kind)[1])
+                print(f"job {job.name} is undone: {cause}", file=sys.stderr, flush=True)
             elif job.status > self.ERROR and self._now < self._number_at("stopped") + self.MINUTE:
                 # Many such jobs would otherwise leave no time for anything else.
                 self._fail(job, job.status, self.MINUTE)
@@ -195,6 +196,18 @@ class _Jobs:
                 marks.job(sender, job.name, job.time)
                 self._run(job, marks, pace, run)
         return True
+
+    def _record_stop(self, job: _Scheduled, stop: str, budget_ms: int, error_ms: int) -> str:
+        """Returns the cause, in words."""
+        pause = 2 * self._number_at(f"failed/{job.name}") or self.PARTY_PAUSE
+        # The results of a sound job differ too, if a call times out on only some validators. That rarely repeats.
+        if stop == "differed" and pause < self.MINUTE and self._store().get(f"party/{job.kind}"):
+            self._fail(job, self.ERROR, pause)
+            return self.NOT_AGREED
+        self._store().set("stopped", self._now)
+        self._count_fault(job, True, budget_ms, error_ms)
+        self._fail(job, self.STOPPED[stop], self.STOPPED_PAUSE)
+        return self.FAILURES[self.STOPPED[stop]]
 
     def _skip(self, job: _Scheduled, until: int) -> None:
         """Passes over all jobs of a paused function that are due in the same second as this one."""
@@ -217,15 +230,24 @@ class _Jobs:
         self._running = job
         # Marks and stops keep the stored time, so that a stop still fits when the ledger is repeated later.
         time = self._now - (self._now - job.time) % job.every if job.skip_missed else job.time
-        refusal = run(self._begin, _Scheduled(job.name, time, job.every, job.due, job.status, job.skip_missed))
+        refusal, outcome = run(self._begin, _Scheduled(job.name, time, job.every, job.due, job.status, job.skip_missed))
         self._running = None
+        if outcome != "none" and not self._store().get(f"party/{job.kind}"):
+            self._store().set(f"party/{job.kind}", True)
+            self.end_request(True)
         if not refusal:
             return
-        marks.job_error()
-        if not error_ms:
-            pace.fill()  # The next tick will say what this error has cost.
-        self._count_fault(job, False, marks.job_budget_ms, error_ms)
-        self._fail(job, self.ERROR, self.MINUTE)
+        if outcome == "timeout":
+            # Waiting for other validators is no fault of the function. But its other jobs would wait too, and keep users out.
+            self._store().set(f"paused/{job.kind}", self._now + self.PARTY_PAUSE)
+        else:
+            marks.job_error()
+            if not error_ms:
+                pace.fill()  # The next tick will say what this error has cost.
+            self._count_fault(job, False, marks.job_budget_ms, error_ms)
+        last = self._number_at(f"failed/{job.name}")
+        party_pause = min(2 * last, self.PARTY_PAUSE_MAX) if 0 < last < self.MINUTE else self.PARTY_PAUSE
+        self._fail(job, self.ERROR, party_pause if outcome in ("timeout", "refused") else self.MINUTE)
         print(f"job {job.name} is undone: {refusal}", file=sys.stderr, flush=True)
 
     def _count_fault(self, job: _Scheduled, is_stop: bool, budget_ms: int, error_ms: int) -> None:
@@ -251,7 +273,7 @@ class _Jobs:
 
     def _fail(self, job: _Scheduled, status: int, pause: int) -> None:
         self._put(_Scheduled(job.name, job.time, job.every, self._now + pause, status, job.skip_missed))
-        self._store().set(f"failed/{job.name}", self.MINUTE if status == self.ERROR else self.STOPPED_PAUSE)
+        self._store().set(f"failed/{job.name}", pause if status == self.ERROR else self.STOPPED_PAUSE)
         self.end_request(True)
         self.has_failed = True
 
@@ -272,6 +294,8 @@ class _Jobs:
         others, interval = ", as have others" if more else "", "ten minutes" if pause == self.STOPPED_PAUSE else "minute"
         name = key.partition("/")[2]
         cause = self.FAILURES.get(self._number_at(self._due_key(self.entry_of(name)[2], name)))
+        if self._number_at(key) < self.MINUTE:
+            interval, cause = "few seconds", self.NOT_AGREED
         warning = f"job {name} has failed{others}, and is tried again every {interval}"
         return [warning, f"the cause: {cause}"] if cause else [warning]
 

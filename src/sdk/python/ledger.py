@@ -152,8 +152,8 @@ class Ledger:
             if isinstance(result := _refuse_coroutine(begin(job)(Job(job.name.partition("/")[2], job.time), self)), Exception):
                 raise result
 
-        def run(begin: Callable, job: _Scheduled) -> Refusal | None:
-            return self._transact(f"job {job.name}", lambda: call(begin, job))
+        def run(begin: Callable, job: _Scheduled) -> tuple[Refusal | None, str]:
+            return self._transact(f"job {job.name}", lambda: call(begin, job)), self.party._outcome
 
         def has_room() -> bool:
             """False once the outputs are so full that a healthy job might fail for lack of room."""
@@ -212,7 +212,7 @@ class Ledger:
         """Runs one request, and undoes its effects if it fails. `what` names it in the log."""
         output_bytes, self._writes, refusal = self._output_bytes, [], None
         event_bytes, event_count = len(self._events), self._event_count
-        self.party._request, self.party._round = self.party._request + 1, 0
+        self.party._next_request()
         self._is_in_request = True
         try:
             work()

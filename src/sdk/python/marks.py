@@ -11,6 +11,8 @@ import os
 
 class _Marks:
     REQUEST, WAIT, END, NEXT_JOB, JOB_FUNCTION, JOB_ERROR = 1, 2, 3, 5, 6, 7
+    # The kinds that say what has become of a validator's values in `party.collect`, and that a call has timed out.
+    PARTY_KINDS = {"accepted": 8, "rejected": 9, "silent": 10, "timeout": 11}
     # Where the indexes for scheduled jobs begin, which no real message has. protocols/jobs.md has their meaning.
     JOB_RANGE = 2**27
     JOB_RUN, JOB_DIFFERED, JOB_LIMIT, JOB_FUNCTIONS = 9 * JOB_RANGE, 10 * JOB_RANGE, 11 * JOB_RANGE, 12 * JOB_RANGE
@@ -77,6 +79,10 @@ class _Marks:
     def job_error(self) -> None:
         """Says that the last job has ended with an error."""
         self._tell(self.JOB_ERROR, self.JOB_FUNCTIONS)
+
+    def party(self, kind: str, place: int = 0) -> None:
+        """`place` is the validator's index among the sorted keys."""
+        self._tell(self.PARTY_KINDS[kind], place)
 
     def _tell(self, kind: int, value: int) -> None:
         """Writes a mark that belongs to no request."""

@@ -2,13 +2,15 @@
 
 A contract uses it to agree on data that differs between nodes, such as a fetched price. Each message is `<topic>
 <JSON>`. The topic numbers the request and the call within it, so that matching calls find each other.
+
+A call that has no time left sends nothing. Its value may be a signature, which a refusal cannot take back.
 """
 
 from __future__ import annotations
 
 import sys
 from collections import Counter, defaultdict, deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable
 
 from .agreement import _Agreement, _finite_of
 from .collect import _Collect
@@ -22,6 +24,10 @@ from .values import _parse_json, _refuse_coroutine, _to_json
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
+
+
+def _name_all(nodes: Iterable[str]) -> str:
+    return ", ".join(node[:8] for node in sorted(nodes)) or "none"
 
 
 class PartyLine:
@@ -43,6 +49,11 @@ class PartyLine:
         self._inbox: dict[bytes, deque[tuple[str, bytes]]] = defaultdict(deque)
         self._request = self._round = self._sent_messages = self._sent_bytes = 0
         self._waited = 0.0
+        # The worst end of this request's calls, other than `send` and `receive`: none, agreed, refused or timeout.
+        self._outcome = "none"
+        # What has become of each validator's values in the calls of `collect` that check them.
+        self._verdicts: dict[str, str] = {}
+        self._has_timed_out = self._has_logged_no_time = False
 
     def send(self, value: object) -> None:
         """Sends a value to all nodes, this one included. They get it from `receive`."""
@@ -58,18 +69,19 @@ class PartyLine:
 
     def everybody(self, value: object, timeout: float = 5) -> dict[str, object]:
         """Sends a value, and returns every validator's value by its key. Raises a `Refusal` if any validator does not answer."""
-        said = dict(self._exchange(value, timeout))
+        said = self._exchange("everybody", value, timeout, lambda values: len(values) == len(self._unl))
         if len(said) < len(self._unl):
             raise Refusal("not every validator answered in time")
         return {node: _parse_json(said[node]) for node in sorted(said)}
 
     def quorum(self, value: object, timeout: float = 5) -> object:
         """Sends a value, and returns the value that over two thirds of the validators sent. Raises a `Refusal` if there is none."""
-        votes: Counter[bytes] = Counter()
-        for _, data in self._exchange(value, timeout):
-            votes[data] += 1
-            if 3 * votes[data] > 2 * len(self._unl):
-                return _parse_json(data)
+
+        def find_winners(values: Iterable[bytes]) -> list[bytes]:
+            return [data for data, count in Counter(values).items() if 3 * count > 2 * len(self._unl)]
+
+        if winners := find_winners(self._exchange("quorum", value, timeout, find_winners).values()):
+            return _parse_json(winners[0])
         raise Refusal("no quorum of validators said the same")
 
     def median(self, value: float | None, timeout: float = 5) -> float:
@@ -106,20 +118,37 @@ class PartyLine:
                 print(f"party.collect leaves out this node's own value: accept {objection}", file=sys.stderr)
             return bool(_refuse_coroutine(verdict))
 
-        texts = self._agree("collect", timeout, lambda *options: _Collect(_to_json(value).decode(), *options, accept=is_accepted))
+        texts = self._agree("collect", timeout, lambda *options: _Collect(_to_json(value).decode(), *options, accept=is_accepted), accept is not None)
         if texts is None:
             raise Refusal("the validators agreed on no set of values")
         return {node: _parse_json(text.encode()) for node, text in texts.items()}
 
-    def _agree(self, kind: str, timeout: float, start: Callable[..., _Agreement]) -> Any:
-        """Runs an agreement under the next topic. Returns None if it has no result in time."""
-        self._round += 1
-        topic, end = b"%d.%d" % (self._request, self._round), self._now() + timeout
+    def _next_request(self) -> None:
+        self._request, self._round, self._outcome = self._request + 1, 0, "none"
+
+    def _report(self) -> None:
+        """Tells the node what its status should show, at the end of an execution."""
+        for node, verdict in self._verdicts.items():
+            self._marks.party(verdict, sorted(self._unl).index(node))
+        if self._has_timed_out:
+            self._marks.party("timeout")
+
+    def _agree(self, kind: str, timeout: float, start: Callable[..., _Agreement], is_checked: bool = False) -> Any:
+        """Runs an agreement under the next topic. Returns None if it has no result in time.
+
+        With `is_checked`, the contract checks the values, so the verdicts say something about their senders.
+        """
+        topic, end, has_time = self._begin(timeout)
 
         def say(vote: object) -> None:
-            self._say(topic, vote)
+            if has_time:
+                self._say(topic, vote)
 
+        # Even a call without time checks its value, so that all nodes refuse a bad one in the same words.
         agreement, wake = start(sorted(self._unl), self._own, self._absent[kind], timeout / self._AGREEMENT_UNITS, say), end
+        if not has_time:
+            self._refuse_unsent(kind)
+            return None
         while not agreement.is_over and self._now() < end and self._waited < Limits.party_wait_seconds:
             message = self._next(topic, min(wake, end))
             while message:
@@ -129,16 +158,60 @@ class PartyLine:
         # A refused `collect` may not have waited for anybody, and the next one would then lack a healthy validator.
         if kind == "median" or agreement.result:
             self._absent[kind] = agreement.silent()
+        rejected, silent = agreement.rejected(), agreement.silent()
+        if is_checked:
+            self._judge(rejected, silent, agreement.result is not None)
+        if agreement.result is None:
+            unusable = f"{'without a number' if kind == 'median' else 'rejected'}: {_name_all(rejected)}"
+            self._refuse(kind, "refused" if agreement.is_over else "timeout", f"{unusable}; silent: {_name_all(silent)}")
         return agreement.result
 
-    def _exchange(self, value: object, timeout: float) -> Iterator[tuple[str, bytes]]:
+    def _begin(self, timeout: float) -> tuple[bytes, float, bool]:
+        """Returns the call's topic, its end, and whether it has any time."""
+        self._open_line()
         self._round += 1
-        topic, end, silent = b"%d.%d" % (self._request, self._round), self._now() + timeout, set(self._unl)
+        if self._outcome == "none":
+            self._outcome = "agreed"
+        return b"%d.%d" % (self._request, self._round), self._now() + timeout, timeout > 0 and self._waited < Limits.party_wait_seconds
+
+    def _judge(self, rejected: set[str], silent: set[str], has_result: bool) -> None:
+        # If no value passes, the request or the program is at fault, and no validator.
+        if rejected | silent == self._unl:
+            return
+        for node in sorted(self._unl):
+            known = self._verdicts.get(node)
+            if node in rejected:
+                self._verdicts[node] = "rejected"
+            elif node not in silent and known != "rejected":
+                self._verdicts[node] = "accepted"
+            elif known is None and has_result:  # Without a result, this node may itself have been late.
+                self._verdicts[node] = "silent"
+
+    def _refuse(self, call: str, outcome: str, detail: str | None) -> None:
+        """The names go only to the log, because they may differ between nodes."""
+        if self._outcome != "timeout":
+            self._outcome = outcome
+        self._has_timed_out |= outcome == "timeout"
+        if detail is not None:
+            print(f"party.{call} {'timed out' if outcome == 'timeout' else 'failed'}; {detail}", file=sys.stderr, flush=True)
+
+    def _refuse_unsent(self, call: str) -> None:
+        self._refuse(call, "timeout", None if self._has_logged_no_time else "it had no time left, and has sent nothing")
+        self._has_logged_no_time = True
+
+    def _exchange(self, call: str, value: object, timeout: float, is_enough: Callable[[Any], object]) -> dict[str, bytes]:
+        topic, end, has_time = self._begin(timeout)
+        said: dict[str, bytes] = {}
+        if not has_time:
+            self._refuse_unsent(call)
+            return said
         self._say(topic, value)
-        while silent and (message := self._next(topic, end)):
-            if message[0] in silent:
-                silent.remove(message[0])
-                yield message
+        while len(said) < len(self._unl) and not is_enough(said.values()) and (message := self._next(topic, end)):
+            said.setdefault(*message)
+        if not is_enough(said.values()):
+            silent = self._unl - set(said)
+            self._refuse(call, "timeout" if silent else "refused", f"silent: {_name_all(silent)}")
+        return said
 
     def _open_line(self) -> _DescriptorLine | _Channel:
         if self._line is None:
@@ -149,6 +222,7 @@ class PartyLine:
         message = topic + b" " + _to_json(value)
         room = min(Limits.party_message_bytes, Limits.party_bytes - self._sent_bytes)
         if len(message) > room or self._sent_messages >= Limits.party_messages:
+            self._refuse("send", "refused", None)
             raise Refusal("too much for the party line")
         self._open_line().send(message)
         self._sent_bytes += len(message)

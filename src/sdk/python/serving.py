@@ -68,6 +68,7 @@ def _execute(
         ledger._file_disk.save()
         ledger.state._save(ledger.time)
         ledger._jobs.save(ledger._marks)
+        ledger.party._report()
     ledger._file_writes = ledger._transaction.commit(ledger._node_writes)
 
 
@@ -144,7 +145,7 @@ def serve(
     It returns "sealed" to allow only an encrypted file.
 
     `jobs` has the functions `(job, ledger)` of the jobs that `ledger.schedule` names. Due jobs run before a ledger's requests.
-    If one raises an error, its changes are undone, and it is tried again every minute.
+    If one raises an error, its changes are undone, and it is tried again every minute, or within seconds if the party line has refused it.
 
     `raw` is for clients of the Hot Pocket prototype. It takes all of a user's input in a ledger as one message, and writes
     the answer without a frame or line end.

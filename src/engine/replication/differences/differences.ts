@@ -3,8 +3,9 @@
  * validators for their results, compares them with its own, and logs which file or output differs. It also keeps its
  * own recent results, so that peers can make the same comparison.
  *
- * A node that was late for the party line is expected to be outvoted, and does not report that. Every other report
- * lasts, because later results that agree do not disprove an intermittent bug.
+ * A node that was late for the party line is expected to be outvoted, and does not report that. Nor is it a bug if a
+ * call has timed out on either side of the comparison. Every other report lasts, because later results that agree do
+ * not disprove an intermittent bug.
  *
  * The comparison only feeds the log and the status report, and never affects consensus or the state. See "Comparing
  * results" in protocols/sync.md.
@@ -23,7 +24,7 @@ import { type Network, RequestError } from '../../../network/index.js'
 import { describeAgainstAgreed, listChanges } from '../../compare/agreed.js'
 import { USUAL_CAUSES } from '../../compare/causes.js'
 import { compareResults, describeComparison } from '../../compare/compare.js'
-import { LocalResult, type Result, type ResultParts } from '../../compare/result.js'
+import { ITEMS, LocalResult, type Result, type ResultParts } from '../../compare/result.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { Fetch, optionsOf } from '../../peers/fetch.js'
@@ -122,6 +123,7 @@ export class Differences {
       outputs: isAgreed ? [] : run.outputs,
       config: run.result.config,
       sqliteVersion: run.sqliteVersion,
+      hasTimedOut: run.party?.hasTimedOut,
       before,
       after: state.scannedTree ?? before,
       dir: state.snapshotDir
@@ -130,7 +132,7 @@ export class Differences {
       log.debug({ err: error }, `the result of ledger ${seq} could not be compared`)
     if (!isAgreed) await result.save(state.stateDir).catch(logFailure)
     this.#keep(seq, result, !isAgreed)
-    if (isAgreed || (run.party?.isLate && agreementOf(run, agreed) === 'outvoted')) return
+    if (isAgreed || run.party?.hasTimedOut || (run.party?.isLate && agreementOf(run, agreed) === 'outvoted')) return
     if (this.#isReporting || !this.#reports.take()) return
     this.#isReporting = true
     void this.#report(seq, result, agreed, isConfirmed(run.result, agreed), run.party !== undefined)
@@ -181,9 +183,13 @@ export class Differences {
   ): Promise<void> {
     const { config, log, signal } = this.#options
     const isVoid = agreed.status === 'void'
+    const compared = await this.#compareWithPeers(seq, own, usedPartyLine)
+    if (compared === 'timeout') {
+      log.info({ seq }, `the results of ledger ${seq} differ, because a validator ran out of time on the party line`)
+      return
+    }
     const found =
-      (await this.#compareWithPeers(seq, own)) ??
-      (isVoid || isDropped ? await describeOwn(own) : await this.#describeOutvoted(seq, own, agreed))
+      compared ?? (isVoid || isDropped ? await describeOwn(own) : await this.#describeOutvoted(seq, own, agreed))
     if (signal.aborted || seq === this.#excusedSeq) return
     let headline = `${OWN_SIDE} was outvoted on ledger ${seq}`
     if (isVoid) headline = `the results of ledger ${seq} differ, so it is void: its changes and outputs are discarded`
@@ -200,8 +206,8 @@ export class Differences {
     log.warn({ seq, event: LOG_EVENT.replayHint }, hint)
   }
 
-  /** Returns null if no validator shows another result. */
-  #compareWithPeers(seq: number, own: LocalResult): Promise<string[] | null> {
+  /** Returns null if no validator shows another result, and 'timeout' if that explains the other result. */
+  #compareWithPeers(seq: number, own: LocalResult, usedPartyLine: boolean): Promise<string[] | 'timeout' | null> {
     const { network, peers, log, signal } = this.#options
     const validators = peers.validators()
     // The first peer rotates, so that a validator that lies cannot spoil every report.
@@ -211,11 +217,12 @@ export class Differences {
       log,
       onWrongAnswer: (peer, { message }) => network.report(peer, 'wrong-answer', message)
     })
-    const compare = async (turn: Turn): Promise<string[] | null> => {
+    const compare = async (turn: Turn): Promise<string[] | 'timeout' | null> => {
       const options = optionsOf(turn, ANSWER_BYTES, TIMEOUTS)
       const other = remoteResult(seq, (request) => network.request(turn.source, SERVICE, request, options))
       const comparison = await compareResults(own, other)
       if (comparison.differences.length === 0) return null
+      if (usedPartyLine && (await other.item(ITEMS.timeout)).kind !== 'nothing') return 'timeout'
       return describeComparison(comparison, [OWN_SIDE, `node ${turn.source.slice(0, 8)}`])
     }
     return fetch.get(`another result of ledger ${seq}`, compare, signal)

@@ -273,7 +273,8 @@ export class Executor implements LedgerListener {
       await answers.give({ status: 'repeated', ledger })
       return stateRepair.rollBack()
     }
-    if (!run.isSkipped && !party?.isLate && !isSame(result, agreed)) await stateRepair.reread()
+    const isExcused = party?.isLate || party?.hasTimedOut
+    if (!run.isSkipped && !isExcused && !isSame(result, agreed)) await stateRepair.reread()
     if (stateRepair.isDamaged) return false
     if (agreed.status === 'void') {
       if (reason === null) this.failures.failed(seq, 'void: the nodes did not agree on a result')
@@ -289,7 +290,7 @@ export class Executor implements LedgerListener {
         { event: LOG_EVENT.outputsDropped },
         `the outputs of ledger ${seq} are dropped: the nodes agreed on its state, and not on its outputs`
       )
-    if (party?.isLate && !isConfirmed(result, agreed)) this.#excuse(seq)
+    if (isExcused && !isConfirmed(result, agreed)) this.#excuse(seq)
     else if (!isConfirmed(result, agreed)) {
       const ours = describeResult(result)
       const theirs = describeResult(agreed)
@@ -309,14 +310,14 @@ export class Executor implements LedgerListener {
     const retry = await orNull(this.#runs.execute(ledger, true))
     if (retry?.party !== undefined) this.partyLine.usedSeq = seq
     // A record does not say whether its run used the party line.
-    if ((run.isResumed || party?.isLate) && retry?.party !== undefined) this.#excuse(seq)
+    if ((run.isResumed || isExcused) && retry?.party !== undefined) this.#excuse(seq)
     if (retry !== null && (await this.#commit(retry, agreed))) return true
     await stateRepair.rollBack()
     await this.#coordinatedRestart.ask(seq)
     return false
   }
 
-  /** A node that is late for the party line is expected to fail, or to get another result. */
+  /** A node that is late for the party line, or times out alone, is expected to fail, or to get another result. */
   #excuse(seq: number): void {
     this.partyLine.missed(seq)
     this.failures.excuse(seq)

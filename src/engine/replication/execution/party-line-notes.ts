@@ -1,9 +1,11 @@
 /**
  * Remembers for the operator what the party line has recently cost this node. Both notes describe the last execution
- * that used the line, and expire, because a late or silent node is no lasting fault.
+ * that used the line, and expire, because a late or silent node is no lasting fault. A rejected value is one: it usually
+ * means a wrong key, and the next call may be days away. So that is kept until the validator's value is accepted.
  */
 
 import type { Logger } from 'pino'
+import type { PublicKey } from '../../../base/model/index.js'
 import { abbreviate } from '../../../base/util/format.js'
 import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
 import type { PartyLineWait } from '../../../contract/index.js'
@@ -13,10 +15,11 @@ const KEPT_MS = 5 * 60_000
 /** A validator that is down is missed in every ledger. */
 const LOGGED = { perSecond: 1 / 60, burst: 3 }
 
+const name = (keys: string[]) =>
+  `validator${keys.length > 1 ? 's' : ''} ${keys.map((key) => abbreviate(key)).join(', ')}`
+
 /** Completes a sentence whose subject is an execution. */
 export function describeWait({ ms, silent, behind }: PartyLineWait): string {
-  const name = (keys: string[]) =>
-    `validator${keys.length > 1 ? 's' : ''} ${keys.map((key) => abbreviate(key)).join(', ')}`
   const facts = [
     ...(silent.length > 0 ? [`nothing came from ${name(silent)}`] : []),
     ...(behind.length > 0 ? [`${name(behind)} sent fewer messages than this node`] : [])
@@ -32,6 +35,8 @@ export class PartyLineNotes {
   #note: { kind: 'late' | 'silent'; seq: number; text: string; atMs: number } | null = null
   /** The last ledger whose execution used the line. */
   usedSeq: number | null = null
+  /** The validators whose last checked value `party.collect` has rejected, each with that ledger. */
+  readonly rejected = new Map<PublicKey, number>()
 
   constructor(log: Logger) {
     this.#log = log
@@ -42,19 +47,35 @@ export class PartyLineNotes {
   }
 
   executed({ ledger, party }: Run): void {
+    // Another program or other validators may make the old verdicts meaningless, and then nothing would end them.
+    if (ledger.config !== null) this.rejected.clear()
     if (party === undefined) return
     const { seq } = ledger.header
-    const { wait, isLate, isAbandoned } = party
+    const { wait, isLate, isAbandoned, verdicts = [] } = party
+    const absent: PublicKey[] = []
+    for (const [key, verdict] of verdicts) {
+      if (verdict === 'silent') absent.push(key)
+      else if (verdict === 'accepted') this.rejected.delete(key)
+      else this.#reject(key, seq)
+    }
     if (!isAbandoned) this.usedSeq = seq
     this.#note = null
     // A late node has missed the messages, and must not blame their senders.
-    if (isLate || wait === undefined || wait.silent.length + wait.behind.length === 0) return
-    const text = `the execution of ledger ${seq} ${describeWait(wait)}`
+    const hasWaited = wait !== undefined && wait.silent.length + wait.behind.length > 0
+    if (isLate || (!hasWaited && absent.length === 0)) return
+    const found = hasWaited ? describeWait(wait) : `got no value in time from ${name(absent)} in \`party.collect\``
+    const text = `the execution of ledger ${seq} ${found}`
     this.#note = { kind: 'silent', seq, text, atMs: performance.now() }
     if (this.#logged.take()) this.#log.info(text)
   }
 
-  /** Call this when a late execution has not reached the agreed result. */
+  #reject(key: PublicKey, seq: number): void {
+    if (!this.rejected.has(key) && this.#logged.take())
+      this.#log.warn({ seq }, `\`party.collect\` has rejected the value of ${name([key])}`)
+    this.rejected.set(key, seq)
+  }
+
+  /** Call this when an execution that was late, or has timed out, has not reached the agreed result. */
   missed(seq: number): void {
     const text = `this node was late for the party line of ledger ${seq}, and takes the agreed result from its peers`
     this.#note = { kind: 'late', seq, text, atMs: performance.now() }

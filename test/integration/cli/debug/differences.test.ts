@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { outputsRootOf } from '../../../../src/base/codec/index.js'
 import { createKeyPair } from '../../../../src/base/crypto/index.js'
 import type { AgreedResult } from '../../../../src/base/model/index.js'
@@ -69,6 +69,24 @@ describe('a result that depends on the party line', () => {
     await run('mine', {}, agreedOn('agreed'), null, { ...ON_TIME, isLate: true })
     expect(network.request).not.toHaveBeenCalled()
     expect(differences.last).toBeNull()
+  })
+
+  it.each([true, false])('is not reported by a node that has timed out; void: %s', async (isVoid) => {
+    const { run, agreedOn, differences, network } = await openNode()
+    await run('mine', {}, isVoid ? VOID : agreedOn('agreed'), null, { ...ON_TIME, hasTimedOut: true })
+    expect(network.request).not.toHaveBeenCalled()
+    expect(differences.last).toBeNull()
+  })
+
+  it.each([true, false])("is excused by a peer's timeout only if this node has used the line: %s", async (hasUsed) => {
+    const peer = await openNode()
+    await peer.run('refused', {}, VOID, null, { ...ON_TIME, hasTimedOut: true })
+    const node = await openNode({ peer: peer.askAs('peer') })
+    const info = vi.spyOn(log, 'info')
+    onTestFinished(() => info.mockRestore())
+    await node.run('signed', {}, VOID, null, hasUsed ? ON_TIME : undefined)
+    await waitUntil('the verdict', () => node.differences.last ?? info.mock.calls.join().includes('ran out of time'))
+    expect(node.differences.last === null).toBe(hasUsed)
   })
 
   it.each([

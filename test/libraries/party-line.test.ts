@@ -1,0 +1,168 @@
+// What the libraries send, log and tell their node when a call on the party line fails. The test plays three validators.
+import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { CLOCK_KEY, JOB_INDEXES } from '../../src/base/model/jobs.js'
+import { STOP_REASONS } from '../../src/base/model/stop.js'
+import { WIRE } from '../../src/base/model/wire.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.js'
+import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contract/index.js'
+import { numberOf } from '../../src/sdk/node/marks.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { needsLanguage } from '../helpers/projects.js'
+import { makeConfig } from '../unit/consensus/helpers.js'
+
+const UNL = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(64))
+const [SELF, B, C, D] = UNL as [string, string, string, string]
+const USER = '1'.repeat(64)
+
+/** A message is a call and its timeout in ms, `wait` and the ledger's limit in ms, `job` and a name, or the jobs' `timeout`. */
+const SOURCES = {
+  node: `import { limits, serve } from './hp-contract.mjs'
+const call = (party, name, timeoutMs) =>
+  name === 'collect' ? party.collect(1, { accept: (value) => value === 1, timeoutMs }) : party[name](1, timeoutMs)
+serve(async ({ text }, ledger) => {
+  const [name, word] = text.split(' ')
+  if (name === 'wait') limits.partyWaitMs = Number(word)
+  else if (name === 'job') ledger.schedule(word, { at: ledger.time })
+  else if (name === 'timeout') ledger.state.set('timeout', Number(word))
+  else await call(ledger.party, name, Number(word))
+  return 'ok'
+}, { jobs: { sign: (_, { party, state }) => call(party, 'collect', state.get('timeout')), plain: () => {} } })`,
+  python: `from hp_contract import Limits, serve
+def call(party, name, ms):
+    return party.collect(1, accept=lambda value, _: value == 1, timeout=ms / 1000) if name == "collect" else getattr(party, name)(1, ms / 1000)
+def handle(request, ledger):
+    name, word = request.text.split(" ")
+    if name == "wait": Limits.party_wait_seconds = int(word) / 1000
+    elif name == "job": ledger.schedule(word, at=ledger.time)
+    elif name == "timeout": ledger.state.set("timeout", int(word))
+    else: call(ledger.party, name, int(word))
+    return "ok"
+serve(handle, jobs={"sign": lambda _, ledger: call(ledger.party, "collect", ledger.state.get("timeout")), "plain": lambda *_: None})`
+}
+const LIBRARY = { node: ['contract.js', 'hp-contract.mjs'], python: ['hp_contract.py', 'hp_contract.py'] } as const
+
+/** A validator repeats the contract's own votes, or does that with a wrong value. One that is not named is silent. */
+type Peers = Record<string, 'right' | 'wrong'>
+const ALL: Peers = { [B]: 'right', [C]: 'right', [D]: 'right' }
+
+async function start(language: keyof typeof SOURCES) {
+  const dir = await makeTempDir()
+  const main = join(dir, language === 'node' ? 'main.mjs' : 'main.py')
+  await mkdir(join(dir, 'state'))
+  await cp(join(PACKAGE_DIR, 'dist/sdk', LIBRARY[language][0]), join(dir, LIBRARY[language][1]))
+  await writeFile(main, SOURCES[language])
+  const runner = new ContractRunner({
+    ...{ dir, logDir: join(dir, 'log'), sandbox: { mode: 'off' }, log: pino({ level: 'silent' }) },
+    ...(language === 'node' ? { binary: process.execPath, args: [main] } : { binary: 'python3', args: ['-B', main] }),
+    ...{ settings: ['budget=20000', 'resident=true'], publicKey: SELF, limits: DEFAULT_LIMITS }
+  })
+  onTestFinished(() => runner.stop())
+  const config = { ...makeConfig(4), wireVersion: WIRE.newest }
+  let seq = 0
+  async function run(lines: string[], peers: Peers = {}, time = 1000, more: Partial<Execution> = {}) {
+    const sent: string[] = []
+    runner.onNpl = (message) => {
+      if (message.end) return
+      const text = Buffer.from(message.data).toString()
+      sent.push(text)
+      for (const [sender, kind] of Object.entries(peers)) {
+        const data = Buffer.from(kind === 'wrong' ? text.replace('["value",0,"1"]', '["value",0,"2"]') : text)
+        setImmediate(() => runner.deliverNpl({ ...message, sender, data }))
+      }
+    }
+    const input = lines.length > 0 ? { key: USER, text: `${lines.join('\n')}\n` } : { key: CLOCK_KEY, text: '\n' }
+    const users = [{ key: input.key, inputs: [Buffer.from(input.text)] }]
+    const execution = { seq: ++seq, lcl: SELF, timeMs: time * 1000, unl: UNL.toReversed(), users, config }
+    const outcome = await runner.execute({ ...execution, continues: true, ...more })
+    expect(outcome.reason).toBeNull()
+    const answers = Buffer.concat(outcome.outputs.map(({ content }) => content)).toString()
+    const pause = outcome.jobs?.nextMs === undefined ? null : outcome.jobs.nextMs / 1000 - time
+    return { ...outcome, sent, answers, pause, verdicts: Object.fromEntries(outcome.party?.verdicts ?? []) }
+  }
+  return { run, log: () => readFile(join(dir, 'log/contract.stderr.log'), 'utf8') }
+}
+
+for (const language of ['node', 'python'] as const) {
+  describe(`the party line in ${language}`, needsLanguage(language), () => {
+    it('broadcasts nothing once the time is spent', async () => {
+      const { run, log } = await start(language)
+      const calls = ['collect', 'median', 'everybody', 'quorum']
+      expect((await run(calls.map((call) => `${call} 0`))).sent).toEqual([])
+      const { sent, answers, party } = await run(['wait 50', 'collect 5000', ...calls.map((call) => `${call} 5000`)])
+      expect(sent).toEqual(['2.1 ["value",0,"1"]'])
+      // A node that still had time must give the same answer.
+      expect(answers.match(/agreed on no set of values/g)).toHaveLength(2)
+      expect(party?.hasTimedOut).toBe(true)
+      expect((await log()).match(/had no time left, and has sent nothing/g)).toHaveLength(2)
+    })
+
+    it('tells the node whose values were accepted, rejected and missing', async () => {
+      const { run } = await start(language)
+      const wrong = await run(['collect 10000'], { ...ALL, [C]: 'wrong' })
+      expect(wrong.verdicts).toEqual({ [SELF]: 'accepted', [B]: 'accepted', [C]: 'rejected', [D]: 'accepted' })
+      expect([wrong.answers, wrong.party?.hasTimedOut]).toEqual(['ok\n', false])
+      expect((await run(['collect 10000'], { [C]: 'right', [D]: 'right' })).verdicts[B]).toBe('silent')
+      expect((await run(['median 10000'], ALL)).verdicts).toEqual({})
+    })
+
+    it('logs who was rejected and who was silent when a call is refused', async () => {
+      const { run, log } = await start(language)
+      const { answers, verdicts } = await run(['collect 2000'], { [B]: 'right', [C]: 'wrong' })
+      expect(answers).not.toMatch(/cccc|dddd/)
+      expect(verdicts).toEqual({ [SELF]: 'accepted', [B]: 'accepted', [C]: 'rejected' })
+      await run(['everybody 2000'], { [B]: 'right' })
+      expect(await log()).toContain('party.collect timed out; rejected: cccccccc; silent: dddddddd\n')
+      expect(await log()).toContain('party.everybody timed out; silent: cccccccc, dddddddd\n')
+    })
+
+    it('tries a refused job again within seconds, however often it is refused', async () => {
+      const { run } = await start(language)
+      await run(['timeout 20', 'job sign'])
+      let time = 1000
+      for (const expected of [2, 4, 8, 16, 16, 16]) {
+        const { pause, faults } = await run([], {}, time)
+        expect(pause).toBe(expected)
+        expect(faults?.[0]?.found).toContain('every few seconds (it got no agreement on the party line)')
+        time += expected
+      }
+      await run(['timeout 10000'], {}, time - 1)
+      const { jobs, faults } = await run([], ALL, time)
+      expect([jobs?.ran, jobs?.nextMs, faults]).toEqual([1, undefined, undefined])
+    })
+
+    it('does so too if the call is refused at once', async () => {
+      const { run } = await start(language)
+      await run(['timeout 10000', 'job sign'])
+      const { pause, party } = await run([], { [B]: 'wrong', [C]: 'wrong', [D]: 'wrong' })
+      expect([pause, party?.hasTimedOut]).toEqual([2, false])
+    })
+
+    it('serves requests while many jobs would time out', async () => {
+      const { run } = await start(language)
+      await run(['timeout 20', ...Array.from({ length: 50 }, (_, at) => `job sign/${at}`)])
+      const { jobs, answers, pause } = await run(['timeout 10000'])
+      expect([jobs?.ran, answers, pause]).toEqual([1, 'ok\n', 2])
+      expect(await run([], ALL, 1002)).toMatchObject({ jobs: { ran: 50 }, pause: null })
+    })
+
+    it('soon tries a job again whose results have differed, unless that goes on or it has no party line', async () => {
+      const { run } = await start(language)
+      const stopOf = (name: string) => {
+        const index = JOB_INDEXES.differed + numberOf(`${name} 1000`)
+        return { stopped: [{ user: CLOCK_KEY, first: index, last: index, reason: STOP_REASONS.time }] }
+      }
+      await run(['timeout 10000', 'job sign'])
+      await run(['job sign'], ALL)
+      const pauses = []
+      for (let time = 1000; pauses.length < 7; time += 600)
+        pauses.push((await run([], ALL, time, stopOf('sign'))).pause)
+      expect(pauses).toEqual([2, 4, 8, 16, 32, 600, 600])
+      const other = await start(language)
+      await other.run(['job plain'])
+      expect((await other.run([], {}, 1000, stopOf('plain'))).pause).toBe(600)
+    })
+  })
+}
