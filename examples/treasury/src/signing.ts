@@ -1,0 +1,76 @@
+// All that touches a secret key. Every node runs this, also observers and validators that have none.
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import type { Ledger } from 'hp-p2p/contract'
+import { deriveAddress, sign, verify } from 'ripple-keypairs'
+import { decode, encode, encodeForMultiSigning, multisign, type Payment, type SignerListSet, Wallet } from 'xrpl'
+
+export const QUORUM = 3
+export type Transaction = Payment | SignerListSet
+/** Each signer's XRPL address, by the public key of its validator. */
+export type Signers = Record<string, string>
+/** What a signer sends on the party line. All other nodes send null. */
+type Share = { key: string; signed: string[] }
+
+/** Reads signer/*.seed, which lie beside the state. It never throws, because this node must still take part. */
+function readWallets(): Wallet[] {
+  const orNothing = <Value>(path: string, read: () => Value[]): Value[] => {
+    try {
+      return read()
+    } catch {
+      // The error might quote the seed.
+      console.error(`${path} is not a readable XRPL seed, or folder of them`)
+      return []
+    }
+  }
+  return orNothing('signer', () => (existsSync('signer') ? readdirSync('signer') : []))
+    .filter((name) => name.endsWith('.seed'))
+    .flatMap((name) =>
+      orNothing(`signer/${name}`, () => [Wallet.fromSeed(readFileSync(`signer/${name}`, 'utf8').trim())])
+    )
+}
+
+/** Runs one `collect`, and returns what each signer has signed, by address. */
+async function gather(
+  signers: Signers,
+  { party, node }: Ledger,
+  signWith: (wallet: Wallet) => string[],
+  isSigned: (share: Share, address: string) => boolean
+): Promise<Map<string, string[]>> {
+  // A validator that the list does not name may have taken over the key of one that is gone.
+  const maySign = (from: string, address: string) =>
+    from in signers ? signers[from] === address : Object.values(signers).includes(address)
+  const wallet = readWallets().find(({ address }) => maySign(node, address))
+  const accept = (share: Share | null, from: string): boolean => {
+    // `collect` needs values from over two thirds of all validators, so those that are no signers must count.
+    if (share === null) return !(from in signers)
+    const address = deriveAddress(share.key)
+    return maySign(from, address) && isSigned(share, address)
+  }
+  const own = wallet === undefined ? null : { key: wallet.publicKey, signed: signWith(wallet) }
+  const shares = Object.values(await party.collect(own, { accept })).filter((share) => share !== null)
+  return new Map(shares.map(({ key, signed }) => [deriveAddress(key), signed]))
+}
+
+/** Returns the transactions, ready to submit, or null if too few signers have taken part. */
+export async function signTogether(txs: Transaction[], signers: Signers, ledger: Ledger): Promise<string[] | null> {
+  const isSigned = ({ key, signed }: Share, Account: string) =>
+    txs.every((tx, at) => {
+      const blob = signed[at] as string
+      const TxnSignature = (decode(blob) as unknown as Transaction).Signers?.[0]?.Signer.TxnSignature as string
+      // The blob must hold this transaction, this signature, and nothing else.
+      const expected = encode({ ...tx, Signers: [{ Signer: { Account, SigningPubKey: key, TxnSignature } }] })
+      return blob === expected && verify(encodeForMultiSigning(tx, Account), TxnSignature, key)
+    })
+  const signWith = (wallet: Wallet) => txs.map((tx) => wallet.sign(tx, true).tx_blob)
+  // The fee depends on the number of signatures, so each transaction gets exactly the quorum.
+  const chosen = [...(await gather(signers, ledger, signWith, isSigned)).values()].slice(0, QUORUM)
+  return chosen.length < QUORUM ? null : txs.map((_, at) => multisign(chosen.map((signed) => signed[at] as string)))
+}
+
+/** Lets the signers sign a text that is no transaction. Returns the addresses of those that have not. */
+export async function findMissingKeys(signers: Signers, ledger: Ledger): Promise<string[]> {
+  const text = Buffer.from(`a test of the treasury's keys in ledger ${ledger.hash}`).toString('hex')
+  const isSigned = ({ key, signed }: Share) => verify(text, signed[0] as string, key)
+  const shown = await gather(signers, ledger, ({ privateKey }) => [sign(text, privateKey)], isSigned)
+  return Object.values(signers).filter((address) => !shown.has(address))
+}

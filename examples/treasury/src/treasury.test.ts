@@ -1,0 +1,164 @@
+import assert from 'node:assert/strict'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { startNetwork, type TestNetwork, type TestValidator } from 'hp-p2p/testing'
+import { deriveAddress, generateSeed, verify } from 'ripple-keypairs'
+import { decode, decodeAccountID, encodeForMultiSigning, hashes, type Payment, validate, Wallet } from 'xrpl'
+
+const CONTRACT = new URL('../bin/contract.mjs', import.meta.url)
+const [ACCOUNT, PAYEE] = [Wallet.generate().address, Wallet.generate().address]
+/** Operators bring seeds of either algorithm. */
+const makeWallets = () =>
+  [0, 1, 2, 3].map((at) => Wallet.fromSeed(generateSeed({ algorithm: at % 2 ? 'ed25519' : 'ecdsa-secp256k1' })))
+const signersOf = ({ validators }: TestNetwork, wallets: Wallet[]) =>
+  Object.fromEntries(wallets.map(({ address }, at) => [validators[at]?.key, address]))
+
+type Signed = { id: string; sequence: number; hash: string; blob: string }
+
+/** `keys` has the wallets of each validator. `seed` runs once in the folder of each. */
+async function start(keys: Wallet[][], validators = 4) {
+  let running = 0
+  const seed = () => {
+    mkdirSync('signer')
+    for (const wallet of keys[running++] ?? [])
+      writeFileSync(`signer/${wallet.address}.seed`, `\ufeff${wallet.seed}\r\n`)
+  }
+  const network = await startNetwork(CONTRACT, { validators, seed })
+  const treasurer = network.user('treasurer')
+  process.env.TREASURER = treasurer.key
+  return {
+    network,
+    treasurer,
+    validator: (at: number) => network.validators[at] as TestValidator,
+    open: (wallets: Wallet[]) =>
+      treasurer.request({ do: 'open', account: ACCOUNT, sequence: 7, signers: signersOf(network, wallets) }),
+    pay: (id: string, more = {}) => treasurer.request<Signed>({ do: 'pay', id, to: PAYEE, drops: '1000', ...more }),
+    signed: () => network.events.map(({ value }) => value as Signed)
+  }
+}
+
+async function startOpen(validators = 4) {
+  const wallets = makeWallets()
+  const started = await start(
+    wallets.map((wallet) => [wallet]),
+    validators
+  )
+  await started.open(wallets)
+  return { ...started, wallets }
+}
+
+/** Checks a transaction as an XRPL server would, and returns its fields. */
+function check({ blob, hash, sequence }: Signed, wallets: Wallet[]) {
+  validate(decode(blob))
+  const { Signers = [], ...tx } = decode(blob) as unknown as Payment
+  assert.deepEqual([hashes.hashSignedTx(blob), tx.Account, tx.Sequence], [hash, ACCOUNT, sequence])
+  const ids = Signers.map(({ Signer }) => Buffer.from(decodeAccountID(Signer.Account)).toString('hex'))
+  assert.deepEqual([ids.length, ids], [3, [...new Set(ids)].sort()])
+  for (const { Account, SigningPubKey, TxnSignature } of Signers.map(({ Signer }) => Signer)) {
+    assert.ok(wallets.some(({ address }) => address === Account) && deriveAddress(SigningPubKey) === Account)
+    assert.ok(verify(encodeForMultiSigning(tx, Account), TxnSignature, SigningPubKey))
+  }
+  return tx
+}
+
+test('a request only binds, and a job signs a hundred payments with one collect', async () => {
+  const { network, treasurer, validator, pay, signed, wallets } = await startOpen()
+  let values = 0
+  validator(0).lie = (vote, to) => {
+    if ((vote as unknown[])[0] === 'value' && to === 1) values++
+    return vote
+  }
+  await Promise.all(Array.from({ length: 101 }, (_, at) => pay(`p${at}`, { drops: '9'.repeat(17), tag: at })))
+  assert.deepEqual([values, signed()], [0, []])
+  await network.advance()
+  assert.deepEqual([values, signed().length], [1, 100])
+  await network.advanceToJob('sign')
+  assert.equal(signed().length, 101)
+  for (const [at, each] of signed().entries()) {
+    const { Sequence, Destination, DestinationTag, Amount } = check(each, wallets)
+    assert.deepEqual([Sequence, Destination, DestinationTag, Amount], [7 + at, PAYEE, at, '9'.repeat(17)])
+  }
+  assert.deepEqual(await treasurer.read({ do: 'get', id: 'p3' }), signed()[3])
+})
+
+test('a payment keeps its number through a refused collect and a retry', async () => {
+  const { network, validator, pay, signed, wallets } = await startOpen()
+  validator(0).isDown = validator(1).isDown = true
+  assert.equal((await pay('a')).sequence, 7)
+  await assert.rejects(network.advance(), /agreed on no set of values/)
+  assert.equal((await pay('a')).sequence, 7)
+  await assert.rejects(pay('a', { drops: '2' }), /belongs to another order/)
+  validator(1).isDown = false
+  await network.advance(2)
+  assert.deepEqual(
+    signed().map((each) => check(each, wallets).Sequence),
+    [7]
+  )
+})
+
+test('only the treasurer orders, and nothing that the XRP Ledger would never take', async () => {
+  const { network, pay, open, wallets } = await startOpen()
+  const stranger = network.user('stranger')
+  await assert.rejects(stranger.request({ do: 'pay', id: 'a', to: PAYEE, drops: '1' }), /only the TREASURER/)
+  await assert.rejects(stranger.request({ do: 'rotate', id: 'a', signers: {} }), /only the TREASURER/)
+  await assert.rejects(open(wallets), /already open/)
+  await assert.rejects(pay('a', { to: ACCOUNT }), /cannot pay itself/)
+  await assert.rejects(pay('a', { to: `${PAYEE}x` }), /^Error: to: /)
+  for (const drops of ['0', '1.5', 5, '1'.repeat(18)]) await assert.rejects(pay('a', { drops }), /^Error: drops: /)
+  assert.equal((await pay('a')).sequence, 7)
+})
+
+test('a fifth validator needs no key, and one signer may be down', async () => {
+  const { network, validator, pay, signed, wallets } = await startOpen(5)
+  validator(0).isDown = true
+  await pay('a')
+  await network.advance()
+  check(signed()[0] as Signed, wallets.slice(1))
+})
+
+test('a forged signature is left out', async () => {
+  const { network, validator, pay, signed, wallets } = await startOpen()
+  // This changes a digit of the signature, which lies before the signer's account at the end of the blob.
+  const forge = (json: string) => json.replace(/.(?=[0-9A-F]{60}")(?=[^"]*"\])/, (digit) => (digit === '0' ? '1' : '0'))
+  validator(0).lie = (vote) =>
+    (vote as string[])[0] === 'value' ? ['value', 0, forge(`${(vote as string[])[2]}`)] : vote
+  await pay('a')
+  await network.advance()
+  check(signed()[0] as Signed, wallets.slice(1))
+})
+
+test('the old signers sign a rotation, and the new ones what follows', async () => {
+  const [old, fresh] = [makeWallets(), makeWallets()]
+  const { network, treasurer, open, pay, signed } = await start(old.map((each, at) => [each, fresh[at] as Wallet]))
+  const rotate = (wallets: Wallet[]) =>
+    treasurer.request({ do: 'rotate', id: 'r', signers: signersOf(network, wallets) })
+  await open(old)
+  await assert.rejects(rotate(fresh.with(2, Wallet.generate())), /no validator has shown the key/)
+  await assert.rejects(rotate(fresh.with(2, fresh[1] as Wallet)), /4 different signers/)
+  await Promise.all([pay('before'), rotate(fresh), rotate(fresh), pay('after')])
+  await network.advance()
+  await network.advanceToJob('sign')
+  const txs = signed().map((each, at) => check(each, at < 2 ? old : fresh))
+  assert.deepEqual(
+    txs.map(({ TransactionType }) => TransactionType),
+    ['Payment', 'SignerListSet', 'Payment']
+  )
+  assert.deepEqual(
+    txs[1]?.SignerEntries,
+    fresh.map(({ address }) => ({ SignerEntry: { Account: address, SignerWeight: 1 } }))
+  )
+})
+
+test('the hourly test finds a key that is gone', async (context) => {
+  const { network, validator } = await startOpen()
+  const log = context.mock.method(console, 'error', () => {})
+  // A validator sends while its own folder is the current one.
+  validator(0).lie = (vote) => {
+    rmSync('signer', { recursive: true, force: true })
+    return vote
+  }
+  await network.advanceToJob('test-keys')
+  assert.equal(log.mock.callCount(), 0)
+  await network.advanceToJob('test-keys')
+  assert.match(`${log.mock.calls[0]?.arguments[0]}`, /leaves out this node's own value/)
+})
