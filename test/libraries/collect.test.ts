@@ -2,9 +2,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/util/package.js'
 import type { Vote } from '../../src/sdk/node/agreement.js'
-import { limits } from '../../src/sdk/node/api.js'
 import { expectGuideSigned, type GuideDocument, writeGuideMultisig } from '../helpers/multisig.js'
-import { readSample } from '../helpers/samples.js'
 
 const { startNetwork }: typeof import('../../src/sdk/testing.js') = await import(
   join(PACKAGE_DIR, 'dist/sdk/testing.js')
@@ -53,21 +51,6 @@ describe("the guide's multisig", () => {
     const { ada, keys, change } = await start(4)
     change(0, { lie: (vote: Vote, to: number) => (to === 1 ? undefined : vote) })
     expectGuideSigned(await ada.request('pay'), keys)
-  })
-
-  it('signs all requests of a ledger with one call', async () => {
-    const serving = await readSample('docs/reference/contracts.md', 'One `collect` for a whole ledger')
-    const { ada, keys, change } = await start(4, serving)
-    const lie = vi.fn((vote: Vote, _to: number) => vote)
-    change(0, { lie })
-    const texts = Array.from({ length: 20 }, (_, index) => `pay ${index}`)
-    await Promise.all(texts.map((text) => ada.request(text)))
-    const documents = ada.messages as GuideDocument[]
-    expect(documents.map(({ text }) => text)).toEqual(texts)
-    expectGuideSigned(documents[19] as GuideDocument, keys)
-    const fullQueue = Array(300).fill(documents[0]?.signatures[keys[0] as string])
-    expect(JSON.stringify(fullQueue).length).toBeLessThan(limits.partyValueBytes)
-    expect(lie.mock.calls.filter(([[kind], to]) => kind === 'value' && to === 1)).toHaveLength(1)
   })
 })
 

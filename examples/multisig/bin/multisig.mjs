@@ -5,6 +5,7 @@
 //
 // A signature is ed25519 over the UTF-8 bytes of the text; a quorum, which is over two thirds of the UNL, has signed.
 // A line that gets an error may be signed all the same: each node has broadcast its signature by then.
+// So never sign a payment this way: see docs/signing.md.
 //
 // The key. A contract cannot read its node's secret key, and state/ is the same on every node, so each node's contract
 // makes a key at its first run and keeps it beside the state, in multisig/key.pem. The party line names the node that

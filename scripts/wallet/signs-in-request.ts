@@ -1,0 +1,9 @@
+/** An unsafe treasury, on which the check must fail. It signs each payment in the request that takes its number. */
+import { createTreasury } from './treasury.js'
+
+const ANSWER = '    return describe(ask.id, state.get('
+
+export default createTreasury([
+  [' && order.boundIn !== ledger.hash', ''],
+  [ANSWER, `    await signWaiting(ledger)\n${ANSWER}`]
+])
