@@ -386,7 +386,8 @@ class Replay {
         failure === null ? `${SIDE} wrote ${await listChanges(result)}` : `${SIDE} failed: ${escapeText(failure)}`
       ]
     }
-    if (config.program === undefined && config.interface !== 'hotpocket' && this.#options.debug === undefined) {
+    const isReplaceable = config.program === undefined && config.interface !== 'hotpocket'
+    if (isReplaceable && verdict !== 'partyLine' && this.#options.debug === undefined) {
       this.note('a program that was replaced without `hp-p2p deploy` is not kept, and the later one ran in its place')
     }
     const state =
