@@ -7,13 +7,15 @@ import { NplBridge } from '../../dist/engine/replication/execution/npl-bridge.js
 import { startNode } from '../../dist/node/index.js'
 
 const [dir, file] = process.argv.slice(2)
+let newestSeq = 0
 const { receive } = NplBridge.prototype
 NplBridge.prototype.receive = function (bytes, from) {
   const { key: sender, payload } = decodeSignedNpl(bytes)
   const { seq, ordinal, data } = decodeNplPayload(payload)
   if (data !== null) {
     appendFileSync(file, `${JSON.stringify({ sender, seq, ordinal, text: Buffer.from(data).toString() })}\n`)
-    if (ordinal === 0) process.send?.('signing')
+    if (seq > newestSeq) process.send?.('signing')
+    newestSeq = Math.max(seq, newestSeq)
   }
   return receive.call(this, bytes, from)
 }

@@ -22,7 +22,7 @@ it('the treasury signs 1,000 payments under faults, and none twice', SLOW, async
 })
 
 it('the check fails for a wallet that signs in the request', SLOW, async ({ signal }) => {
-  const result = await check(signal, '--wallet', 'scripts/wallet/signs-in-request.ts', '--payments', '100')
+  const result = await check(signal, '--wallet', 'scripts/wallet/signs-in-request.ts', '--payments', '200')
   expect(result.code).toBe(1)
   expect(result.paymentsTwice, result.stderr).toBeGreaterThan(0)
   expect(result.numbersTwice).toBeGreaterThan(0)
