@@ -73,6 +73,7 @@ export const AREAS: Area[] = [
   area('scripts/bench/ scripts/reference/ scripts/release/ scripts/test-changed.ts scripts/generate-docs.ts'),
   area('scripts/record-release.ts scripts/gallery.ts scripts/console-picture.ts scripts/web-pictures.ts'),
   area('templates/web/ examples/market/', 'web- market templates integrations-guide service/deployment', INSTALLS),
+  area('examples/treasury/ scripts/wallet/', 'alone/wallet guides/signing'),
   area('examples/gallery/ test/gallery/', 'gallery adapters/commands'),
   area('cfg/container/ cfg/kubernetes/ src/cli/container/ .dockerignore', 'cli/container/ container stays-closed'),
   area('cfg/monitoring/', 'monitoring'),
@@ -114,7 +115,7 @@ export const AREAS: Area[] = [
   area(
     'src/sdk/',
     'sdk/ libraries/ guides/ users/ client templates resident program-faults erasure query dry-run old-librar',
-    'netns/multisig',
+    'netns/multisig alone/wallet',
     ADAPTED,
     INSTALLS,
     'step:verdicts step:histories',
