@@ -14,6 +14,7 @@ import { TimeWatch } from './diagnosis/clock.js'
 import { CutOffWatch } from './diagnosis/cut-off.js'
 import { cacheForUsers } from './diagnosis/for-users.js'
 import { examineRisks } from './diagnosis/risks.js'
+import { examineSavedKeys } from './diagnosis/saved-keys.js'
 import { logStart } from './diagnosis/setup-warnings.js'
 import { StandstillWatch } from './diagnosis/standstill.js'
 import type { Monitoring } from './monitoring/index.js'
@@ -76,7 +77,7 @@ function logRisks(node: NodeView): void {
   let known: string[] = []
   const poll = (): void => {
     // Who keeps the history is for the validators to decide, and would only puzzle somebody who has just joined.
-    const risks = toConditions(examineRisks(node))
+    const risks = toConditions([...examineRisks(node), ...examineSavedKeys(node.config, node.integrations.list())])
       .filter(
         ({ code, severity }) => code !== 'history-at-risk' || (node.engine.status.isValidator && severity !== 'note')
       )
