@@ -136,7 +136,7 @@ describe('a state that is altered under a running node', () => {
     const hurt = cluster.node(3)
     const { state, snapshot } = contractPaths(hurt.dir)
     const differences = (): number =>
-      hurt.log().filter(({ msg }) => /is not the agreed one \(|by the contract/.test(msg)).length
+      hurt.log().filter(({ msg }) => /is not the agreed one \(|(by|than) the contract/.test(msg)).length
     const isAgreed = async (): Promise<boolean> => {
       const said = await runJson<{ isEqual: boolean; local: { ledger: number | null } }>([
         'state',

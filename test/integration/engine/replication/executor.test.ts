@@ -170,6 +170,9 @@ class Rig {
         rollback: async () => rig.committed
       },
       verifying: {
+        undoOutsideChanges: async () => {},
+        expectWrites: () => {},
+        takeReplaced: () => false,
         beginVerifying: () => ({ copy: 'state', isDone: rig.damagedFile === null }),
         async findDamage(verifier: { isDone: boolean }) {
           verifier.isDone = true
