@@ -97,6 +97,7 @@ it('make sees a changed file on four validators of two releases, across a kill a
       // The quorum now needs the node that has copied.
       await network.killNode(0)
       expect([await publish(3), await publish(1)]).toEqual(['built\n300\n300', '300\n300'])
+      await network.startNode(0)
       expect([await network.hasOneState(), network.countUnrest().differences]).toEqual([true, differences])
     }
   )
