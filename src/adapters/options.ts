@@ -77,11 +77,10 @@ export interface AdapterOptions {
   world?: boolean
   /**
    * With `false`, files keep no modification times, and a server's responses lose `Last-Modified`. With `true`, they
-   * keep them even on nodes without the agreed world. `deploy` sets that if no validator lacks it, but keeps a command that has
-   * run without times as it is.
+   * keep them even on nodes without the agreed world. `deploy` sets that if no validator lacks it, except for an older command.
    */
   times?: boolean
-  /** With `false`, libgcrypt and C++'s `random_device` may take bytes from the processor, on which nodes cannot agree. */
+  /** With `false`, libgcrypt and C++'s `random_device` get no agreed bytes. */
   entropy?: boolean
   /**
    * The port at which the server takes requests, if it opens several. `PORT` then has this value. Without it, such a
