@@ -50,7 +50,7 @@ const WARM_UP_MAX_MS = 60_000
 export interface Measured {
   /** The moving average of what one ledger takes. */
   readonly executionMs: number
-  /** The ledgers from which that is estimated. Null once an execution has been measured. */
+  /** The newest ledgers from which that is estimated. Null once an execution has been measured. */
   readonly guessed: number | null
   /** The executions in that average. It starts over at a try, because it may include a pause of the whole process. */
   readonly averaged: number
@@ -126,7 +126,8 @@ export function afterArrival(measured: Measured, ledger: { inputs: number; inter
   const { guessed, executionMs } = measured
   if (guessed === null) return measured
   const guessMs = Math.max(FIRST_ESTIMATE_MS, Math.min(ledger.inputs * FIRST_ESTIMATE_MS, ledger.intervalMs))
-  return { ...measured, guessed: guessed + 1, executionMs: executionMs + (guessMs - executionMs) / (guessed + 1) }
+  const count = Math.min(guessed + 1, AVERAGED)
+  return { ...measured, guessed: count, executionMs: executionMs + (guessMs - executionMs) / count }
 }
 
 /** Notes whether the node is behind. The short backlog right after a copy says nothing, as the start is still to come. */

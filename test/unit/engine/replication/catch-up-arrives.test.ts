@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   afterAbortedCopy,
+  afterArrival,
   afterCopy,
   afterExecution,
   afterRefusal,
@@ -73,4 +74,11 @@ it('expects the whole start again, however few ledgers a copy would skip', () =>
     })
   }
   expect([40, 80].map(copiesAgain)).toEqual([false, true])
+})
+
+it('a node that has joined judges what has closed during its copy by those ledgers, and not by the idle ones before', () => {
+  let measured = UNMEASURED
+  for (let seq = 1; seq <= 1000; seq++)
+    measured = afterArrival(measured, { inputs: seq > 980 ? 100 : 0, intervalMs: 2500 })
+  expect(copyLimitOf(measured, { size: 20, nowMs: 0 })).toBeGreaterThan(35_000)
 })
