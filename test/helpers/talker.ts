@@ -1,8 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { User } from './user.js'
 
-const REST_MAX_MS = 10_000
-
 /**
  * Sends distinct notes to the contract obedient.sh one by one, across reconnects. A note that is unanswered when its
  * connection ends may or may not be in a ledger.
@@ -18,8 +16,7 @@ export class Talker {
     readonly name: string,
     /** The pause between an answer and the next note. */
     public pauseMs = 0,
-    /** The pause is at least this many times as long as the answer has taken. */
-    private readonly restFactor = 0
+    private readonly command: 'note' | 'slow' = 'note'
   ) {
     this.#done = this.#talk()
   }
@@ -35,16 +32,14 @@ export class Talker {
       const note = `${this.name}-${number}`
       const connections = this.user.closes.length
       try {
-        this.user.send(`note ${note}\n`)
+        this.user.send(`${this.command} ${note}\n`)
       } catch {
         await delay(20)
         continue
       }
       this.sent.push(note)
-      const sentMs = performance.now()
       while (this.user.closes.length === connections && !this.#isAnswered(note)) await this.user.waitForChange()
-      const pauseMs = Math.max(this.pauseMs, Math.min(this.restFactor * (performance.now() - sentMs), REST_MAX_MS))
-      if (pauseMs > 0 && !this.#stopped) await delay(pauseMs)
+      if (this.pauseMs > 0 && !this.#stopped) await delay(this.pauseMs)
     }
     for (const note of this.sent) this.#isAnswered(note)
   }

@@ -23,14 +23,13 @@ const USERS = 16
 const ACCOUNTS = 30_000
 /** So many transfers are answered while a node is away, and again after its return. */
 const TRANSFERS = 100
-/**
- * On saturated cores, a returning node gets no more CPU than the others, and so never gains on them. After this time,
- * the users therefore wait for it.
- */
-const CATCH_UP_UNDER_LOAD_MS = 45_000
 const random = new Random(FIRST_SEED)
 const WAIT = { timeoutMs: 180_000 }
-export const BANK = readFileSync(new URL('../fixtures/bank/db.py', import.meta.url), 'utf8')
+/** Transfers sleep, so that the nodes do not compete for the cores. The old release makes no room for one that returns. */
+export const BANK = readFileSync(new URL('../fixtures/bank/db.py', import.meta.url), 'utf8').replace(
+  'if command == "pay":',
+  '$&\n        __import__("time").sleep(0.02)'
+)
 
 /** Repeats a request at any nodes under one key, and under a new one if it is known to have had no effect. */
 async function request(network: GalleryNetwork, path: string, body: string): Promise<unknown> {
@@ -63,12 +62,8 @@ export async function updateUnderLoad(path: string, filesOf: (release: string) =
     const teller = { request: (body: string) => request(network, path, body), read: () => Promise.reject() }
     await books.open(teller)
     let isOver = false
-    let hold: Promise<unknown> | undefined
     const users = Array.from({ length: USERS }, async () => {
-      while (!isOver) {
-        await books.pay(teller)
-        await hold
-      }
+      while (!isOver) await books.pay(teller)
     })
     const awaitTransfers = (goal = books.transfers + TRANSFERS) =>
       Promise.race([...users, waitUntil('transfers', () => books.transfers >= goal, WAIT)])
@@ -80,11 +75,7 @@ export async function updateUnderLoad(path: string, filesOf: (release: string) =
         await node.stop()
         await awaitTransfers()
         node.main = MAIN
-        const started = network.startNode(index)
-        const timer = setTimeout(() => {
-          hold = started.catch(() => {})
-        }, CATCH_UP_UNDER_LOAD_MS)
-        await started.finally(() => clearTimeout(timer))
+        await network.startNode(index)
       }
       await waitUntil('the new wire version', async () => (await wireAt(nodeDirs[0] ?? '')) === WIRE.newest, WAIT)
       await awaitTransfers()

@@ -17,12 +17,6 @@ const USERS = 3
 /** Busy users take the CPU from the node that is starting, and so prolong each update. */
 const USER_PAUSE_MS = IS_LONG ? PAUSE_MS : 1500
 
-/**
- * Users slow down as much as the machine does. With a fixed pause they would keep a starved network closing ledgers
- * back to back, and a returning node, which gets no more CPU than the others, would hardly gain on it.
- */
-const REST_FACTOR = 2 * USERS
-
 const runOld = (args: string[]) => promisify(execFile)(process.execPath, args)
 
 const UPDATED = IS_LONG ? OLD_RELEASES.filter(({ wire }) => wire >= WIRE.oldestPeer) : [PREVIOUS_RELEASE]
@@ -44,8 +38,9 @@ it.for(UPDATED)(
 
     /** Returns once the users of another node have had answers during the node's absence, and after `isDone`. */
     const update = async (index: number, userAt: number, isDone = async () => true): Promise<void> => {
+      // Nodes of an old release make no room for one that returns. Requests that sleep leave it CPU time all the same.
       const connect = async (_: unknown, user: number) =>
-        new Talker(await cluster.connect(userAt), `during-${index}-${user}`, USER_PAUSE_MS, REST_FACTOR)
+        new Talker(await cluster.connect(userAt), `during-${index}-${user}`, USER_PAUSE_MS, 'slow')
       const talkers = await Promise.all(Array.from({ length: USERS }, connect))
       const awaitAnswers = () =>
         Promise.all(talkers.map(({ user, name, sent }) => user.waitForText(`noted ${name}-${sent.length}\n`)))

@@ -15,8 +15,6 @@ import { Talker } from '../../helpers/talker.js'
 /** Slow enough for a node that is behind to come up to the others on a machine that has much to do. */
 const config = { roundtime: 1000 }
 const PAUSE_MS = 500
-/** The users set the pace of the ledgers. On saturated cores, a node with a slower disk gains on the others only while they rest. */
-const REST_FACTOR = 4
 /** A copy of the state briefly takes four times its size, and a slow machine collects more ledgers until then. */
 const DISK_MB = 48
 const DATA_BYTES = 6_000_000
@@ -48,7 +46,7 @@ describe('a node whose disk is full', needs('root, to mount a file system', isPo
     await giveDisk(node, DISK_MB)
     await cluster.startAll()
     const users = await Promise.all([0, 1].map((index) => cluster.connect(index)))
-    const talkers = users.map((user, index) => new Talker(user, `user${index}`, PAUSE_MS, REST_FACTOR))
+    const talkers = users.map((user, index) => new Talker(user, `user${index}`, PAUSE_MS))
 
     for (const left of [0, 200_000]) {
       await expectGoOn(cluster, talkers)
