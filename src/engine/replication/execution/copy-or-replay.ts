@@ -31,6 +31,8 @@ const FIRST_ESTIMATE_MS = 20
 /** A copy's speed is judged after this share of its limit. It ends at this multiple of it, as peers may only promise. */
 const COPY_JUDGED_AFTER = 1 / 4
 const COPY_OVERRUN_MAX = 3
+/** A young copy looks slower than it is, since answers that are under way do not count yet. */
+const COPY_DOUBT = 1.5
 /** The estimate follows about this many executions. */
 const AVERAGED = 8
 /** After a try it follows more, so that one slow execution does not send the node back to copying. */
@@ -118,7 +120,7 @@ export function copyLimitOf(measured: Measured, { size, nowMs }: Moment): number
 export function isCopyTooSlow(limitMs: number, { tookMs, leftMs }: { tookMs: number; leftMs: number | null }): boolean {
   if (leftMs === null) return tookMs >= limitMs
   if (leftMs === 0 || tookMs < Math.max(REPLAY_MAX_MS, COPY_JUDGED_AFTER * limitMs)) return false
-  return leftMs > limitMs || tookMs > COPY_OVERRUN_MAX * limitMs
+  return leftMs > (tookMs < limitMs ? COPY_DOUBT : 1) * limitMs || tookMs > COPY_OVERRUN_MAX * limitMs
 }
 
 /** A node that has just started has measured nothing, and executing a ledger to find out would start its program twice. */

@@ -247,6 +247,11 @@ describe('a node that has just started, 15 ledgers of 2 s and 80 requests behind
     expect(await tryCopy(28_000)).toEqual({ isCopied: true, tookMs: 28_000 })
   })
 
+  it('finishes a copy that looks slower at first than it is', async () => {
+    const leftAfter = (tookMs: number) => (22_000 - tookMs) * (1 + 6000 / tookMs)
+    expect(await tryCopy(22_000, leftAfter)).toEqual({ isCopied: true, tookMs: 22_000 })
+  })
+
   it('gives up a hopeless copy early', async () => {
     expect(await tryCopy(300_000)).toEqual({ isCopied: false, tookMs: 6000 })
   })
