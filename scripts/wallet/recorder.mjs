@@ -14,7 +14,7 @@ NplBridge.prototype.receive = function (bytes, from) {
   const { seq, ordinal, data } = decodeNplPayload(payload)
   if (data !== null) {
     appendFileSync(file, `${JSON.stringify({ sender, seq, ordinal, text: Buffer.from(data).toString() })}\n`)
-    if (seq > newestSeq) process.send?.('signing')
+    if (seq > newestSeq) process.send?.(seq)
     newestSeq = Math.max(seq, newestSeq)
   }
   return receive.call(this, bytes, from)
