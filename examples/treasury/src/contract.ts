@@ -52,7 +52,8 @@ async function checkSigners(signers: Signers, account: string, ledger: Ledger): 
     throw new Refusal(`name ${SIGNERS} different signers, other than the account`)
   if (!Object.keys(signers).every((key) => ledger.unl.includes(key)))
     throw new Refusal('name each signer by the public key of its validator')
-  const missing = await findMissingKeys(signers, ledger)
+  // `collect` waits a twentieth of its timeout for the last signer, who may first have to start this program.
+  const missing = await findMissingKeys(signers, ledger, 100_000)
   if (missing.length > 0) throw new Refusal(`no validator has shown the key of ${missing.join(', ')}`)
 }
 

@@ -34,7 +34,8 @@ async function gather(
   signers: Signers,
   { party, node }: Ledger,
   signWith: (wallet: Wallet) => string[],
-  isSigned: (share: Share, address: string) => boolean
+  isSigned: (share: Share, address: string) => boolean,
+  timeoutMs?: number
 ): Promise<Map<string, string[]>> {
   // A validator that the list does not name may have taken over the key of one that is gone.
   const maySign = (from: string, address: string) =>
@@ -47,7 +48,7 @@ async function gather(
     return maySign(from, address) && isSigned(share, address)
   }
   const own = wallet === undefined ? null : { key: wallet.publicKey, signed: signWith(wallet) }
-  const shares = Object.values(await party.collect(own, { accept })).filter((share) => share !== null)
+  const shares = Object.values(await party.collect(own, { accept, timeoutMs })).filter((share) => share !== null)
   return new Map(shares.map(({ key, signed }) => [deriveAddress(key), signed]))
 }
 
@@ -68,9 +69,9 @@ export async function signTogether(txs: Transaction[], signers: Signers, ledger:
 }
 
 /** Lets the signers sign a text that is no transaction. Returns the addresses of those that have not. */
-export async function findMissingKeys(signers: Signers, ledger: Ledger): Promise<string[]> {
+export async function findMissingKeys(signers: Signers, ledger: Ledger, timeoutMs?: number): Promise<string[]> {
   const text = Buffer.from(`a test of the treasury's keys in ledger ${ledger.hash}`).toString('hex')
   const isSigned = ({ key, signed }: Share) => verify(text, signed[0] as string, key)
-  const shown = await gather(signers, ledger, ({ privateKey }) => [sign(text, privateKey)], isSigned)
+  const shown = await gather(signers, ledger, ({ privateKey }) => [sign(text, privateKey)], isSigned, timeoutMs)
   return Object.values(signers).filter((address) => !shown.has(address))
 }
