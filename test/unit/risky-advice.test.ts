@@ -43,6 +43,7 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'engine/replication/driver/evidence-store.ts': [1, 'moves only evidence, which the node does not need [evidence]'],
   'engine/replication/driver/journal-format.ts': [3, 'only for a journal that the node cannot use [journal, rekey]'],
   'engine/replication/driver/journaled.ts': [1, 'only for a damaged journal; the validator then abstains [journaled]'],
+  'engine/state/snapshot/outside-changes.ts': [1, 'moves only an entry that the agreed state lacks, or has a copy of'],
   'engine/peers/gap.ts': [2, 'discards only abandoned ledgers, after a backup [recover]'],
   'engine/replication/recovery/recoveries.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'users/hotpocket/self-signed.ts': [1, 'only for an unusable certificate that the node has made [hotpocket]']
