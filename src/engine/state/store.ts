@@ -13,13 +13,14 @@
  */
 
 import path from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { Hash } from '../../base/model/index.js'
 import type { WrittenFile } from '../../base/system/file-writes.js'
 import type { FileLoss } from '../../base/system/watched-file.js'
 import { LOG_EVENT } from '../../base/util/log-events.js'
 import { Mutex } from '../../base/util/mutex.js'
-import { isInterference, isStateError, isUnreadable, StateError, toStateError } from './disk/errors.js'
+import { INTERFERENCE, isInterference, isStateError, isUnreadable, StateError, toStateError } from './disk/errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
 import { removeTree } from './disk/files.js'
 import { DEFAULT_LIMITS, type StateLimits } from './disk/limits.js'
@@ -196,14 +197,19 @@ export class StateStore {
   }
 
   /**
-   * Call this before an execution on the committed state `root`. Unless something has changed, it reads only the stat
-   * data of entries that no watch covers. Throws StateError 'snapshot-damaged' if the change cannot be undone.
+   * Call this before an execution on the committed state `root`, until it returns false: whoever has changed something
+   * may not have finished. Unless something has changed, it reads only the stat data of entries that no watch covers.
+   * Throws StateError 'snapshot-damaged' if a change cannot be undone.
    */
-  undoOutsideChanges(root: Hash): Promise<void> {
+  undoOutsideChanges(root: Hash): Promise<boolean> {
     return this.#run('checking the state', async () => {
-      if (!(await this.#directory.evictStrangers())) return
+      const { outsideChange } = this
+      if (this.#directory.scannedRoot === root) await this.#directory.evictStrangers()
+      else this.#directory.suspect()
+      if (this.#directory.scannedRoot === root) return this.outsideChange !== outsideChange
       if (this.committedRoot !== root) throw new StateError('snapshot-damaged', DAMAGED)
       await this.#rollBack()
+      return true
     })
   }
 
@@ -254,24 +260,37 @@ export class StateStore {
    */
   commit(root: Hash): Promise<void> {
     return this.#run('committing the state', async () => {
-      const advance = async () => await this.#snapshot.advance(this.#directory.scanned(root))
-      await advance().catch((error: unknown) => this.#putBack(root, error).then(advance))
-      this.#timer.committed(this.#snapshot.lagBytes)
+      for (let tries = 1; ; tries++) {
+        try {
+          await this.#snapshot.advance(this.#directory.scanned(root))
+          return this.#timer.committed(this.#snapshot.lagBytes)
+        } catch (error) {
+          const isKept = this.#guard !== undefined && (root === this.preservedRoot || root === this.committedRoot)
+          if (!isKept || !isStateError(error, 'changing', 'not-scanned')) throw error
+          if (tries > 1) await delay(INTERFERENCE.pauseMs)
+          if (tries === INTERFERENCE.tries || !(await this.#putBack(root)))
+            throw new StateError('changing', error.message, { cause: error })
+        }
+      }
     })
   }
 
   /**
-   * Undoes a change from outside that has hit a result before its commit, or throws. The result comes from the journal,
+   * Tries to undo a change from outside that has hit a result before its commit. The result comes from the journal,
    * because a second execution may differ, and then nobody might have the agreed state.
+   *
+   * @returns false if a further try cannot help
    */
-  async #putBack(root: Hash, cause: unknown): Promise<void> {
-    const isKept = this.#guard !== undefined && (root === this.preservedRoot || root === this.committedRoot)
-    if (!isKept || !isStateError(cause, 'changing', 'not-scanned')) throw cause
-    await this.#snapshot.writeBack()
-    const found = await this.#directory.findOrRestore(root).catch((error: unknown) => {
-      if (!isStateError(error, 'snapshot-damaged') && !isInterference(error)) throw error
-    })
-    if (found !== root) throw new StateError('changing', cause.message, { cause })
+  async #putBack(root: Hash): Promise<boolean> {
+    try {
+      await this.#snapshot.writeBack()
+      await this.#directory.findOrRestore(root)
+    } catch (error) {
+      if (isStateError(error, 'snapshot-damaged')) return false
+      if (!isInterference(error)) throw error
+      this.#watcher?.reset()
+    }
+    return true
   }
 
   /** Makes the files in `snapshotDir` hold the committed state. */
@@ -303,6 +322,7 @@ export class StateStore {
    */
   recover(agreed: Hash, options: { reread?: boolean } = {}): Promise<'clean' | 'restored' | 'unknown'> {
     return this.#run('recovering the state', async () => {
+      await this.#directory.evictStrangers()
       if (options.reread === true) this.#directory.forget()
       const isRepaired = await this.#snapshot.check(options.reread)
       const hasSnapshot = this.#snapshot.root === agreed
@@ -374,8 +394,9 @@ export class StateStore {
     return this.#run('repairing the state', async () => {
       const wanted = this.#directory.scannedRoot ?? this.committedRoot
       const isCommitted = wanted === this.committedRoot
-      if (copy === 'state') this.#directory.forget()
       try {
+        await this.#directory.evictStrangers()
+        if (copy === 'state') this.#directory.forget()
         await this.#snapshot.check(copy === 'snapshot')
         if (copy === 'state' && (await this.#directory.findOrRestore(wanted)) !== wanted) return false
         if (isCommitted && !this.#snapshot.isIntact) await this.#snapshot.advance(this.#directory.scanned(wanted))

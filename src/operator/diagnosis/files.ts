@@ -99,7 +99,9 @@ export async function examineStateOwner(dir: string): Promise<DoctorCheck[]> {
 export async function examineSetAside(dir: string): Promise<DoctorCheck[]> {
   const folder = join(contractPaths(dir).hist, SET_ASIDE_FOLDER)
   // Another check reports a directory that cannot be read.
-  const names = await listIfThere(folder).catch(() => [])
+  const entries = await listIfThere(folder).catch((): string[] => [])
+  // What a person has changed in state/ is no sign of a faulty disk.
+  const names = entries.filter((name) => !/^state-(added|edited)-/.test(name))
   if (names.length === 0) return []
   const found = `${folder} holds old data from ${formatCount(names.length, 'repair')}`
   const advice =

@@ -159,7 +159,9 @@ describe('a state that is altered under a running node', () => {
       await cluster.waitUntil('an agreed state', isAgreed)
     }
 
-    // Now the last agreed state is damaged as well, so that going back does not help.
+    // Now the last agreed state is damaged as well, so that going back does not help. Neither does a new journal.
+    await rm(join(snapshot, 'journal'))
+    await hurt.waitFor('a new journal', ({ conditions = [] }) => conditions.some(({ code }) => code === 'file-rescued'))
     await flipBits(join(snapshot, 'snapshot', 'data'), 2)
     await rm(join(snapshot, 'snapshot', 'data', 'file1'))
     await spoilState(hurt)

@@ -98,6 +98,8 @@ class WholeWorld implements Stage {
   readonly #consensus: ConsensusConfig
   readonly nodes: WholeNode[]
   readonly #byKey: ReadonlyMap<string, WholeNode>
+  /** The last life in which each node has executed a ledger. */
+  readonly #executedIn = new Map<WholeNode, number>()
   readonly #liars = new Map<WholeNode, Liar>()
   /** Nodes that take part after the faults. */
   healed: WholeNode[] | null = null
@@ -261,7 +263,10 @@ class WholeWorld implements Stage {
         onLedger: (of, ledger) => this.#onLedger(of, ledger),
         onUp: (of) => this.#onUp(of),
         onLog: (of, level, message) => this.#onLog(of, level, message),
-        onExecution: (of, execution) => this.#deploys.checkExecution(of, execution),
+        onExecution: (of, execution) => {
+          this.#executedIn.set(of, of.lives)
+          this.#deploys.checkExecution(of, execution)
+        },
         conductOf: (of, seq) => this.#conducts.of(of, seq),
         users: (of) => ({
           onSent: (user, id) => this.checks.inputSent(id, user.signer.publicKey, `${user.name} ${of.lives}`),
@@ -415,6 +420,9 @@ class WholeWorld implements Stage {
     this.note(`${node.name} ${level}: ${message}`)
     if (message.includes('is not the agreed one (')) this.marks.add('result of an own execution not agreed')
     if (message.startsWith('the state of ledger') && message.includes('in place')) this.marks.add('state copied')
+    // Here only a stopped node loses files. A running one that undoes a change has left it there itself.
+    if (message.includes('by something other than the contract') && this.#executedIn.get(node) === node.lives)
+      this.checks.fail('state', `${node.name} has taken its own files for a change from outside`)
     if (message.includes('signed two proposals')) this.marks.add('evidence')
     if (message.includes('this validator does not vote')) this.marks.add('validator silent')
     if (message.includes('ledger files were damaged')) this.marks.add('ledger dropped at start')

@@ -14,7 +14,7 @@ import type { Network } from '../../../network/index.js'
 import { USUAL_BACKLOG } from '../../api/status.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import { readToExecute } from '../../ledger/read-chain.js'
-import { isInterference, isStateError } from '../../state/disk/errors.js'
+import { INTERFERENCE, isInterference, isStateError } from '../../state/disk/errors.js'
 import { dropFetched, type StateStore, type SyncProgress, type Verifier } from '../../state/index.js'
 import { copyState } from '../fetch/state-copy.js'
 import { findRoots } from '../fetch/state-sources.js'
@@ -38,8 +38,6 @@ const LEDGERS_BACK_MAX = 64
 /** After a full read, none follows for this multiple of its time. A contract may cause differing results in every ledger. */
 const REREAD_REST = { factor: 9 }
 const REREAD_BLOCKS = 1024
-const RESTORE_TRIES = 30
-const RESTORE_RETRY_MS = 200
 
 export interface StateRepairOptions {
   ledgers: LedgerStore
@@ -95,9 +93,24 @@ export class StateRepair {
     return this.#restore(() => this.#options.state.rollback())
   }
 
-  /** Call this before an execution that builds on `root`. @returns false when that state has to be copied first */
-  undoOutsideChanges(root: Hash): Promise<boolean> {
-    return this.#restore(() => this.#options.state.undoOutsideChanges(root))
+  /**
+   * Call this before an execution that builds on `root`. After a change it waits until a pause has brought no other,
+   * because the rest of a cleanup would count as the contract's work.
+   *
+   * @returns false when the changes go on, or that state has to be copied first
+   */
+  async undoOutsideChanges(root: Hash): Promise<boolean> {
+    const { state, signal } = this.#options
+    for (let tries = 0; tries < INTERFERENCE.tries && !signal.aborted; tries++) {
+      let isChanged = false
+      const undo = async () => {
+        isChanged = await state.undoOutsideChanges(root)
+      }
+      if (!(await this.#restore(undo))) return false
+      if (!isChanged) return true
+      await pause(INTERFERENCE.pauseMs, signal)
+    }
+    return false
   }
 
   async #restore(restore: () => Promise<unknown>): Promise<boolean> {
@@ -108,8 +121,8 @@ export class StateRepair {
         return true
       } catch (error) {
         // A cleanup may still be under way, and remove a folder that is being filled.
-        if (isInterference(error) && tries < RESTORE_TRIES && !signal.aborted) {
-          await pause(RESTORE_RETRY_MS, signal)
+        if (isInterference(error) && tries < INTERFERENCE.tries && !signal.aborted) {
+          await pause(INTERFERENCE.pauseMs, signal)
           continue
         }
         if (!isStateError(error, 'snapshot-damaged')) throw error

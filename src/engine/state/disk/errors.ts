@@ -47,6 +47,9 @@ export function isNotAFile(error: unknown): boolean {
   return ['ENOENT', 'ENOTDIR', 'ELOOP', 'EISDIR'].includes(errorCodeOf(error) ?? '')
 }
 
+/** How the node waits for another process, such as a cleanup, to finish with the state directory. */
+export const INTERFERENCE = { pauseMs: 200, tries: 30 }
+
 /** True if another process has changed or removed an entry while the store worked on it. */
 export function isInterference(error: unknown): boolean {
   if (isStateError(error, 'changing')) return true

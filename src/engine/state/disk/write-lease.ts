@@ -58,6 +58,17 @@ export class WriteLease {
   }
 }
 
+/** True if anything at or below the path has changed after that time, or cannot be looked at. */
+export function hasEntryAfter(file: string, timeNs: bigint): boolean {
+  try {
+    const stat = fs.lstatSync(file, { bigint: true })
+    if (stat.ctimeNs > timeNs) return true
+    return stat.isDirectory() && fs.readdirSync(file).some((name) => hasEntryAfter(path.join(file, name), timeNs))
+  } catch {
+    return true
+  }
+}
+
 function readTime(file: string): number | undefined {
   try {
     return fs.lstatSync(file).mtimeMs

@@ -16,7 +16,7 @@ import fs, { type BigIntStats } from 'node:fs'
 import path from 'node:path'
 import { errorCodeOf } from '../../../base/util/thrown.js'
 import { copyFile } from '../disk/copy-file.js'
-import { isInterference, isStateError, isUnreadable, StateError, toStateError } from '../disk/errors.js'
+import { isInterference, isNotAFile, isStateError, isUnreadable, StateError, toStateError } from '../disk/errors.js'
 import { DIR_MODE, EXECUTABLE_MODE, FILE_MODE, removeTree } from '../disk/files.js'
 import { DEPTH_MAX, PATH_BYTES_MAX, type StateLimits } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
@@ -259,14 +259,16 @@ export class Scanner {
 
   /** Returns undefined if the entry is missing or a stranger. */
   async #compareEntry(parent: Visit, name: string, known: Tracked | undefined): Promise<Tracked | undefined> {
+    const file = `${parent.dir}/${name}`
     const wanted = parent.wanted?.children.get(name)
     try {
       const found = await this.#scanEntry(parent, name, known)
       if (found === undefined || hasContentOf(found.node, wanted)) return found
     } catch (error) {
       if (!isOfStranger(error)) throw error
+      if (isNotAFile(error) && !fs.existsSync(file)) return undefined
     }
-    return this.#list(`${parent.dir}/${name}`, parent.prefix + name, wanted)
+    return this.#list(file, parent.prefix + name, wanted)
   }
 
   #list(file: string | Buffer, rel: string, wanted: TreeNode | undefined): undefined {

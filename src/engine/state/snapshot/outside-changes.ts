@@ -18,15 +18,21 @@ import type { Change } from '../tree/changes.js'
 /** A nightly cleanup keeps the report up, and a single accident does not. */
 const REPORTED_MS = 25 * 3600 * 1000
 const NAME_LENGTH_MAX = 200
+/** A long cleanup takes several checks. Those that follow each other within this time make one report. */
+const ONE_REPORT_MS = 2000
+const FOLDERS_NAMED = 4
 
 const OutsideChange = v.object({
   atMs: v.number(),
   /** Such as `"state/a" and 2 others were deleted`. */
   what: v.string(),
-  /** The entries of hist/set-aside that hold what was added or edited. */
+  /** The first entries of hist/set-aside that hold what was added or edited. */
   keptIn: v.array(v.string())
 })
 export type OutsideChange = v.InferOutput<typeof OutsideChange>
+
+/** For each kind of change, how many entries it has hit, and the first of them. */
+type Tally = Partial<Record<'added' | 'edited' | 'deleted', { count: number; first: string }>>
 
 export class OutsideChanges {
   readonly #stateDir: string
@@ -35,6 +41,7 @@ export class OutsideChanges {
   readonly #aside: SetAside
   readonly #log: Logger
   #last: OutsideChange | null
+  #tally: Tally | null = null
 
   constructor(stateDir: string, metaDir: string, log: Logger) {
     this.#stateDir = stateDir
@@ -62,23 +69,42 @@ export class OutsideChanges {
   async evict(strangers: readonly Stranger[], lacking: readonly Change[]): Promise<void> {
     const added = strangers.filter(({ isAdded }) => isAdded)
     const edited = strangers.filter(({ isAdded }) => !isAdded)
-    const keptIn: string[] = []
+    for (const stranger of strangers) this.#makeMovable(stranger)
+    const goesOn = this.#tally !== null && Date.now() - (this.#last?.atMs ?? 0) < ONE_REPORT_MS
+    const tally: Tally = goesOn ? { ...this.#tally } : {}
+    const keptIn = goesOn ? [...(this.#last?.keptIn ?? [])] : []
     if (added.length > 0) keptIn.push(await this.#moveAside('state-added', added))
     if (edited.length > 0) keptIn.push(await this.#moveAside('state-edited', edited))
-    const names = { added: added.map(({ rel }) => rel), edited: edited.map(({ rel }) => rel), deleted: [] as string[] }
-    const replaced = new Set(names.edited)
+    const count = (verb: keyof Tally, file: string): void => {
+      tally[verb] = { count: (tally[verb]?.count ?? 0) + 1, first: tally[verb]?.first ?? file }
+    }
+    for (const { rel } of added) count('added', rel)
+    for (const { rel } of edited) count('edited', rel)
+    const replaced = new Set(edited.map(({ rel }) => rel))
     for (const change of lacking) {
       if (isAtOrBelow(change.path, replaced)) continue
       // A file that is still there has only got or lost its executable bit.
       const isThere = change.kind === 'file' && change.base !== undefined
-      names[isThere ? 'edited' : 'deleted'].push(change.path)
+      count(isThere ? 'edited' : 'deleted', change.path)
     }
-    const what = Object.entries(names).flatMap(([verb, paths]) => describe(verb, paths))
-    this.#last = { atMs: Date.now(), what: what.join('; '), keptIn }
+    this.#tally = tally
+    this.#last = { atMs: Date.now(), what: describe(tally), keptIn: keptIn.slice(0, FOLDERS_NAMED) }
     this.#log.warn(`state/ was changed by something other than the contract, which the node undoes: ${this.#last.what}`)
     await replaceFile(this.#file, JSON.stringify(this.#last), { durable: false }).catch((error: unknown) =>
       this.#log.warn(`a restart will forget that change: ${messageOf(error)}`)
     )
+  }
+
+  /** A folder gets another parent only if it is writable itself. */
+  #makeMovable({ file, rel }: Stranger): void {
+    try {
+      const stat = fs.lstatSync(file)
+      if (!stat.isDirectory()) return
+      if ((stat.mode & 0o700) !== 0o700) fs.chmodSync(file, stat.mode | 0o700)
+      fs.accessSync(file, fs.constants.W_OK)
+    } catch (error) {
+      this.#refuse(rel, error)
+    }
   }
 
   async #moveAside(kind: 'state-added' | 'state-edited', strangers: readonly Stranger[]): Promise<string> {
@@ -97,12 +123,16 @@ export class OutsideChanges {
     try {
       await fs.promises.rename(file, typeof file === 'string' ? kept.toString() : kept)
     } catch (error) {
-      // Whoever has made it has removed it again.
-      if (isNotAFile(error)) return
-      if (!['EACCES', 'EPERM', 'EBUSY', 'EXDEV'].includes(errorCodeOf(error) ?? '')) throw error
-      const message = `${JSON.stringify(path.join(this.#stateDir, rel))} was not made by the contract, and the node cannot move it away (${errorCodeOf(error)}): move it out of the state as root, and start the node again`
-      throw new StateError('io', message, { path: rel, cause: error })
+      this.#refuse(rel, error)
     }
+  }
+
+  /** Throws, unless whoever has made the entry has removed it again. */
+  #refuse(rel: string, error: unknown): void {
+    if (isNotAFile(error)) return
+    if (!['EACCES', 'EPERM', 'EBUSY', 'EXDEV'].includes(errorCodeOf(error) ?? '')) throw error
+    const message = `${JSON.stringify(path.join(this.#stateDir, rel))} was not made by the contract, and the node cannot move it away (${errorCodeOf(error)}): move it out of the state as root, and start the node again`
+    throw new StateError('io', message, { path: rel, cause: error })
   }
 }
 
@@ -111,12 +141,12 @@ function isAtOrBelow(file: string, entries: ReadonlySet<string>): boolean {
   return entries.has('')
 }
 
-function describe(verb: string, paths: readonly string[]): string[] {
-  if (paths[0] === undefined) return []
-  const name = JSON.stringify(`state/${paths[0].slice(0, NAME_LENGTH_MAX)}`)
-  return [
-    paths.length === 1 ? `${name} was ${verb}` : `${name} and ${formatCount(paths.length - 1, 'other')} were ${verb}`
-  ]
+function describe(tally: Tally): string {
+  const parts = Object.entries(tally).map(([verb, { count, first }]) => {
+    const name = JSON.stringify(`state/${first.slice(0, NAME_LENGTH_MAX)}`)
+    return count === 1 ? `${name} was ${verb}` : `${name} and ${formatCount(count - 1, 'other')} were ${verb}`
+  })
+  return parts.join('; ')
 }
 
 function readReport(file: string): OutsideChange | null {

@@ -17,9 +17,9 @@ import type { WrittenFile } from '../../../base/system/file-writes.js'
 import { LOG_EVENT } from '../../../base/util/log-events.js'
 import { SetAside } from '../../../base/util/set-aside.js'
 import { findClockRewind, type Moment, readClocks } from '../disk/clocks.js'
-import { isUnreadable, StateError } from '../disk/errors.js'
+import { isInterference, isUnreadable, StateError } from '../disk/errors.js'
 import { NO_LIMITS, type StateLimits } from '../disk/limits.js'
-import type { WriteLease } from '../disk/write-lease.js'
+import { hasEntryAfter, type WriteLease } from '../disk/write-lease.js'
 import { adoptTree } from '../scan/adopt.js'
 import type { IndexCache } from '../scan/index-cache.js'
 import type { ScanIndex } from '../scan/index-file.js'
@@ -29,7 +29,7 @@ import { Scanner, type ScanOptions, type ScanStats } from '../scan/scanner.js'
 import { distrust, findTracked, hasSameStat, isTrusted, type TrackedDir } from '../scan/tracked.js'
 import type { Watcher } from '../scan/watcher.js'
 import { planChanges } from '../tree/changes.js'
-import { type DirNode, rootOf } from '../tree/tree.js'
+import { type DirNode, rootOf, sameNode } from '../tree/tree.js'
 import type { Scanned } from './next-state.js'
 import type { OutsideChanges } from './outside-changes.js'
 import { cutGrownFiles, restoreChanges, restorePreserved } from './restore.js'
@@ -79,11 +79,10 @@ export class StateDirectory {
   #changedBytesMax = 0
   /** What the last scan knew of the node's own writes. */
   #writes: OwnWrites | undefined
-  /** Whether the directory was changed while no process had the store open. Undefined until the first scan. */
+  /** Whether the directory may hold changes from outside that the last scan has taken in. Undefined until the first. */
   #wasTouched: boolean | undefined
   /** The result that waited for its commit at the last stop. The journal has only its root and its changes. */
   #preservedTree: DirNode | undefined
-  #isAltered = false
   #hasReplacedFiles = false
 
   constructor(options: StateDirectoryOptions) {
@@ -126,7 +125,7 @@ export class StateDirectory {
 
   /** Call this before the contract runs. What changes until the next scan or restore is its work. */
   expectWrites(): void {
-    this.#wasTouched = this.#isAltered = false
+    this.#wasTouched = false
     this.#preservedTree = undefined
     this.#options.guard?.lease.begin()
   }
@@ -138,11 +137,15 @@ export class StateDirectory {
     return hasReplacedFiles
   }
 
-  /** Evicts what has changed since the last scan. Returns true if the directory lacks something since then or earlier. */
-  async evictStrangers(): Promise<boolean> {
+  /** Evicts what has changed since the last scan. */
+  async evictStrangers(): Promise<void> {
     const expected = this.#restingTree
     if (expected !== undefined) await this.#evict(expected)
-    return this.#isAltered
+  }
+
+  /** Makes the next restore evict all that differs from the committed state, because no scan explains it. */
+  suspect(): void {
+    this.#wasTouched = true
   }
 
   async scan(written: readonly WrittenFile[] = []): Promise<ScanResult> {
@@ -238,6 +241,16 @@ export class StateDirectory {
    * @param files prepared and verified files, by the missing path that each is for
    */
   async restore(files: ReadonlyMap<string, string> = new Map()): Promise<void> {
+    try {
+      await this.#restore(files)
+    } catch (error) {
+      // Whoever has interfered may add more before the next try.
+      if (isInterference(error)) this.suspect()
+      throw error
+    }
+  }
+
+  async #restore(files: ReadonlyMap<string, string>): Promise<void> {
     const { tree } = this.#snapshot
     const unreadable = new UnreadableFiles(this.#dir, new SetAside(this.#options.metaDir, this.#options.log))
     const onUnreadable = unreadable.beginScan()
@@ -248,8 +261,7 @@ export class StateDirectory {
         ? await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS, onUnreadable })
         : [await this.#evict(expected)]
     this.#scannedRoot = undefined
-    this.#wasTouched = false
-    this.#options.guard?.lease.begin()
+    this.expectWrites()
     const nowMs = Date.now()
     const changes = await planChanges(found.node, tree)
     if (!unreadable.isEmpty) for (const change of changes) await unreadable.setAside(change.path)
@@ -264,7 +276,6 @@ export class StateDirectory {
     if (known.length > 0) await noteRestored(known, this.#snapshot.scratchDir)
     this.#tracked = tracked
     this.#scannedRoot = rootOf(tree)
-    this.#isAltered = false
     this.#options.guard?.lease.end()
   }
 
@@ -275,12 +286,13 @@ export class StateDirectory {
 
   /** Moves every entry that differs from `expected` out of the directory, and returns what is left. */
   async #evict(expected: DirNode): Promise<TrackedDir> {
+    // Watches tell only what differs from the last scan.
+    if (!sameNode(expected, this.#tracked?.node)) this.#watcher?.reset()
     try {
       const [found, scanner] = await this.#track({ unsupported: 'list', wanted: expected, limits: NO_LIMITS })
       const { strangers } = scanner
       const lacking = await planChanges(found.node, expected)
       this.#hasReplacedFiles ||= scanner.hasReplacedFiles || lacking.length > 0
-      this.#isAltered ||= lacking.length > 0
       if (strangers.length > 0 || lacking.length > 0) await this.#options.guard?.changes.evict(strangers, lacking)
       // Something else had taken the directory's place.
       if (strangers[0]?.rel === '') await fs.promises.mkdir(this.#dir)
@@ -288,7 +300,7 @@ export class StateDirectory {
       return found
     } catch (error) {
       // Strangers may be left, so no execution may follow without a restore.
-      this.#wasTouched = this.#isAltered = this.#hasReplacedFiles = true
+      this.#wasTouched = this.#hasReplacedFiles = true
       throw error
     }
   }
@@ -312,13 +324,13 @@ export class StateDirectory {
       normalise: 'all',
       ...options
     })
-    const isTouched = () => scanner.newestCtimeNs > (this.#options.guard?.lease.endedNs ?? 0n)
+    const endedNs = this.#options.guard?.lease.endedNs ?? 0n
     this.#tracked = await scanner.run().catch((error: unknown) => {
       // The entries that the scan has not reached may be newer.
-      this.#wasTouched ??= isTouched() || !isUnreadable(error)
+      this.#wasTouched ??= scanner.newestCtimeNs > endedNs || hasEntryAfter(this.#dir, endedNs)
       throw error
     })
-    this.#wasTouched ??= isTouched()
+    this.#wasTouched ??= scanner.newestCtimeNs > endedNs
     this.#scannedAt = scannedAt
     return [this.#tracked, scanner]
   }

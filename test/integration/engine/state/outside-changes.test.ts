@@ -4,10 +4,11 @@ import { setTimeout as delay } from 'node:timers/promises'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { ENTRIES_MAX } from '../../../../src/base/util/set-aside.js'
+import { StateRepair } from '../../../../src/engine/replication/execution/state-repair.js'
 import { hashState, type StateStore } from '../../../../src/engine/state/index.js'
 import { IS_LONG } from '../../../helpers/long.js'
 import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { DISK_DIR, listTree, makeBytes, Sandbox } from '../../../unit/engine/state/helpers.js'
+import { DISK_DIR, listTree, log, makeBytes, Sandbox } from '../../../unit/engine/state/helpers.js'
 
 /** File times come from a clock that ticks at least every 10 ms. */
 const nextTick = () => delay(12)
@@ -30,7 +31,8 @@ class Site {
   }
 
   async execute(contract: () => void = () => {}): Promise<string> {
-    await this.store.undoOutsideChanges(this.store.committedRoot)
+    const parts = { state: this.store, log, signal: new AbortController().signal }
+    if (!(await new StateRepair(parts as never).undoOutsideChanges(this.store.committedRoot))) return 'not executed'
     this.store.expectWrites()
     contract()
     const { root } = await this.store.scan()
@@ -179,6 +181,65 @@ describe('a change of the state directory from outside', { timeout: 120_000 }, (
     expect(fs.readFileSync(Buffer.concat([Buffer.from(folder), name]), 'utf8')).toBe('mine')
   })
 
+  /** Calls `interfere` while the store next writes a file back, or reads one that it has not seen change. */
+  function duringNextOpen(interfere: () => void): void {
+    const { openSync } = fs
+    const spy = vi.spyOn(fs, 'openSync').mockImplementation((file, ...rest) => {
+      if (String(file).startsWith(at('many'))) {
+        spy.mockRestore()
+        interfere()
+      }
+      return openSync(file, ...rest)
+    })
+  }
+
+  it.each([
+    ['a file', () => fs.rmSync(at('a'))],
+    ['the folder that is being filled', () => fs.rmSync(at('many'), { recursive: true })]
+  ])('is undone whole if a cleanup goes on meanwhile, and removes %s', async (_, remove) => {
+    const { tree } = site
+    fs.rmSync(at('many/3'))
+    duringNextOpen(() => {
+      remove()
+      site.box.write('import', 'mine')
+    })
+    await site.execute(() => expect(site.tree).toEqual(tree))
+    expect(site.store.outsideChange?.what).toMatch(/"state\/many(\/3)?" and \d+ others? were deleted/)
+    expect(site.aside).toMatchObject({ 'state-added-1/import': 'file - mine' })
+  })
+
+  it('does not cost a waiting result if the cleanup goes on while that is put back', async () => {
+    const root = await site.execute(() => site.box.write('many/3', 'unrepeatable'))
+    const { tree } = site
+    fs.rmSync(at('many/3'))
+    duringNextOpen(() => fs.rmSync(at('many'), { recursive: true }))
+    await site.store.commit(root)
+    await site.execute(() => expect(site.tree).toEqual(tree))
+  })
+
+  it('is undone although a scan for a copy from peers has taken it in', async () => {
+    const { tree } = site
+    fs.rmSync(at('a'))
+    site.box.write('import', 'mine')
+    await site.store.scan()
+    await site.execute(() => expect(site.tree).toEqual(tree))
+    expect(site.aside).toMatchObject({ 'state-added-1/import': 'file - mine' })
+  })
+
+  it('is kept when a repair of damage finds it first', async () => {
+    const { tree } = site
+    site.box.write('import', 'mine')
+    expect(await site.store.repair('state')).toBe(true)
+    expect([site.tree, site.aside]).toMatchObject([tree, { 'state-added-1/import': 'file - mine' }])
+  })
+
+  it('is kept if it is a read-only folder', async () => {
+    site.box.write('media/file', 'mine')
+    fs.chmodSync(at('media'), 0o555)
+    expect(await site.execute()).toBe(site.store.committedRoot)
+    expect(site.aside).toMatchObject({ 'state-added-1/media/file': 'file - mine' })
+  })
+
   it('never prunes what was added', async () => {
     for (let index = 0; index < ENTRIES_MAX + 3; index++) {
       site.box.write('import', `part ${index}`)
@@ -190,8 +251,7 @@ describe('a change of the state directory from outside', { timeout: 120_000 }, (
   it('stops executions if the snapshot has lost the file too', async () => {
     await site.restart()
     for (const dir of [site.box.stateDir, site.store.snapshotDir]) fs.rmSync(path.join(dir, 'a'))
-    for (let tries = 0; tries < 2; tries++)
-      await expect(site.execute()).rejects.toMatchObject({ code: 'snapshot-damaged' })
+    for (let tries = 0; tries < 2; tries++) expect(await site.execute()).toBe('not executed')
   })
 
   it.each([
@@ -228,8 +288,9 @@ describe('a change of the state directory from outside', { timeout: 120_000 }, (
   it.each([false, true])('is not what a stopped execution has left (data of 0.11: %s)', async (isOld) => {
     const { tree } = site
     site.store.expectWrites()
-    site.box.write('half', 'of an execution', 0o444)
+    site.box.write('half', 'of an execution', isOld ? 0o644 : 0o444)
     site.box.write('a', 'half')
+    if (isOld) fs.symlinkSync('/etc', at('invalid'))
     await nextTick()
     await site.restart(() => isOld && fs.rmSync(path.join(site.box.metaDir, 'written-until')))
     expect(site.tree).toEqual(tree)
