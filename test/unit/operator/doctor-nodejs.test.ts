@@ -47,7 +47,7 @@ it("advises a restart if the node's own Node.js has been removed", async () => {
     config: await loadConfig(dir, { checkFiles: false }),
     gateway: { recentRequests: { failures: null } },
     chain: { agreed: {} },
-    engine: { status: { partyLine: { note: null } } },
+    engine: { status: { partyLine: { note: null, rejected: new Map() } } },
     programs: {
       problem: null,
       installedOr: () => ({ binary, args: [] }),
