@@ -6,6 +6,7 @@ import { existsSync, fstatSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { type DestinationStream, type Level, type Logger, multistream, pino } from 'pino'
 import { LOG_FILES, type LogEntry, parseLogLine } from '../../base/logs/index.js'
+import { pidPath } from '../../base/system/directory-lock.js'
 import { printableJson } from '../../base/util/printable-json.js'
 import { LogFile } from '../../contract/log-files.js'
 import { contractPaths, LOG_LEVELS, type LogLevel, type NodeConfig } from '../../engine/config/index.js'
@@ -84,8 +85,8 @@ export function openNodeLog(dir: string): NodeLogFile {
   const paths = contractPaths(dir)
   let file: LogFile | undefined
   const write = (data: string | Uint8Array): void => {
-    // Opening the log would bring back a directory that was removed or moved.
-    if (!existsSync(paths.config)) return
+    // Opening the log would bring back a directory that was removed or moved. The loss of hp.cfg alone must be logged.
+    if (!existsSync(paths.config) && !existsSync(pidPath(dir))) return
     try {
       file ??= new LogFile(paths.log, LOG_FILES.node, FILE_BYTES, FILES)
       writeSync(file.open(), Buffer.from(data))
