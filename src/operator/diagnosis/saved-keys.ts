@@ -106,7 +106,7 @@ export function examineSavedKeys(config: NodeConfig, integrations: readonly Inte
   // A config that a program has built itself comes from no file.
   const losses = config.settings === undefined ? [] : findKeyLosses(config)
   if (integrations.length > 0) losses.push([path, findLoss(path, (text) => judgeIntegrations(text, integrations))])
-  return losses.flatMap(([file, loss]) => {
+  const checks = losses.flatMap(([file, loss]) => {
     if (loss === null) return []
     const subject = isWithin(file, dir) ? relative(dir, file) : file
     const remedy = `before the node stops, put the file back, or run \`hp-p2p backup ${shellWord(dir)} FILE\`, which saves the running keys: see "A lost key" in docs/recovery.md`
@@ -115,4 +115,17 @@ export function examineSavedKeys(config: NodeConfig, integrations: readonly Inte
       ...(loss.isMild && { state: 'warning' })
     })
   })
+  return integrations.length > 0 ? checks : [...checks, ...examineUnloaded(dir)]
+}
+
+/** A node that starts while the file's volume is closed runs without its integrations, and sends no webhook. */
+function examineUnloaded(dir: string): DoctorCheck[] {
+  const path = contractPaths(dir).integrations
+  const found = findLoss(path, (text) =>
+    text.includes('"seed"') ? { what: 'came after the start', isMild: true } : null
+  )
+  if (!found?.isMild) return []
+  const subject = relative(dir, path)
+  const cause = `${subject} ${found.what}, so the node runs without its integrations`
+  return [raise('key-missing', cause, 'restart the node once that file can be read', { subject, state: 'warning' })]
 }

@@ -10,6 +10,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
 import { createKeyPair } from '../../base/crypto/index.js'
 import { replaceLinkedFile } from '../../base/util/durable-file.js'
+import { isFile } from '../../base/util/files.js'
 import { Mutex } from '../../base/util/mutex.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { shellWord } from '../../base/util/shell-word.js'
@@ -204,6 +205,10 @@ export class IntegrationStore {
     if (this.#wasMounted && !(await this.#isMounted()))
       throw new IntegrationError(
         `${dirname(this.path)} has lost its files, so no key is written there: mount its volume, or put hp.cfg back.`
+      )
+    if (!this.#hasFile && (await isFile(this.path)))
+      throw new IntegrationError(
+        `${this.path} was not there when the node started, and this would overwrite its keys: restart the node first.`
       )
     await replaceLinkedFile(this.path, formatRecords(all)).catch((error: unknown) => {
       throw error instanceof NodeError ? new IntegrationError(`${error.message}.`) : error
