@@ -2,7 +2,7 @@
 
 import { join, relative } from 'node:path'
 import type { Hash } from '../../base/model/index.js'
-import { statOrNull } from '../../base/util/files.js'
+import { isReachable } from '../../base/util/files.js'
 import { findOriginalRoot, type NodeConfig } from '../../engine/config/index.js'
 import type { SharedLedgers } from '../../engine/ledger/index.js'
 import { ArchiveError } from './errors.js'
@@ -44,9 +44,15 @@ async function findMissingOriginal({ dir, contract, consensus }: NodeConfig): Pr
   const root = await findOriginalRoot(dir)
   for (const command of commands) {
     const path = command.find((word) => /^(\.\/)?bin\/./.test(word))
-    if (path !== undefined && (await statOrNull(join(root, path))) === null) return path
+    if (path !== undefined && !(await namesFile(root, path))) return path
   }
   return undefined
+}
+
+/** An argument may only begin with a path, as a class path, a pattern or a shell's command does. */
+async function namesFile(root: string, word: string): Promise<boolean> {
+  const start = word.replace(/[\s:;,|&<>].*/s, '').replace(/[^/]*[*?[{$].*/s, '')
+  return (await isReachable(join(root, word))) || (await isReachable(join(root, start)))
 }
 
 /**

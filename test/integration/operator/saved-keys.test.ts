@@ -4,6 +4,7 @@ import fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
+import { openNodeLog } from '../../../src/cli/terminal/log.js'
 import { createContractDir, keyFieldsOf, loadConfig, replaceKey } from '../../../src/engine/config/index.js'
 import { requireProgram } from '../../../src/operator/backup/needed-programs.js'
 import { readSavedSettings } from '../../../src/operator/backup/saved-settings.js'
@@ -107,6 +108,40 @@ it("an older copy of the integrations' file is reported, since it would bring a 
   expect(examineSavedKeys(running, store.list())).toMatchObject([{ subject: 'cfg/integrations.json' }])
 })
 
+it("a start without the integrations' volume is reported, and no command overwrites their keys later", async () => {
+  const { dir, vault } = await makeNode()
+  const [running, saved] = [await load(dir), join(vault, 'integrations.json')]
+  expect(examineSavedKeys(running, [])).toEqual([])
+  await (await IntegrationStore.open(dir)).add('erp', undefined, 1)
+  moveAndLink(join(dir, 'cfg/integrations.json'), saved)
+  const before = fs.readFileSync(saved, 'utf8')
+  const warning = [{ subject: 'cfg/integrations.json', state: 'warning' }]
+  fs.renameSync(vault, `${vault}-closed`)
+  const store = await IntegrationStore.open(dir)
+  expect(examineSavedKeys(running, store.list())).toMatchObject(warning)
+  fs.renameSync(`${vault}-closed`, vault)
+  expect(examineSavedKeys(running, store.list())).toMatchObject(warning)
+  await expect(store.add('shop', undefined, 1)).rejects.toThrow(/restart the node/)
+  expect(fs.readFileSync(saved, 'utf8')).toBe(before)
+
+  const restarted = await IntegrationStore.open(dir)
+  await restarted.remove('erp')
+  expect(examineSavedKeys(running, restarted.list())).toEqual([])
+})
+
+it('log/node.log goes on without hp.cfg, but does not bring a removed directory back', async () => {
+  const { dir, path } = await makeNode()
+  fs.writeFileSync(join(dir, 'hist/node.pid'), '1')
+  const log = openNodeLog(dir)
+  fs.rmSync(path)
+  log.write('the key is gone')
+  log.close()
+  expect(fs.readFileSync(join(dir, 'log/node.log'), 'utf8')).toBe('the key is gone')
+  fs.rmSync(dir, { recursive: true })
+  log.write('too late')
+  expect(fs.existsSync(dir)).toBe(false)
+})
+
 describe('a command', () => {
   it('edits hp.cfg and the integrations behind their links', async () => {
     const { dir, path, vault } = await makeNode()
@@ -161,3 +196,17 @@ it('a backup needs the adapter and the adapted program, and no file that a later
   }
   expect(await check()).toEqual([])
 })
+
+it.each(['bin/lib/*', 'bin/lib/*.jar', 'bin/lib/app.jar:bin/lib/db.jar', 'bin/lib/app.jar --fast'])(
+  'a backup finds the program behind the argument %s',
+  async (word) => {
+    const dir = join(await makeTempDir(), 'node')
+    await createContractDir(dir, { binary: 'java', binargs: ['-cp', word, 'Main'] })
+    const ledgers = { configAt: async () => ({}) } as never
+    const check = async () => requireProgram(await load(dir), ledgers, 1, { isProgramWhole: async () => true })
+    await expect(check()).rejects.toThrow('is missing')
+    fs.mkdirSync(join(dir, 'bin/lib'))
+    fs.writeFileSync(join(dir, 'bin/lib/app.jar'), '')
+    expect(await check()).toEqual([])
+  }
+)
