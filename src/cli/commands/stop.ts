@@ -1,17 +1,21 @@
 /** `hp-p2p stop` finds the process that holds a node's directory, sends it SIGTERM, and waits until it is gone. */
+import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { findNodeProcess } from '../../base/system/directory-lock.js'
 import { closedError, hasLedgers } from '../../base/system/directory-owner.js'
+import { isFile } from '../../base/util/files.js'
+import { decodeSavedText } from '../../base/util/saved-text.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
+import { contractPaths, parseConfigText } from '../../engine/config/index.js'
 import { adminRequest, type NodeStatus } from '../../operator/admin-api/index.js'
 import { SECOND_RELAY } from '../../operator/admin-api/resilience-words.js'
 import { CliError } from '../errors.js'
 import { orOffline } from '../operator/node-api.js'
 import { requireContractDir, seconds } from '../options.js'
 import { isServiceDir, listServiceDirs } from '../service/places.js'
-import { printLine, printNote } from '../terminal/output.js'
+import { printable, printLine, printNote } from '../terminal/output.js'
 
 const POLL_MS = 50
 const KILL_WAIT_S = 30
@@ -32,13 +36,33 @@ async function signalAndWait(dir: string, pid: number, signal: NodeJS.Signals, t
   return true
 }
 
-/**
- * Warns if no ledger closes without this node. A hung node must be stoppable too, so the query has a short
- * timeout and may fail.
- */
-export async function warnOfStandstill(dir: string, timeoutS = STATUS_WAIT_S): Promise<void> {
+/** A hung node must be stoppable too, so the query has a short timeout and may fail. */
+export function askBeforeStop(dir: string, timeoutS = STATUS_WAIT_S): Promise<NodeStatus | null> {
   const timeoutMs = Math.ceil(1000 * Math.min(timeoutS, STATUS_WAIT_S)) || 1
-  const status = await adminRequest(dir, '/v1/status', { timeoutMs }).catch(() => null)
+  return adminRequest(dir, '/v1/status', { timeoutMs }).catch(() => null)
+}
+
+/**
+ * The node may have the only copy of a key whose file was deleted or damaged. A file that still parses was edited on
+ * purpose, and a script may wipe `seckeyfile` after each start, so neither holds up a stop.
+ */
+async function refuseLossOfKey(dir: string, status: NodeStatus | null): Promise<void> {
+  const { config, integrations } = contractPaths(dir)
+  for (const { code, severity, subject = '', cause } of status?.conditions ?? []) {
+    const path = resolve(dir, subject)
+    if (code !== 'key-missing' || severity !== 'problem' || ![config, integrations].includes(path)) continue
+    if (await isWholeJson(path).catch(() => false)) continue
+    throw new CliError(
+      `${printable(cause)}, and the running node may have the only copy of its keys: first follow "A lost key" in docs/recovery.md, or add --force`
+    )
+  }
+}
+
+const isWholeJson = async (path: string): Promise<boolean> =>
+  (await isFile(path)) && Boolean(parseConfigText(decodeSavedText(await readFile(path))))
+
+/** Warns if no ledger closes without this node. */
+export function warnOfStandstill(status: NodeStatus | null): void {
   const role = status === null ? null : findNeededRole(status)
   if (role === 'voter') printNote('note: the quorum needs this validator: no ledger closes until it runs again')
   if (role === 'relay')
@@ -67,7 +91,9 @@ async function runStop(dir: string, { timeout, force }: { timeout: number; force
     if (answers) throw new CliError(`the node on ${where} runs in another container, or as another user: stop it there`)
     return printLine(`No node runs on ${where}.`)
   }
-  await warnOfStandstill(dir, timeout)
+  const status = await askBeforeStop(dir, timeout)
+  if (!force) await refuseLossOfKey(dir, status)
+  warnOfStandstill(status)
   if (await signalAndWait(dir, pid, 'SIGTERM', timeout)) return printLine(`The node on ${where} has stopped.`)
   if (force && (await signalAndWait(dir, pid, 'SIGKILL', KILL_WAIT_S)))
     return printLine(`The node on ${where} was killed.`)
@@ -80,7 +106,7 @@ export function addStopCommand(program: Command): void {
     .command('stop <dir>')
     .description('Stop a running node cleanly, and wait until it has stopped.')
     .option('--timeout <seconds>', 'how long to wait', seconds, 60)
-    .option('--force', 'kill the node if it has not stopped by then')
+    .option('--force', 'kill the node if it has not stopped by then; stop it even if a key would be lost')
     .addHelpText('after', '\nIt also succeeds if the node is not running.\n\nExample:\n  hp-p2p stop ./node1')
     .action(runStop)
 }

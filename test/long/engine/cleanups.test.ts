@@ -204,6 +204,18 @@ it.each([
   expect(await count(node)).toBe(5)
 })
 
+it('is stopped only by force while it has the only copy of a key', async () => {
+  const { node } = await startCounter()
+  await run('integration', 'add', node.dir, 'erp')
+  for (const name of ['cfg/integrations.json', 'cfg/hp.cfg']) {
+    fs.truncateSync(join(node.dir, name))
+    const { code, stderr } = await callCli(['stop', node.dir])
+    expect([code, stderr]).toEqual([1, expect.stringContaining(`${name} is empty`)])
+  }
+  expect(await count(node)).toBe(4)
+  expect(await run('stop', node.dir, '--force')).toContain('has stopped')
+})
+
 it('makes no backup without its program, unless the operator asks for that', async () => {
   const { dir, node } = await startCounter()
   fs.rmSync(join(node.dir, 'bin/contract.mjs'))
