@@ -20,7 +20,16 @@ import type { WrittenFile } from '../../base/system/file-writes.js'
 import type { FileLoss } from '../../base/system/watched-file.js'
 import { LOG_EVENT } from '../../base/util/log-events.js'
 import { Mutex } from '../../base/util/mutex.js'
-import { INTERFERENCE, isInterference, isStateError, isUnreadable, StateError, toStateError } from './disk/errors.js'
+import { messageOf } from '../../base/util/thrown.js'
+import {
+  INTERFERENCE,
+  isDenied,
+  isInterference,
+  isStateError,
+  isUnreadable,
+  StateError,
+  toStateError
+} from './disk/errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
 import { removeTree } from './disk/files.js'
 import { DEFAULT_LIMITS, type StateLimits } from './disk/limits.js'
@@ -266,10 +275,11 @@ export class StateStore {
           return this.#timer.committed(this.#snapshot.lagBytes)
         } catch (error) {
           const isKept = this.#guard !== undefined && (root === this.preservedRoot || root === this.committedRoot)
-          if (!isKept || !isStateError(error, 'changing', 'not-scanned')) throw error
+          const isHit = isStateError(error, 'not-scanned') || isInterference(error) || isDenied(error)
+          if (!isKept || !isHit) throw error
           if (tries > 1) await delay(INTERFERENCE.pauseMs)
           if (tries === INTERFERENCE.tries || !(await this.#putBack(root)))
-            throw new StateError('changing', error.message, { cause: error })
+            throw new StateError('changing', messageOf(error), { cause: error })
         }
       }
     })

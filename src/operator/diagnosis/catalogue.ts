@@ -189,7 +189,7 @@ const STATE = {
     { breaks: ['requests', 'reads', 'votes'], unready: true }),
   'state-copying': note('state', 'the node is copying the state from peers',
     'wait'),
-  'state-changed': warning('state files', 'something other than the contract has changed state/, and the node has undone that',
+  'state-changed': warning('state files', 'something other than the contract has changed state/',
     'exclude state/ from cleanups, and bring data in by requests or in the state/ of a new project: see "Files changed in state/" in docs/recovery.md'),
   'state-damaged': warning('state', 'a file of the state is damaged or unreadable',
     'check the disk for faults; the node repairs its copy from peers'),

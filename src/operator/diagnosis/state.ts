@@ -74,18 +74,22 @@ export function examineState(node: NodeView): DoctorCheck {
   return raise('state-damaged', `${root}; a file could not be read when they were checked ${ago}`, advice)
 }
 
-export function examineOutsideChange({ state, config }: NodeView): DoctorCheck[] {
+export function examineOutsideChange(node: NodeView): DoctorCheck[] {
+  const { state, config, chain } = node
   if (state.outsideChange === null) return []
   const { what, atMs, keptIn } = state.outsideChange
+  const parts = [`something other than the contract has changed state/, as of ${new Date(atMs).toISOString()}: ${what}`]
   const folders = keptIn.map((name) => join(contractPaths(config.dir).hist, SET_ASIDE_FOLDER, name))
-  const kept = folders.length === 0 ? '' : `; those files are kept in ${folders.join(' and ')}`
-  const when = new Date(atMs).toISOString()
-  return [
-    raise(
-      'state-changed',
-      `something other than the contract has changed state/, and the node has undone that at ${when}: ${what}${kept}`
-    )
-  ]
+  if (folders.length > 0) parts.push(`those files are kept in ${folders.join(' and ')}`)
+  if (hasLostState(node)) {
+    parts.push('the node cannot undo that, because its own copy is damaged too')
+    const remedy = 'if no peer has the state, stop the node, put the old files back into state/, and start it again'
+    return [raise('state-changed', parts.join('; '), remedy)]
+  }
+  parts.push('the node has undone that')
+  if (chain.agreed.unl.length === 1)
+    parts.push('but on the only validator a further change counts if it came during an execution, so check your data')
+  return [raise('state-changed', parts.join('; '))]
 }
 
 function describeCopy({ phase, totalBytes, doneBytes }: SyncProgress): string {

@@ -49,6 +49,24 @@ describe.each(['resident', 'one-shot', 'command', 'server'] as const)('a %s prog
   })
 })
 
+it('says what helps if the only validator has lost both copies of a file', async () => {
+  const { cluster, file } = await startArchive('resident', 1)
+  const node = cluster.node(0)
+  // The journal of a running node could bring the file back.
+  await node.stop()
+  await cluster.startAll()
+  for (const copy of ['state', 'hist/state/snapshot']) fs.rmSync(join(node.dir, copy, 'seed'))
+  const waiting = file('january').catch(() => 'lost')
+  const isStuck = ({ cause, remedy }: { cause: string; remedy: string | null }) =>
+    cause.includes('cannot undo') && remedy?.includes('put the old files back') === true
+  await node.waitFor('the advice', ({ conditions = [] }) => conditions.some(isStuck))
+  await node.stop()
+  await waiting
+  fs.writeFileSync(join(node.dir, 'state/seed'), 'paid')
+  await cluster.startAll()
+  expect(await file('march')).toContain('march=paid seed=paid')
+})
+
 it('reports nothing after a crash in the middle of an execution', async () => {
   const { cluster, file } = await startArchive('one-shot', 1)
   const node = cluster.node(0)

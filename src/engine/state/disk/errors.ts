@@ -47,6 +47,11 @@ export function isNotAFile(error: unknown): boolean {
   return ['ENOENT', 'ENOTDIR', 'ELOOP', 'EISDIR'].includes(errorCodeOf(error) ?? '')
 }
 
+/** True if the node's user lacks the permission. */
+export function isDenied(error: unknown): boolean {
+  return ['EACCES', 'EPERM'].includes(errorCodeOf(error instanceof StateError ? error.cause : error) ?? '')
+}
+
 /** How the node waits for another process, such as a cleanup, to finish with the state directory. */
 export const INTERFERENCE = { pauseMs: 200, tries: 30 }
 

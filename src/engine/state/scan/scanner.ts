@@ -16,7 +16,15 @@ import fs, { type BigIntStats } from 'node:fs'
 import path from 'node:path'
 import { errorCodeOf } from '../../../base/util/thrown.js'
 import { copyFile } from '../disk/copy-file.js'
-import { isInterference, isNotAFile, isStateError, isUnreadable, StateError, toStateError } from '../disk/errors.js'
+import {
+  isDenied,
+  isInterference,
+  isNotAFile,
+  isStateError,
+  isUnreadable,
+  StateError,
+  toStateError
+} from '../disk/errors.js'
 import { DIR_MODE, EXECUTABLE_MODE, FILE_MODE, removeTree } from '../disk/files.js'
 import { DEPTH_MAX, PATH_BYTES_MAX, type StateLimits } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
@@ -149,8 +157,7 @@ function hasContentOf(found: TreeNode, wanted: TreeNode | undefined): boolean {
 
 /** True for the errors that an entry causes which another user owns, or which somebody is changing just now. */
 function isOfStranger(error: unknown): boolean {
-  if (isStateError(error, 'unsupported-entry') || isInterference(error) || isUnreadable(error)) return true
-  return errorCodeOf(error) === 'EACCES' || errorCodeOf(error) === 'EPERM'
+  return isStateError(error, 'unsupported-entry') || isInterference(error) || isUnreadable(error) || isDenied(error)
 }
 
 const KINDS: ReadonlyMap<number, string> = new Map([

@@ -217,6 +217,13 @@ describe('a change of the state directory from outside', { timeout: 120_000 }, (
     await site.execute(() => expect(site.tree).toEqual(tree))
   })
 
+  it('does not cost a waiting result if it has only closed a folder', async () => {
+    const root = await site.execute(() => site.box.write('dir/c', 'unrepeatable'))
+    fs.chmodSync(at('dir'), 0)
+    await site.store.commit(root)
+    expect([await site.execute(), site.store.outsideChange]).toEqual([root, null])
+  })
+
   it('is undone although a scan for a copy from peers has taken it in', async () => {
     const { tree } = site
     fs.rmSync(at('a'))
