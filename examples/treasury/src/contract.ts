@@ -22,7 +22,13 @@ type Order = { asked: string; tx: Transaction; list: number; boundIn: string; bl
 type Fields = Omit<Payment, 'Account'> | Omit<SignerListSet, 'Account'>
 
 const Id = v.pipe(v.string(), v.regex(/^[\w.:-]{1,64}$/, 'needs 1 to 64 letters, digits or _.:-'))
-const Address = v.pipe(v.string(), v.maxLength(35), v.check(isValidClassicAddress, 'is not an XRPL address'))
+const Address = v.pipe(
+  v.string(),
+  v.maxLength(35),
+  v.check(isValidClassicAddress, 'is not an XRPL address'),
+  // A payment to it is malformed, and so would never use up its number.
+  v.notValue('rrrrrrrrrrrrrrrrrrrrrhoLvTp', 'is the zero address')
+)
 const Uint32 = v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(2 ** 32 - 1))
 const Drops = v.pipe(v.string(), v.regex(/^[1-9]\d{0,16}$/, 'needs a whole number of drops, as a string'))
 const SignerMap = v.record(v.string(), Address)

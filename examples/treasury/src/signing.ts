@@ -1,4 +1,5 @@
 // All that touches a secret key. Every node runs this, also observers and validators that have none.
+import { createPublicKey, verify as verifyWithOpenSsl } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import type { Ledger } from 'hp-p2p/contract'
 import { deriveAddress, sign, verify } from 'ripple-keypairs'
@@ -10,6 +11,18 @@ export type Transaction = Payment | SignerListSet
 export type Signers = Record<string, string>
 /** What a signer sends on the party line. All other nodes send null. */
 type Share = { key: string; signed: string[] }
+
+/**
+ * `verify` alone takes uncompressed keys, and some Ed25519 signatures, that the XRPL rejects. With those, one signer could
+ * spoil a transaction, and all later ones would wait for it.
+ */
+function isValid(message: string, signature: string, key: string): boolean {
+  if (key.length !== 66 || !verify(message, signature, key)) return false
+  if (!/^ed/i.test(key)) return true
+  const x = Buffer.from(key.slice(2), 'hex').toString('base64url')
+  const publicKey = createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x } })
+  return verifyWithOpenSsl(null, Buffer.from(message, 'hex'), publicKey, Buffer.from(signature, 'hex'))
+}
 
 /** Reads signer/*.seed, which lie beside the state. It never throws, because this node must still take part. */
 function readWallets(): Wallet[] {
@@ -60,7 +73,7 @@ export async function signTogether(txs: Transaction[], signers: Signers, ledger:
       const TxnSignature = (decode(blob) as unknown as Transaction).Signers?.[0]?.Signer.TxnSignature as string
       // The blob must hold this transaction, this signature, and nothing else.
       const expected = encode({ ...tx, Signers: [{ Signer: { Account, SigningPubKey: key, TxnSignature } }] })
-      return blob === expected && verify(encodeForMultiSigning(tx, Account), TxnSignature, key)
+      return blob === expected && isValid(encodeForMultiSigning(tx, Account), TxnSignature, key)
     })
   const signWith = (wallet: Wallet) => txs.map((tx) => wallet.sign(tx, true).tx_blob)
   // The fee depends on the number of signatures, so each transaction gets exactly the quorum.
@@ -71,7 +84,7 @@ export async function signTogether(txs: Transaction[], signers: Signers, ledger:
 /** Lets the signers sign a text that is no transaction. Returns the addresses of those that have not. */
 export async function findMissingKeys(signers: Signers, ledger: Ledger, timeoutMs?: number): Promise<string[]> {
   const text = Buffer.from(`a test of the treasury's keys in ledger ${ledger.hash}`).toString('hex')
-  const isSigned = ({ key, signed }: Share) => verify(text, signed[0] as string, key)
+  const isSigned = ({ key, signed }: Share) => isValid(text, signed[0] as string, key)
   const shown = await gather(signers, ledger, ({ privateKey }) => [sign(text, privateKey)], isSigned, timeoutMs)
   return Object.values(signers).filter((address) => !shown.has(address))
 }

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { startNetwork, type TestNetwork, type TestValidator } from 'hp-p2p/testing'
 import { deriveAddress, generateSeed, verify } from 'ripple-keypairs'
-import { decode, decodeAccountID, encodeForMultiSigning, hashes, type Payment, validate, Wallet } from 'xrpl'
+import { decode, decodeAccountID, encode, encodeForMultiSigning, hashes, type Payment, validate, Wallet } from 'xrpl'
 
 const CONTRACT = new URL('../bin/contract.mjs', import.meta.url)
 const [ACCOUNT, PAYEE] = [Wallet.generate().address, Wallet.generate().address]
@@ -103,6 +104,7 @@ test('only the treasurer orders, and nothing that the XRP Ledger would never tak
   await assert.rejects(stranger.request({ do: 'rotate', id: 'a', signers: {} }), /only the TREASURER/)
   await assert.rejects(open(wallets), /already open/)
   await assert.rejects(pay('a', { to: ACCOUNT }), /cannot pay itself/)
+  await assert.rejects(pay('a', { to: 'rrrrrrrrrrrrrrrrrrrrrhoLvTp' }), /^Error: to: /)
   await assert.rejects(pay('a', { to: `${PAYEE}x` }), /^Error: to: /)
   for (const drops of ['0', '1.5', 5, '1'.repeat(18)]) await assert.rejects(pay('a', { drops }), /^Error: drops: /)
   assert.equal((await pay('a')).sequence, 7)
@@ -125,6 +127,39 @@ test('a forged signature is left out', async () => {
   await pay('a')
   await network.advance()
   check(signed()[0] as Signed, wallets.slice(1))
+})
+
+/** An Ed25519 signature whose R has the order 2. It passes a check that multiplies by the cofactor, and no other. */
+function signWithTorsion({ privateKey, publicKey }: Wallet, hex: string): string {
+  const order = 2n ** 252n + 27742317777372353535851937790883648493n
+  const sha512 = (text: string) => createHash('sha512').update(text, 'hex').digest()
+  const numberOf = (bytes: Buffer) => BigInt(`0x${bytes.reverse().toString('hex')}`)
+  const secret = (numberOf(sha512(privateKey.slice(2)).subarray(0, 32)) & (2n ** 254n - 8n)) + 2n ** 254n
+  const r = `ec${'ff'.repeat(30)}7f`
+  const s = (numberOf(sha512(r + publicKey.slice(2) + hex)) * secret) % order
+  return r + Buffer.from(s.toString(16).padStart(64, '0'), 'hex').reverse().toString('hex')
+}
+
+test('a signature that xrpl takes and the XRP Ledger does not is left out', async () => {
+  const { network, validator, pay, signed, wallets } = await startOpen()
+  const liar = wallets[1] as Wallet
+  const forge = (blob: string) => {
+    const { Signers, ...tx } = decode(blob) as unknown as Payment
+    const hex = encodeForMultiSigning(tx, liar.address)
+    const TxnSignature = signWithTorsion(liar, hex)
+    assert.ok(verify(hex, TxnSignature, liar.publicKey))
+    return encode({
+      ...tx,
+      Signers: [{ Signer: { Account: liar.address, SigningPubKey: liar.publicKey, TxnSignature } }]
+    })
+  }
+  validator(1).lie = (vote) => {
+    const [kind, , json] = vote as [string, number, string]
+    return kind === 'value' ? [kind, 0, json.replace(/(?<=")120000\w+/, forge)] : vote
+  }
+  await pay('a')
+  await network.advance()
+  check(signed()[0] as Signed, wallets.toSpliced(1, 1))
 })
 
 test('the old signers sign a rotation, and the new ones what follows', async () => {
