@@ -108,6 +108,12 @@ for (const language of ['node', 'python'] as const) {
       expect((await run(['median 10000'], ALL)).verdicts).toEqual({})
     })
 
+    it('blames nobody after a timeout, since this node may then be out of step with the others', async () => {
+      const { run } = await start(language)
+      const { verdicts } = await run(['everybody 0', 'collect 200'], { [B]: 'wrong', [C]: 'wrong', [D]: 'wrong' })
+      expect(verdicts).toEqual({})
+    })
+
     it('logs who was rejected and who was silent when a call is refused', async () => {
       const { run, log } = await start(language)
       const { answers, verdicts } = await run(['collect 2000'], { [B]: 'right', [C]: 'wrong' })
@@ -146,6 +152,32 @@ for (const language of ['node', 'python'] as const) {
       const { jobs, answers, pause } = await run(['timeout 10000'])
       expect([jobs?.ran, answers, pause]).toEqual([1, 'ok\n', 2])
       expect(await run([], ALL, 1002)).toMatchObject({ jobs: { ran: 50 }, pause: null })
+    })
+
+    it('leaves ledgers without a wait between the jobs of a function that keep timing out', async () => {
+      const { run } = await start(language)
+      await run(['timeout 20', ...Array.from({ length: 4 }, (_, at) => `job sign/${at}`)])
+      const pauses: number[] = []
+      for (let time = 1000; pauses.length < 16; time += pauses.at(-1) ?? 0)
+        pauses.push((await run([], {}, time)).pause ?? 0)
+      expect(pauses.slice(-4)).toEqual([16, 16, 16, 16])
+    })
+
+    it('serves requests while the results of many jobs of a function differ', async () => {
+      const { run } = await start(language)
+      const stopOf = (name: string) => {
+        const index = JOB_INDEXES.differed + numberOf(`${name} 1000`)
+        return { user: CLOCK_KEY, first: index, last: index, reason: STOP_REASONS.time }
+      }
+      const names = Array.from({ length: 9 }, (_, at) => `sign/${at}`)
+      await run(['timeout 10000', 'job sign'])
+      await run(
+        names.map((name) => `job ${name}`),
+        ALL
+      )
+      const stopped = names.map(stopOf)
+      await run([], ALL, 1000, { stopped })
+      expect((await run(['timeout 10000'], ALL, 1000, { stopped })).answers).toBe('ok\n')
     })
 
     it('soon tries a job again whose results have differed, unless that goes on or it has no party line', async () => {

@@ -265,6 +265,9 @@ export class Jobs {
     const pause = last === undefined ? PARTY_PAUSE.first : 2 * last
     // The results of a sound job differ too, if a call times out on only some validators. That rarely repeats.
     if (stop === 'differed' && pause < MINUTE && this.#store.get(`party/${kind}`, false)) {
+      // Many such jobs would keep users out, since each try costs discarded executions.
+      if (this.#store.range({ prefix: `job/${kind}/`, limit: 1 }).next !== null)
+        countFault(this.#store, kind, this.#now, 'stop', errorMs)
       this.#fail(job, STATUS.error, pause)
       return
     }
@@ -312,8 +315,10 @@ export class Jobs {
       this.endRequest(true)
     }
     if (refusal === null) return
+    const last = this.#store.get(`failed/${name}`, MINUTE)
+    const partyPause = last < MINUTE ? Math.min(2 * last, PARTY_PAUSE.most) : PARTY_PAUSE.first
     // Waiting for other validators is no fault of the function. But its other jobs would wait too, and keep users out.
-    if (outcome === 'timeout') pauseUntil(this.#store, kind, this.#now + PARTY_PAUSE.first)
+    if (outcome === 'timeout') pauseUntil(this.#store, kind, this.#now + partyPause)
     else {
       marks.jobError()
       const { errorMs } = pace.estimateOf(kind)
@@ -321,8 +326,6 @@ export class Jobs {
       if (errorMs === 0) pace.fill()
       countFault(this.#store, kind, this.#now, 'error', errorMs)
     }
-    const last = this.#store.get(`failed/${name}`, MINUTE)
-    const partyPause = last < MINUTE ? Math.min(2 * last, PARTY_PAUSE.most) : PARTY_PAUSE.first
     this.#fail(job, STATUS.error, outcome === 'timeout' || outcome === 'refused' ? partyPause : MINUTE)
     host.onFailure(name, refusal)
   }

@@ -181,7 +181,8 @@ export class Party implements PartyLine {
     // A refused `collect` may not have waited for anybody, and the next one would then lack a healthy validator.
     if (kind === 'median' || agreement.result) this.#absent[kind] = new Set(agreement.silent)
     const { result, rejected, silent } = agreement
-    if (isChecked) this.#judge(rejected, silent, Boolean(result))
+    // After a timeout, this node's state and topics may differ from the others', whose sound values it then rejects.
+    if (isChecked && !this.#hasTimedOut) this.#judge(rejected, silent, Boolean(result))
     if (result !== undefined && result !== null) return result
     const unusable = `${kind === 'median' ? 'without a number' : 'rejected'}: ${nameAll(rejected)}`
     this.#refuse(kind, result === null ? 'refused' : 'timeout', `${unusable}; silent: ${nameAll(silent)}`)

@@ -202,6 +202,9 @@ class _Jobs:
         pause = 2 * self._number_at(f"failed/{job.name}") or self.PARTY_PAUSE
         # The results of a sound job differ too, if a call times out on only some validators. That rarely repeats.
         if stop == "differed" and pause < self.MINUTE and self._store().get(f"party/{job.kind}"):
+            # Many such jobs would keep users out, since each try costs discarded executions.
+            if self._store().range(f"job/{job.kind}/", limit=1)[1] is not None:
+                self._count_fault(job, True, budget_ms, error_ms)
             self._fail(job, self.ERROR, pause)
             return self.NOT_AGREED
         self._store().set("stopped", self._now)
@@ -237,16 +240,16 @@ class _Jobs:
             self.end_request(True)
         if not refusal:
             return
+        last = self._number_at(f"failed/{job.name}")
+        party_pause = min(2 * last, self.PARTY_PAUSE_MAX) if 0 < last < self.MINUTE else self.PARTY_PAUSE
         if outcome == "timeout":
             # Waiting for other validators is no fault of the function. But its other jobs would wait too, and keep users out.
-            self._store().set(f"paused/{job.kind}", self._now + self.PARTY_PAUSE)
+            self._store().set(f"paused/{job.kind}", self._now + party_pause)
         else:
             marks.job_error()
             if not error_ms:
                 pace.fill()  # The next tick will say what this error has cost.
             self._count_fault(job, False, marks.job_budget_ms, error_ms)
-        last = self._number_at(f"failed/{job.name}")
-        party_pause = min(2 * last, self.PARTY_PAUSE_MAX) if 0 < last < self.MINUTE else self.PARTY_PAUSE
         self._fail(job, self.ERROR, party_pause if outcome in ("timeout", "refused") else self.MINUTE)
         print(f"job {job.name} is undone: {refusal}", file=sys.stderr, flush=True)
 

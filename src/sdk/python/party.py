@@ -159,7 +159,8 @@ class PartyLine:
         if kind == "median" or agreement.result:
             self._absent[kind] = agreement.silent()
         rejected, silent = agreement.rejected(), agreement.silent()
-        if is_checked:
+        # After a timeout, this node's state and topics may differ from the others', whose sound values it then rejects.
+        if is_checked and not self._has_timed_out:
             self._judge(rejected, silent, agreement.result is not None)
         if agreement.result is None:
             unusable = f"{'without a number' if kind == 'median' else 'rejected'}: {_name_all(rejected)}"
