@@ -128,7 +128,7 @@ function watchProgress({ catchUp, chain, driver, clock }: WithConsensus): Networ
     },
     timeIfAhead() {
       const { unl } = chain.agreed
-      return unl.filter((key) => catchUp.isBehind(key)).length > unl.length - driver.quorum ? clock.now() : null
+      return unl.filter((key) => catchUp.isBehind(key, 2)).length > unl.length - driver.quorum ? clock.now() : null
     }
   }
 }

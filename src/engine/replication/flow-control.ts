@@ -8,10 +8,12 @@
  *
  * Anybody can lie about a backlog, so these invariants bound the cost:
  * - A pause is at most 2/5 of the time that the ledger took, so the network keeps 5/7 of its throughput.
- * - Each key has a budget of pauses, which allows less than 5 % of any hour, and survives reconnections.
+ * - Each key has a budget of pauses, which allows less than 5 % of any hour, and survives reconnections. All keys together
+ *   have twice that.
  * - A liar may tell its story to one validator after another, to use all their budgets in turn. So a pause costs its
- *   length once more for each validator that has proposed, and now waits. If k of h honest validators pause, they charge
- *   k (1 + h - k) >= h times its length together. Their h budgets thus delay the network no longer than one would.
+ *   length once more for each validator that has proposed or attested, and now waits. If k of h honest validators
+ *   pause, they charge k (1 + h - k) >= h times its length together. Their h budgets thus delay the network no
+ *   longer than one would.
  *
  * For example, ledgers take 2 s under overload. Each is followed by a pause of 0.8 s, which the returning node gains.
  * See "Flow control" in protocols/consensus.md.
@@ -58,7 +60,8 @@ export class FlowControl implements LedgerListener {
   readonly #options: FlowControlOptions
   /** Only operators add validators and invitations, so no peer can make these maps grow. */
   readonly #budgets = new Map<PublicKey, TokenBucket>()
-  readonly #proposedSeqs = new Map<PublicKey, number>()
+  readonly #commonBudget = new TokenBucket((2 * PAUSE_BUDGET.perHourMs) / 3600, 2 * PAUSE_BUDGET.burstMs)
+  readonly #readySeqs = new Map<PublicKey, number>()
   #reports = { laggards: [] as PublicKey[], untilMs: 0 }
   #pause: Pause | null = null
   /** When the work on the last ledger began. Neither an idle time nor a pause is part of that work. */
@@ -69,9 +72,9 @@ export class FlowControl implements LedgerListener {
     options.signal.addEventListener('abort', () => clearTimeout(this.#pause?.timer))
   }
 
-  /** True if this node has paused for that one so much that it hardly does any more. */
+  /** True if this node has paused so much that it hardly does for that one any more. */
   isExhausted(key: PublicKey): boolean {
-    return (this.#budgets.get(key)?.left ?? PAUSE.mostMs) < PAUSE.mostMs
+    return Math.min(this.#budgets.get(key)?.left ?? PAUSE.mostMs, this.#commonBudget.left) < PAUSE.mostMs
   }
 
   ledgerClosed(_: Ledger, beganMs: number): void {
@@ -83,7 +86,7 @@ export class FlowControl implements LedgerListener {
   admit(seq: number, resume: () => void): void {
     this.#end()
     const nowMs = performance.now()
-    const laggards = this.#findLaggards(nowMs).filter((key) => !this.#hasProposed(key, seq) && this.#canPay(key))
+    const laggards = this.#findLaggards(nowMs).filter((key) => !this.#isReady(key, seq) && this.#canPay(key))
     const ms = restAfter(nowMs - this.#workBeganMs, PAUSE)
     if (laggards.length === 0 || ms < 1) resume()
     else {
@@ -92,12 +95,13 @@ export class FlowControl implements LedgerListener {
     }
   }
 
-  proposed(validator: PublicKey, seq: number): void {
+  /** The validator has proposed or attested for ledger `seq`. Either shows that it has executed the one before. */
+  ready(validator: PublicKey, seq: number): void {
     const pause = this.#pause
     if (pause !== null) this.#charge(pause)
-    this.#proposedSeqs.set(validator, Math.max(seq, this.#proposedSeqs.get(validator) ?? 0))
+    this.#readySeqs.set(validator, Math.max(seq, this.#readySeqs.get(validator) ?? 0))
     if (pause === null) return
-    pause.laggards = pause.laggards.filter((key) => !this.#hasProposed(key, pause.seq) && this.#canPay(key))
+    pause.laggards = pause.laggards.filter((key) => !this.#isReady(key, pause.seq) && this.#canPay(key))
     if (pause.laggards.length === 0) this.#end()
   }
 
@@ -113,12 +117,12 @@ export class FlowControl implements LedgerListener {
     return laggards
   }
 
-  #hasProposed(key: PublicKey, seq: number): boolean {
-    return (this.#proposedSeqs.get(key) ?? 0) >= seq
+  #isReady(key: PublicKey, seq: number): boolean {
+    return (this.#readySeqs.get(key) ?? 0) >= seq
   }
 
   #canPay(key: PublicKey): boolean {
-    return this.#budgetOf(key).left > 0
+    return this.#budgetOf(key).left > 0 && this.#commonBudget.left > 0
   }
 
   #budgetOf(key: PublicKey): TokenBucket {
@@ -129,8 +133,10 @@ export class FlowControl implements LedgerListener {
 
   #charge(pause: Pause): void {
     const nowMs = performance.now()
-    const waiting = this.#options.chain.agreed.unl.filter((key) => this.#hasProposed(key, pause.seq)).length
-    for (const key of pause.laggards) this.#budgetOf(key).borrow((1 + waiting) * (nowMs - pause.chargedUntilMs))
+    const waiting = this.#options.chain.agreed.unl.filter((key) => this.#isReady(key, pause.seq)).length
+    const price = (1 + waiting) * (nowMs - pause.chargedUntilMs)
+    for (const key of pause.laggards) this.#budgetOf(key).borrow(price)
+    this.#commonBudget.borrow(price)
     pause.chargedUntilMs = nowMs
   }
 

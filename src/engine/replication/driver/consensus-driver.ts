@@ -277,6 +277,9 @@ export class ConsensusDriver {
     if (this.#stopped) return
     try {
       if (event.type === 'proposal') this.#announce(event.proposal)
+      // While users wait for their answers, validators only attest.
+      if (event.type === 'attestation')
+        this.#partners.flowControl?.ready(event.attestation.validator, event.attestation.seq)
     } catch (error) {
       // The caller may be a timer or a peer's message handler, where the error would only be logged.
       this.#fail(error)
@@ -293,7 +296,7 @@ export class ConsensusDriver {
     this.#options.approvals.hear(validator, seq, approvals)
     this.observer?.proposed(validator, seq)
     if (seq === this.seq) this.#effects.noteProposal()
-    this.#partners.flowControl?.proposed(validator, seq)
+    this.#partners.flowControl?.ready(validator, seq)
   }
 
   #fail(error: unknown): void {

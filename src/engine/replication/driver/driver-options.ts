@@ -48,7 +48,7 @@ export interface DriverPartners {
   /** The time for a proposal. The default is this machine's clock. */
   time?: { now(): number }
   /** May delay this validator's proposal for ledger `seq`, while another one catches up. */
-  flowControl?: { admit(seq: number, resume: () => void): void; proposed(validator: PublicKey, seq: number): void }
+  flowControl?: { admit(seq: number, resume: () => void): void; ready(validator: PublicKey, seq: number): void }
   executor: { resultCertain(seq: number, result: ExecutionResult): void }
   catchUp: { hear(seq: number, peer: PublicKey): void; isBehind(peer: PublicKey): boolean }
 }

@@ -33,7 +33,7 @@ const GAIN_MIN = 0.02
 export interface NetworkProgress {
   /** The newest ledger that any peer claims to have, which may be a lie. */
   readonly target: number
-  /** The validators' time, if so many of them claim later ledgers that one is honest. Otherwise null. */
+  /** The validators' time, if so many of them claim two later ledgers that one is honest. Otherwise null. */
   timeIfAhead(): number | null
 }
 
@@ -43,6 +43,8 @@ export class Lag {
   /** `provenMs` is when it will have kept up for long enough. It is null until the backlog has been empty. */
   #behind: { sinceMs: number; provenMs: number | null } | null = null
   #hasLedger = false
+  /** From a restart to the end of its first execution, which may have to start the program. */
+  #isRestarting = false
   #newest = { timeMs: 0, arrivedMs: performance.now() }
   /** The time of the oldest ledger to execute, or of one shortly before it. It is 0 before the first ledger. */
   #oldestTimeMs = 0
@@ -89,6 +91,7 @@ export class Lag {
     this.#oldestTimeMs = oldestTimeMs
     this.#newest.timeMs = Math.max(this.#newest.timeMs, newestTimeMs)
     this.#arrivals = this.#queue.size
+    this.#isRestarting = newestTimeMs > 0
   }
 
   /** Call this once the ledger is in the backlog. */
@@ -115,6 +118,8 @@ export class Lag {
   /** @param nextTimeMs the time of the ledger that is now the oldest, if it is at hand */
   executed(nextTimeMs = this.#oldestTimeMs): void {
     this.#oldestTimeMs = nextTimeMs
+    // A ledger from before the restart is often only resumed.
+    this.#isRestarting &&= !this.#hasLedger
     if (this.#queue.size === 0) this.#arrivals = 0
     this.#review()
   }
@@ -127,7 +132,8 @@ export class Lag {
 
   #review(): void {
     const { size } = this.#queue
-    const isLate = (size > 1 && this.#arrivals > USUAL_BACKLOG) || this.isFetching
+    const isStarting = this.#isRestarting && this.#hasLedger && size > 0
+    const isLate = (size > 1 && this.#arrivals > USUAL_BACKLOG) || isStarting || this.isFetching
     if (isLate && this.ms > BEHIND_MS) this.#fallBehind()
     if (isLate || size > 0 || this.#behind === null) return
     const nowMs = performance.now()

@@ -126,9 +126,9 @@ export class CatchUp {
     return Math.max(0, ...this.#claims.values())
   }
 
-  /** True if this peer claims ledgers that this node lacks. */
-  isBehind(peer: PublicKey): boolean {
-    return (this.#claims.get(peer) ?? 0) > this.#options.tip()
+  /** True if this peer claims at least `count` ledgers that this node lacks. */
+  isBehind(peer: PublicKey, count = 1): boolean {
+    return (this.#claims.get(peer) ?? 0) >= this.#options.tip() + count
   }
 
   /**

@@ -4,6 +4,7 @@ import {
   decodeConsensusMessage,
   decodeProposalPayload,
   EMPTY_OUTPUTS_ROOT,
+  encodeAttestationPayload,
   encodeConsensusMessage,
   genesisLedger,
   SIGNING_DOMAINS,
@@ -247,4 +248,15 @@ it('writes down and sends for an idle ledger as much with 1,000 silent users as 
   expect(none.written).toBeGreaterThan(100)
   expect(many.written).toBeLessThan(1.1 * none.written)
   expect(many.sent).toBeLessThan(1.1 * none.sent)
+})
+
+it("tells flow control of another validator's attestation, which makes a pause cost more", async () => {
+  const { driver } = await startDriver(new MemoryFile(), {})
+  const ready = vi.fn()
+  driver.connect({ ...IDLE_PARTNERS, flowControl: { admit: (_, resume) => resume(), ready } })
+  const other = SIGNERS[1] as Signer
+  const payload = encodeAttestationPayload({ networkId, seq: 1, lcl: genesis.hash, result: UNCHANGED })
+  const signed = signPayload(SIGNING_DOMAINS.attestation, payload, other)
+  driver.onGossip(encodeConsensusMessage({ type: 'attestation', signed }), other.publicKey)
+  expect(ready.mock.calls).toEqual([[other.publicKey, 1]])
 })

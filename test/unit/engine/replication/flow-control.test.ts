@@ -41,7 +41,7 @@ function open({ honest = 3, ledgerMs = 2000, tells = () => true, role = 'validat
       })
   )
   const propose = (key: string, forSeq: number): void => {
-    for (const node of nodes) node.proposed(key, forSeq)
+    for (const node of nodes) node.ready(key, forSeq)
   }
   /** Returns the share of the throughput that is kept. */
   const run = (forMs: number): number => {
@@ -95,6 +95,28 @@ it('helps for seven minutes, and again after a rest', () => {
   run(HOUR_MS)
   isBehind = true
   expect(run(120_000)).toBeLessThan(0.72)
+})
+
+it('any number of liars who take turns cost less than a tenth of an hour', () => {
+  const invited = Array.from({ length: 30 }, (_, index) => `invited ${index}`)
+  const startMs = performance.now()
+  const liar = () => invited[Math.floor((invited.length * (performance.now() - startMs)) / HOUR_MS)]
+  const node = new FlowControl({
+    publicKey: 'honest',
+    chain: { agreed: { unl: ['honest'] } },
+    network: { peer: (key) => ({ isResponsive: true, nonVotingReasons: key === liar() ? ['backlog'] : [] }) },
+    invited: () => invited,
+    onPause: () => {},
+    signal: new AbortController().signal
+  })
+  for (let seq = 1; performance.now() < startMs + HOUR_MS; seq++) {
+    node.ledgerClosed({} as Ledger, performance.now())
+    vi.advanceTimersByTime(2000)
+    node.admit(seq, () => {})
+    vi.runAllTimers()
+  }
+  expect(node.pausedMs / HOUR_MS).toBeGreaterThan(0.05)
+  expect(node.pausedMs / HOUR_MS).toBeLessThan(0.1)
 })
 
 const LIES: [string, (honest: number) => NonNullable<Setting['tells']>][] = [

@@ -35,10 +35,19 @@ it.for([20, 2000, 30_000])('measures 30 s as 30 s, with ledgers of %i ms', (peri
 
 it.for([0, 3000])('a node that keeps up is never behind, with long executions and a delay of %i ms', (delayMs) => {
   const { execute, lag } = open(5000, 0, delayMs)
+  // The first execution after a restart may have to start the program.
+  execute(100)
   for (let count = 0; count < 20; count++) {
     execute(count % 4 === 0 ? 5100 : 4500)
     expect(lag()).toBeNull()
   }
+})
+
+it('a restarted node that has missed nothing is behind while its program takes long to start', () => {
+  const { backlog, lag } = open(20_000, 0)
+  while (backlog.size === 0) vi.advanceTimersToNextTimer()
+  vi.advanceTimersByTime(1000)
+  expect(lag()).not.toBeNull()
 })
 
 it('a node that stays a single ledger behind is behind, since it never proposes', () => {
