@@ -15,7 +15,7 @@ export interface Wallet {
   open(treasurer: HotPocketClient, payments: number): Promise<void>
   /** Returns the message that orders payment number `index`, and the name by which the two calls below know it. */
   order(index: number): { payment: string; message: object | string }
-  /** Verifies the events' transactions, and returns their payments. Throws for one that is not valid. */
+  /** Verifies the transactions of the events since the last call, and returns their payments. Throws for one that is not valid. */
   verifySigned(events: unknown[]): Promise<string[]>
   /** Returns all valid signatures of transactions in the values that the validators have given to `collect`. */
   findShares(values: unknown[]): Promise<Share[]>
