@@ -1,11 +1,12 @@
 /** `npm run bench return` measures how a validator returns to a busy network. See docs/development/benchmarks.md. */
 import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { loadavg, tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
+import { MAIN } from '../../../test/helpers/node-process.js'
 import { waitUntil } from '../../../test/helpers/wait.js'
 import { parseOptions, readCount, refuse } from '../../options.js'
-import { type Build, findBuild } from '../load/network.js'
 import { playLiar } from './liar.js'
 import { Network } from './network.js'
 import { type Outcome, playReturn } from './play.js'
@@ -14,7 +15,7 @@ import { Users } from './users.js'
 
 const DEFAULT_SCENES = 'small,cpu,cpu-light,adapted,sqlite-link,join'
 const USAGE = `usage: npm run bench return -- [options]
-  --builds A,B     this, the number of a release, or the folder of a built copy (default: this,0.11)
+  --builds A,B     this, or the folder of a built copy, such as the last release (default: this)
   --scenes A,B     of ${Object.keys(SCENES).join(', ')} (default: ${DEFAULT_SCENES})
   --loads A,B      in percent of the measured capacity (default: 50,95,150)
   --runs N         (default: 3)
@@ -29,7 +30,7 @@ const HEAD = 'Scene|Load|Build|In step|Next stop allowed|Worst lag then|Gap|Thro
 const { values } = parseOptions(USAGE, {
   allowPositionals: true,
   options: {
-    builds: { type: 'string', default: 'this,0.11' },
+    builds: { type: 'string', default: 'this' },
     scenes: { type: 'string', default: DEFAULT_SCENES },
     loads: { type: 'string', default: '50,95,150' },
     runs: { type: 'string', default: '3' },
@@ -42,6 +43,10 @@ const { values } = parseOptions(USAGE, {
 })
 const names = values.scenes.split(',')
 for (const name of names) if (!Object.hasOwn(SCENES, name)) refuse(`there is no scene ${name}\n${USAGE}`)
+const builds = values.builds.split(',').map((name) => {
+  const main = name === 'this' ? MAIN : resolve(name, 'dist/cli/bin.cjs')
+  return existsSync(main) ? { name, main } : refuse(`${main} is missing: run \`npm ci && npm run build\` there`)
+})
 const loads = values.loads.split(',').map((percent) => readCount(percent, 'loads', 1))
 const runs = readCount(values.runs, 'runs', 1)
 const timing = {
@@ -76,9 +81,14 @@ async function play(network: Network, users: Users): Promise<(string | number)[]
 }
 
 /** Plays the loads one after another on one network, and prints a row for each. */
-async function playLoads(name: string, build: Build, percents: number[], workDir: string): Promise<void> {
+async function playLoads(name: string, build: { name: string; main: string }, percents: number[]): Promise<void> {
   const scene = SCENES[name] as Scene
-  const network = new Network(scene, build.main, await mkdtemp(join(workDir, 'run-')), reserved)
+  const network = new Network(
+    scene,
+    build.main,
+    await realpath(await mkdtemp(join(tmpdir(), 'hp-p2p-bench-'))),
+    reserved
+  )
   const users = new Users(scene)
   const settle = async (): Promise<void> => {
     users.offer(0)
@@ -107,15 +117,10 @@ async function playLoads(name: string, build: Build, percents: number[], workDir
   }
 }
 
-const workDir = process.env.HP_BENCH_DIR ?? (await realpath(await mkdtemp(join(tmpdir(), 'hp-p2p-bench-'))))
-if (process.env.HP_BENCH_BUILDS === undefined) {
-  // Building a release may need the network, so it comes before the namespace.
-  const builds: Build[] = []
-  for (const name of values.builds.split(',')) builds.push(await findBuild(name, workDir))
-  const env = { ...process.env, HP_BENCH_DIR: workDir, HP_BENCH_BUILDS: JSON.stringify(builds), HP_P2P_CFG_UPNP: 'off' }
+if (process.env.HP_BENCH_NAMESPACE === undefined) {
+  const env = { ...process.env, HP_BENCH_NAMESPACE: '1', HP_P2P_CFG_UPNP: 'off' }
   const again = [process.execPath, '--no-warnings', ...process.execArgv, ...process.argv.slice(1)]
   process.exitCode = spawnSync('unshare', ['-n', ...again], { stdio: 'inherit', env }).status ?? 1
-  await rm(workDir, { recursive: true, force: true })
 } else {
   execFileSync('ip', ['link', 'set', 'lo', 'up'])
   console.log(`${lineOf(HEAD)}\n|${'---|'.repeat(HEAD.length)}`)
@@ -123,8 +128,6 @@ if (process.env.HP_BENCH_BUILDS === undefined) {
     for (const name of names) {
       // A join adds a validator, and a liar spends its budget, so each load needs a new network.
       const groups = SCENES[name]?.event === 'return' ? [loads] : loads.map((percent) => [percent])
-      for (const percents of groups)
-        for (const build of JSON.parse(process.env.HP_BENCH_BUILDS) as Build[])
-          await playLoads(name, build, percents, workDir)
+      for (const percents of groups) for (const build of builds) await playLoads(name, build, percents)
     }
 }
