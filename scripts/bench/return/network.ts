@@ -68,7 +68,8 @@ export class Network {
         ...{ ...portsOf(index), ip: hostOf(index), minroundtime: 0, roundtime: 1000 },
         ...{ peers: addresses.filter((_, other) => other !== index), announce: [addresses[index]] },
         // The nodes believe X-Forwarded-For, and limit no rate of connections, so that only their ledgers limit the load.
-        ...{ pubproxies: [HOST, NEAR], pubmaxconnrate: 0, pubmaxaddrconnrate: 0 }
+        ...{ pubproxies: [HOST, NEAR], pubmaxconnrate: 0, pubmaxaddrconnrate: 0 },
+        contractfilebytes: 4 * 1024 ** 3
       }
       await writeFile(path, JSON.stringify({ ...config, ...settings }))
       const launcher = [...this.shares.add(), ...(isFar(index) ? this.#enterFar : [])]
