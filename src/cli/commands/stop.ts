@@ -43,8 +43,8 @@ export function askBeforeStop(dir: string, timeoutS = STATUS_WAIT_S): Promise<No
 }
 
 /**
- * The node may have the only copy of a key whose file was deleted or damaged. A file that still parses was edited on
- * purpose, and a script may wipe `seckeyfile` after each start, so neither holds up a stop.
+ * The node may have the only copy of a key whose file was deleted or damaged. A file that still parses may have got a new
+ * key on purpose, and a script may wipe `seckeyfile` after each start, so these only get `warnOfMissingKeys`.
  */
 async function refuseLossOfKey(dir: string, status: NodeStatus | null): Promise<void> {
   const { config, integrations } = contractPaths(dir)
@@ -60,6 +60,15 @@ async function refuseLossOfKey(dir: string, status: NodeStatus | null): Promise<
 
 const isWholeJson = async (path: string): Promise<boolean> =>
   (await isFile(path)) && Boolean(parseConfigText(decodeSavedText(await readFile(path))))
+
+export function warnOfMissingKeys(status: NodeStatus | null): void {
+  for (const { code, cause } of status?.conditions ?? []) {
+    if (code !== 'key-missing') continue
+    printNote(
+      `warning: ${printable(cause)}. After the stop, you need the original file or a backup to use its keys again: see "A lost key" in docs/recovery.md`
+    )
+  }
+}
 
 /** Warns if no ledger closes without this node. */
 export function warnOfStandstill(status: NodeStatus | null): void {
@@ -93,6 +102,7 @@ async function runStop(dir: string, { timeout, force }: { timeout: number; force
   }
   const status = await askBeforeStop(dir, timeout)
   if (!force) await refuseLossOfKey(dir, status)
+  warnOfMissingKeys(status)
   warnOfStandstill(status)
   if (await signalAndWait(dir, pid, 'SIGTERM', timeout)) return printLine(`The node on ${where} has stopped.`)
   if (force && (await signalAndWait(dir, pid, 'SIGKILL', KILL_WAIT_S)))

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { asUser } from '../../base/system/credentials.js'
 import { exists } from '../../base/util/files.js'
-import { askBeforeStop, warnOfStandstill } from '../commands/stop.js'
+import { askBeforeStop, warnOfMissingKeys, warnOfStandstill } from '../commands/stop.js'
 import { CliError } from '../errors.js'
 import { printLine, printNote } from '../terminal/output.js'
 import { findBackupSettings, formatBackupFlags } from './backups.js'
@@ -34,7 +34,9 @@ async function plan(service: Service): Promise<Step[]> {
   if (steps.length === 0 && !(await exists(service.dir)))
     throw new CliError(`there is no service named ${service.name}: \`systemctl list-units 'hp-p2p@*'\` lists them`)
   // The node's socket could be a link to one that only root may use.
-  if (await exists(NODES)) warnOfStandstill(await asUser(await findOwner(NODES), () => askBeforeStop(service.dir)))
+  const status = (await exists(NODES)) ? await asUser(await findOwner(NODES), () => askBeforeStop(service.dir)) : null
+  warnOfMissingKeys(status)
+  warnOfStandstill(status)
   return [...steps, { says: 'reload systemd', run: () => runTool('systemctl', 'daemon-reload') }]
 }
 

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { callCli } from '../../helpers/call-cli.js'
+import { runCli } from '../../helpers/cli.js'
 import { Cluster, makeTempDir } from '../../helpers/cluster.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 
@@ -170,7 +171,8 @@ it('leaves its key off the disk beneath a closed volume', async () => {
   fs.rmSync(join(vault, 'hp.cfg'))
   expect(await run('status', node.dir)).toContain('key-missing')
   expect(await count(node)).toBe(4)
-  await run('stop', node.dir)
+  const stopped = await callCli(['stop', node.dir])
+  expect(stopped).toMatchObject({ code: 0, stderr: expect.stringContaining('warning: cfg/hp.cfg is a link to') })
   expect([...findHolders(dir, seckey), ...findHolders(node.dir, seckey)]).toEqual([])
 })
 
@@ -214,6 +216,27 @@ it('is stopped only by force while it has the only copy of a key', async () => {
   }
   expect(await count(node)).toBe(4)
   expect(await run('stop', node.dir, '--force')).toContain('has stopped')
+})
+
+it("warns at a stop with another node's hp.cfg, and then advises the old one first", async () => {
+  const { dir, project, cluster, node } = await startCounter()
+  await run('backup', node.dir, join(dir, 'backup'))
+  expect(await count(node)).toBe(4)
+  await run('new', join(dir, 'other'), '--binary', project)
+  const takeConfig = (from: string) => fs.copyFileSync(join(dir, from, 'cfg/hp.cfg'), join(node.dir, 'cfg/hp.cfg'))
+  takeConfig('other')
+  const stopped = await callCli(['stop', node.dir])
+  expect(stopped).toMatchObject({ code: 0, stderr: expect.stringContaining('warning: cfg/hp.cfg no longer holds') })
+  for (const command of ['run', 'status', 'doctor']) {
+    const { stdout, stderr } = await runCli([command, node.dir])
+    const [beforeRekey] = (stdout + stderr).replace(/\s+/g, ' ').split('hp-p2p rekey')
+    expect(beforeRekey, command).toContain('put back the one with the old key, from a backup')
+  }
+  await run('restore', join(dir, 'backup'), join(dir, 'spare'))
+  takeConfig('spare')
+  await node.stop()
+  await cluster.startAll()
+  expect(await count(node)).toBe(5)
 })
 
 it('makes no backup without its program, unless the operator asks for that', async () => {

@@ -81,7 +81,7 @@ export function checkOwner(record: JournalRecord, networkId: Hash, key: PublicKe
   // The key may have any length: a valid checksum does not prove that this program wrote it.
   if (Buffer.from(owner.key).toString('hex') !== key) {
     throw new JournalError(
-      'the journal (hist/journal) belongs to another key: a copied node directory needs `hp-p2p rekey` first'
+      'the journal (hist/journal) belongs to another key: if hp.cfg or its key was replaced, put back the one with the old key, from a backup: see "A lost key" in docs/recovery.md. Only a copied directory that is to become another node needs `hp-p2p rekey`, which drops the journal'
     )
   }
   if (Buffer.from(owner.networkId).toString('hex') !== networkId) {
