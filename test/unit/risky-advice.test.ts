@@ -31,7 +31,7 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'network/peers/duplicate-keys.ts': [1, 'only while a second node has the key [duplicate-keys]'],
   'operator/diagnosis/absentees.ts': [4, 'only for a halt that no other node can end [absentees, refusals]'],
   'operator/diagnosis/backups.ts': [1, 'deletes only the record of copies, which the next copy makes anew [encrypted]'],
-  'operator/diagnosis/state.ts': [2, 'only without the agreed state, and into a new directory [state-scrub]'],
+  'operator/diagnosis/state.ts': [1, 'only without the agreed state, after any lossless remedy [state-scrub]'],
   'operator/offline/forget-votes.ts': [1, 'only after a recovery, and only without a journal [recover]'],
   'engine/replication/recovery/last-votes.ts': [1, 'only for a damaged journal, which is set aside [recover]'],
   'operator/offline/recover.ts': [1, 'accepting a recovery removes nothing [recover]'],
@@ -41,7 +41,10 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
     'moves only evidence [evidence]; restores only after a loss, and keeps the directory [cleanups]'
   ],
   'engine/replication/driver/evidence-store.ts': [1, 'moves only evidence, which the node does not need [evidence]'],
-  'engine/replication/driver/journal-format.ts': [3, 'only for a journal that the node cannot use [journal, rekey]'],
+  'engine/replication/driver/journal-format.ts': [
+    3,
+    'only for a journal that the node cannot use [journal, rekey, cleanups]'
+  ],
   'engine/replication/driver/journaled.ts': [1, 'only for a damaged journal; the validator then abstains [journaled]'],
   'engine/state/snapshot/outside-changes.ts': [1, 'moves only an entry that the agreed state lacks, or has a copy of'],
   'engine/peers/gap.ts': [2, 'discards only abandoned ledgers, after a backup [recover]'],

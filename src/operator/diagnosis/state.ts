@@ -29,10 +29,12 @@ export function describeDiverged(node: StateView): string | null {
   const lack = copyFailure === null ? diverged : `${diverged}; the last copy failed: ${copyFailure.message}`
   if (!hasLostState(node)) return lack
   const what = lostFile === null ? 'the state' : `${JSON.stringify(lostFile)} of the state`
-  const remedy =
-    'check that disk for faults, and `hp-p2p restore` a backup into a new directory if no peer has the state'
-  return `${what} is damaged on the disk of ${node.config.dir}, and this node has no intact copy: ${remedy}; ${lack}`
+  return `${what} is damaged on the disk of ${node.config.dir}, and this node has no intact copy: check that disk for faults; ${lack}`
 }
+
+/** This loses no write, so it comes before the advice to go back to a backup. */
+const PUT_BACK = 'stop the node, put the old files back into state/, and start it again'
+const RESTORE = '`hp-p2p restore` a backup into a new directory, and keep this one, which has the later ledgers'
 
 /** Returns the remedy for a state that differs from the agreed state. */
 function adviceOnState(node: NodeView): string {
@@ -40,15 +42,17 @@ function adviceOnState(node: NodeView): string {
   const { copyFailure } = node.engine.status.stateRepair
   if (copyFailure instanceof StateError && copyFailure.code === 'not-kept') return FILE_SYSTEM_ADVICE
   const isOnly = agreed.unl.length === 1 && agreed.unl[0] === node.publicKey
-  if (!isOnly)
-    return hasLostState(node)
-      ? 'the node copies it from peers'
-      : 'the node copies it from peers; if this keeps happening, the contract is not deterministic'
+  const alone = 'this node is the only validator, so probably no peer has the agreed state'
+  if (hasLostState(node)) {
+    const when = isOnly ? `${alone}:` : 'the node copies it from peers; if none has it,'
+    return `${when} ${PUT_BACK}, which loses nothing. Only if no copy has their latest content, ${RESTORE}`
+  }
+  if (!isOnly) return 'the node copies it from peers; if this keeps happening, the contract is not deterministic'
   const own =
-    agreed.program === undefined && !hasLostState(node)
+    agreed.program === undefined
       ? 'if the program in bin/ was replaced, put the earlier one back and start the node again; else '
       : ''
-  return `this node is the only validator, so probably no peer has the agreed state: ${own}\`hp-p2p restore\` a backup into a new directory, and keep this one, which has the later ledgers`
+  return `${alone}: ${own}${RESTORE}`
 }
 
 export function examineState(node: NodeView): DoctorCheck {
@@ -83,8 +87,7 @@ export function examineOutsideChange(node: NodeView): DoctorCheck[] {
   if (folders.length > 0) parts.push(`those files are kept in ${folders.join(' and ')}`)
   if (hasLostState(node)) {
     parts.push('the node cannot undo that, because its own copy is damaged too')
-    const remedy = 'if no peer has the state, stop the node, put the old files back into state/, and start it again'
-    return [raise('state-changed', parts.join('; '), remedy)]
+    return [raise('state-changed', parts.join('; '), `if no peer has the state, ${PUT_BACK}`)]
   }
   parts.push('the node has undone that')
   if (chain.agreed.unl.length === 1)

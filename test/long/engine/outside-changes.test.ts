@@ -60,6 +60,9 @@ it('says what helps if the only validator has lost both copies of a file', async
   const isStuck = ({ cause, remedy }: { cause: string; remedy: string | null }) =>
     cause.includes('cannot undo') && remedy?.includes('put the old files back') === true
   await node.waitFor('the advice', ({ conditions = [] }) => conditions.some(isStuck))
+  await node.waitFor('diverged', ({ conditions = [] }) => conditions.some(({ code }) => code === 'diverged'))
+  const diverged = (await conditionsOf(node)).find(({ code }) => code === 'diverged')
+  expect(`${diverged?.cause} ${diverged?.remedy}`.split('restore')[0]).toContain('put the old files back')
   await node.stop()
   await waiting
   fs.writeFileSync(join(node.dir, 'state/seed'), 'paid')

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.js'
 import { StateScrub } from '../../../../src/engine/replication/execution/state-scrub.js'
 import { BLOCK_BYTES, hashState } from '../../../../src/engine/state/index.js'
-import { describeDiverged } from '../../../../src/operator/diagnosis/state.js'
+import { describeDiverged, examineState } from '../../../../src/operator/diagnosis/state.js'
 import type { NodeView } from '../../../../src/operator/node-view.js'
 import { DISK_DIR, makeBytes, Sandbox } from '../../../unit/engine/state/helpers.js'
 
@@ -119,10 +119,25 @@ describe('a flipped bit', () => {
     const node = {
       state,
       engine: { status: { stateRepair, diverged: 'no state' } },
-      config: { dir: '/node' }
+      config: { dir: '/node' },
+      chain: { agreed: { unl: ['own'] } }
     } as unknown as NodeView
     expect(describeDiverged(node)).toContain(`"${LARGE}" of the state is damaged on the disk of /node`)
-    expect(describeDiverged(node)).toContain('`hp-p2p restore` a backup')
+    for (const publicKey of ['own', 'other'])
+      expect(JSON.stringify(examineState({ ...node, publicKey }))).toMatch(
+        /^(?!.*restore.*put the old).*put the old files back into state\/.*`hp-p2p restore` a backup/
+      )
+  })
+
+  it('in both copies ends with a start after the file is put back, as `diverged` advises', async () => {
+    const { box, state, root, flip, scrub, roots } = await open()
+    for (const dir of [state.stateDir, state.snapshotDir]) flip(path.join(dir, LARGE), LATE_BYTE)
+    await scrub()
+    await state.close()
+    box.write(LARGE, makeBytes(40 * BLOCK_BYTES, 1))
+    const restarted = await box.open()
+    await restarted.recover(root)
+    expect([(await roots())[0], restarted.isIntact]).toEqual([root, true])
   })
 
   it('is found immediately after a differing result', async () => {
