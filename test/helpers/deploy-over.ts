@@ -7,10 +7,10 @@ import type { ContractManifest } from '../../src/governance/programs/manifest.js
 import { makeTempDir } from './cluster.js'
 import { writeTree } from './trees.js'
 
-/** Without a release, the adapter is today's. */
-type Program = Partial<AdaptedCommand> & { release?: number }
+/** Without a release, the adapter is today's. `adapter` is the text of its file. */
+type Program = Partial<AdaptedCommand> & { release?: number; adapter?: string }
 
-const manifestOf = ({ release, ...command }: Program) =>
+const manifestOf = ({ release, adapter: _, ...command }: Program) =>
   ({
     binary: 'node',
     args: [ADAPTER_FILE, ...toArguments({ name: 'http', options: {}, words: ['app'], ...command })],
@@ -20,7 +20,10 @@ const manifestOf = ({ release, ...command }: Program) =>
 export async function deployOver(old: Program, now: Program, network: Partial<Network> = {}) {
   const { release = 0 } = old
   const adapter = release < 5 ? 'flushWarnings();\n' : `//! hp-p2p adapter, version 0.${release}.0\n`
-  const dir = writeTree(network.dir ?? (await makeTempDir()), { [ADAPTER_FILE]: adapter, 'state/.keep': '' })
+  const dir = writeTree(network.dir ?? (await makeTempDir()), {
+    [ADAPTER_FILE]: old.adapter ?? adapter,
+    'state/.keep': ''
+  })
   const to = { wireVersion: 10, lacksWorld: false, ...network, dir }
   const { manifest, notes } = await inheritOptions(manifestOf(now), manifestOf(old), to)
   return { options: (adaptedOf(manifest) as AdaptedCommand).options, notes }

@@ -54,7 +54,6 @@ export async function inheritOptions(
   const notes: string[] = []
   if (now === null) return { manifest: next, notes }
   const hasSameAdapter = adapterHashOf(next) === adapterHashOf(current)
-  // A build between two releases states the version of the earlier one.
   const isCurrent = old === null || hasSameAdapter
   const release = isCurrent ? Number.POSITIVE_INFINITY : await findAdapterRelease(join(network.dir, ADAPTER_FILE))
   const deploy = { ...network, old, release, hasSameAdapter, hasSameFiles: listOwn(next) === listOwn(current) }
