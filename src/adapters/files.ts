@@ -2,7 +2,16 @@
  * File system helpers for the adapter's private copies of bin/ (mirror.ts) and of the state (http/state-copy.ts):
  * recursive listings, and the comparison of two listings.
  */
-import { accessSync, type BigIntStats, constants, type Dirent, lstatSync, readdirSync, statfsSync } from 'node:fs'
+import {
+  accessSync,
+  type BigIntStats,
+  chmodSync,
+  constants,
+  type Dirent,
+  lstatSync,
+  readdirSync,
+  statfsSync
+} from 'node:fs'
 
 /** A folder's entries by their paths in it. A folder comes before its content. */
 export type Entries = Map<string, BigIntStats>
@@ -35,6 +44,26 @@ export function findBelow(root: string, isChosen: (entry: Dirent) => boolean): s
     }
   }
   return found
+}
+
+/**
+ * Repeats `work` if a folder's mode has made it fail, as after `chmod -R 644`. Between ledgers, the node gives a folder's owner
+ * all rights too. The program must not be running.
+ */
+export async function despiteModes<Result>(root: string, work: () => Result | Promise<Result>): Promise<Result> {
+  try {
+    return await work()
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EACCES') throw error
+  }
+  const folders = [root]
+  for (const folder of folders) {
+    const { mode } = lstatSync(folder)
+    if ((mode & 0o700) !== 0o700) chmodSync(folder, mode | 0o700)
+    for (const entry of readdirSync(folder, { withFileTypes: true }))
+      if (entry.isDirectory()) folders.push(`${folder}/${entry.name}`)
+  }
+  return await work()
 }
 
 export function roomIn(folder: string): number {

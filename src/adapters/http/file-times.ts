@@ -31,6 +31,8 @@ import { clampTime, hasTime, keyOf, setTime, TimeRecord, toSettable } from './ti
 const MILLISECOND_NS = 1_000_000n
 /** Each write to a larger file counts as a change. */
 const DIGESTED_BYTES_MAX = 1024 * 1024
+/** A period's time may be later than its request's clock, and make would then warn of files from the future. */
+const COMMAND_LEAD_MS = 1
 const JOURNAL = /-(wal|shm|journal)$/
 
 export const RECORD_WRITTEN = `the program has written state/${TIMES_FILE}, which holds the times of its files: use another name`
@@ -75,13 +77,13 @@ export class FileTimes {
   /**
    * @param isIgnored tells the paths that are not the program's data
    * @param isWanted true begins a record, and false removes it
-   * @param leadMs dates all periods this much earlier
+   * @param isOfCommand a command has no start that could write a request's files again, so those get no digest
    */
   constructor(
     private readonly stateDir: string,
     private readonly isIgnored: (path: string) => boolean,
     private readonly isWanted: boolean | undefined,
-    private readonly leadMs = 0
+    private readonly isOfCommand = false
   ) {}
 
   get isLoaded(): boolean {
@@ -97,7 +99,7 @@ export class FileTimes {
     const ledgerMs = running.farewellMs ?? running.facts?.timems
     if (ledgerMs === undefined || ledgerMs === this.#ledgerMs) return
     this.#ledgerMs = ledgerMs
-    this.#moveTo(ledgerMs - 1 - this.leadMs)
+    this.#moveTo(ledgerMs - 1 - (this.isOfCommand ? COMMAND_LEAD_MS : 0))
     const isFirst = this.#record === undefined
     if (isFirst) this.#load()
     if (!this.#record) return
@@ -189,13 +191,14 @@ export class FileTimes {
     if (!this.#record) return
     while ((this.#periods.at(-1)?.fromNs ?? -1n) >= fromNs) this.#periods.pop()
     this.#periods.push({ fromNs, timeNs: this.#nowNs, isRequest })
-    if (this.#isTraced) world.beginPeriod(fromNs, this.#nowNs)
+    // A command runs only in requests, and each order to the tracer costs time.
+    if (this.#isTraced && (isRequest || !this.isOfCommand)) world.beginPeriod(fromNs, this.#nowNs)
   }
 
   /** Dates the entries that have changed since the last look. */
   #look(record: TimeRecord, pids: number[], entries = this.list()): void {
-    const root = fs.realpathSync(this.stateDir)
     const mapped = new Set(listMappedPaths(pids, 'now'))
+    const root = mapped.size > 0 && fs.realpathSync(this.stateDir)
     const isMapped = (path: string) => mapped.size > 0 && mapped.has(`${root}/${path}`)
     const touched = [...entries].filter(([path, { ino, ctimeNs }]) => {
       const seen = this.#seen.get(path)
@@ -217,7 +220,7 @@ export class FileTimes {
         // It is chance when a write through a mapping or a write-ahead log shows in the file's real time.
         const isDeferred = isMapped(path) || (entries.has(`${path}-wal`) && this.#isJournal(`${path}-wal`))
         const period = isDeferred ? undefined : this.#periods.findLast(({ fromNs }) => fromNs <= stats.mtimeNs)
-        const digest = this.#digestOf(path, stats)
+        const digest = this.isOfCommand && period?.isRequest ? 0n : this.#digestOf(path, stats)
         if (isNew || period?.isRequest || digest === 0n || digest !== old.digest)
           record.set(key, { timeNs: period?.timeNs ?? this.#nowNs, digest })
       } else if (isNew) folders.add(path)

@@ -38,9 +38,12 @@ function toDouble(ns: bigint): { steps: bigint; perSecond: bigint } {
  * This returns the first time from the given one on that both set exactly. It is less than 0.6 ms later.
  */
 export function toSettable(ns: bigint): bigint {
-  let { steps, perSecond } = toDouble(ns)
-  while (((steps * SECOND_NS) / perSecond) % 1000n !== 0n) steps++
-  return (steps * SECOND_NS) / perSecond
+  const { steps, perSecond } = toDouble(ns)
+  // The search takes up to thousands of steps. Within a second, doubles are exact, and much faster than big integers.
+  const stepNs = 1e9 / Number(perSecond)
+  let fractionNs = Number(steps % perSecond) * stepNs
+  while (Math.floor(fractionNs) % 1000 !== 0) fractionNs += stepNs
+  return (steps / perSecond) * SECOND_NS + BigInt(Math.floor(fractionNs))
 }
 
 /** A time that is not settable may come out up to a microsecond off. */

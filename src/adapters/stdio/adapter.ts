@@ -9,7 +9,7 @@ import { rmSync } from 'node:fs'
 import { type Ledger, Refusal, type Request } from '../../sdk/contract.js'
 import { LedgerBudget, toAnswer } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
-import { findBelow } from '../files.js'
+import { despiteModes, findBelow } from '../files.js'
 import { FileTimes, RECORD_WRITTEN } from '../http/file-times.js'
 import { findMissing } from '../installed.js'
 import { LocalFiles } from '../local.js'
@@ -29,8 +29,6 @@ import { type Place, type Run, runCommand } from './run.js'
 import { RunFolders } from './run-folders.js'
 
 const LF = 0x0a
-/** A period's time may be later than its request's clock, and make would then warn of files from the future. */
-const TIMES_LEAD_MS = 1
 const EMPTY_LINE = 'The message begins with an empty line, so the program got no arguments'
 
 /** What the user is told of a failed request. */
@@ -60,6 +58,8 @@ export class StdioAdapter {
    * writes can be told from earlier ones.
    */
   #hasFailure = false
+  /** True once a request of this ledger has had its period. */
+  #hasPeriod = false
   /** The node starts the adapter of a newly deployed program with this variable. */
   #isOnTrial = process.env.HP_TRIAL === '1'
 
@@ -69,7 +69,7 @@ export class StdioAdapter {
     this.#stateDir = stateDir
     this.#folders = options.scratch === false ? undefined : new RunFolders()
     this.#local = new LocalFiles(localOfCommand(options), stateDir)
-    this.#times = new FileTimes(stateDir, (path) => this.#local.has(path), wantsTimes('stdio', options), TIMES_LEAD_MS)
+    this.#times = new FileTimes(stateDir, (path) => this.#local.has(path), wantsTimes('stdio', options), true)
   }
 
   async handle(request: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash'>) {
@@ -80,7 +80,7 @@ export class StdioAdapter {
     if (refusal !== null) throw new Refusal(refusal)
     const line = this.#parse(request.bytes)
     if (!readOnly) await this.#beginTimes()
-    if (followsRun) findDatabases(this.#stateDir).logged.forEach(checkpoint)
+    if (followsRun) await despiteModes(this.#stateDir, () => findDatabases(this.#stateDir).logged.forEach(checkpoint))
     const number = String(this.#budget?.requests ?? 0)
     const mirror = this.#openMirror(readOnly)
     if (mirror.bin === undefined && this.#options.data !== undefined) await asStart(() => mirror.build())
@@ -89,7 +89,7 @@ export class StdioAdapter {
       this.#local.prepare()
       this.#local.noteStart()
     }
-    const periodNs = readOnly ? undefined : await this.#beginPeriod(followsRun)
+    const periodNs = readOnly ? undefined : await this.#beginPeriod()
     const noted = readOnly ? undefined : retries.noted<Failure>()
     if (noted !== undefined) {
       // The later requests must get the same time and bytes as on a node that has had nothing to undo.
@@ -122,7 +122,8 @@ export class StdioAdapter {
     const hint = run.failure !== null && line.followsEmptyLine ? `. ${EMPTY_LINE}` : ''
     const failure = { text: reason + hint + details, isTimeout: run.cut === 'time' }
     // Most failures have written nothing, as after a mistake in the input, and cost the other requests nothing.
-    if (!readOnly && !this.#options.survey && new FileChanges(this.#stateDir).findSince(beganNs) !== null)
+    const findWrite = () => new FileChanges(this.#stateDir).findSince(beganNs)
+    if (!readOnly && !this.#options.survey && (await despiteModes(this.#stateDir, findWrite)) !== null)
       await (retries.areOffered ? retries.undo(failure) : failLedger(`${reason}, ${CANNOT_UNDO}`))
     throw this.#refuse(user, failure)
   }
@@ -141,11 +142,13 @@ export class StdioAdapter {
       return this.#openMirror(false).buildAhead()
     }
     this.#budget = null
-    this.#hasFailure = false
-    const { logged, journaled } = findDatabases(this.#stateDir)
-    for (const database of logged) checkpoint(database)
-    for (const database of journaled) removeSpentJournal(database)
-    this.#times.save([])
+    this.#hasFailure = this.#hasPeriod = false
+    await despiteModes(this.#stateDir, () => {
+      const { logged, journaled } = findDatabases(this.#stateDir)
+      for (const database of logged) checkpoint(database)
+      for (const database of journaled) removeSpentJournal(database)
+      this.#times.save([])
+    })
     this.#times.endLedger()
     if (!this.#options.survey) return
     // This run undoes no failed request, so it may hold the socket of a killed daemon, which no state can.
@@ -161,11 +164,13 @@ export class StdioAdapter {
   }
 
   /** Gives the coming run's writes a time of their own. Returns the real time from which they count, if times are kept. */
-  async #beginPeriod(followsRun: boolean): Promise<bigint | undefined> {
+  async #beginPeriod(): Promise<bigint | undefined> {
     if (!this.#times.areKept) return undefined
-    // The adapter itself makes the paths of these options.
-    const { data, local } = this.#options
-    const fromNs = await this.#times.beginStart(followsRun || (data ?? local) !== undefined)
+    // The adapter itself makes the paths of these options before each run. Otherwise one listing for the ledger is enough.
+    const makesPaths = (this.#options.data ?? this.#options.local) !== undefined
+    const start = () => this.#times.beginStart(makesPaths)
+    const fromNs = await (this.#hasPeriod && !makesPaths ? nextFileTime() : despiteModes(this.#stateDir, start))
+    this.#hasPeriod = true
     this.#times.beginRequest(fromNs)
     return fromNs
   }

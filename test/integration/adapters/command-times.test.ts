@@ -1,12 +1,15 @@
 /** The times of a command's files, through the node's own runner, state and replica. */
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { AdapterOptions } from '../../../src/adapters/options.js'
 import { openAdapted } from '../../helpers/adapted.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { deployOver } from '../../helpers/deploy-over.js'
 import { installed } from '../../helpers/devnet-talk.js'
 import { skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
+import { writeTree } from '../../helpers/trees.js'
 
 const FILES = { 'bin/db': '1', 'state/Makefile': 'page: price\n\t@cp price page\n', 'state/d/old': '' }
 const LIST = 'find . -printf "%p %T@\\n" | sort; ls -A; stat -c "%n %.9Y" . * d/*'
@@ -67,6 +70,51 @@ describe("a command's files", skipFor(findTracingLack()), () => {
     expect(results[1]).toEqual(results[0])
     expect(results[0]?.map(({ status }) => status)).toEqual(['ok', 'ok', 'ok', 'ok'])
     expect(results[0]?.[2]?.answers[1]).toContain('holds the times of its files')
+  })
+
+  it('get the same times from several requests in one ledger, whether or not a node has restarted', async () => {
+    const code = "-c 'stat -c %.9Y $HP_BIN/db /tmp'"
+    const list = `-c 'find . -printf "%p %T@\\n" | sort'`
+    const ledgers = [
+      ["-c 'echo a > a; ln a b'", "-c 'cp -p a c; mv d f; echo > f/t; rm f/t'", "-c 'echo > g; exit 1'", list],
+      ["'never run", code, "-c 'echo a > a'", code, list],
+      [list]
+    ]
+    const results: { answers: string[]; stateRoot: unknown }[][] = []
+    for (const continues of [true, false]) {
+      const { send } = await open({ input: 'arguments' })
+      const seen = []
+      for (const scripts of ledgers) seen.push(await send(scripts, { continues }))
+      results.push(seen.map(({ answers, stateRoot }) => ({ answers, stateRoot })))
+    }
+    expect(results[1]).toEqual(results[0])
+    const timeOf = (ledger: number, name: string) =>
+      Number(new RegExp(`^./${name} (.*)`, 'm').exec(results[0]?.[ledger]?.answers.at(-1) ?? '')?.[1])
+    expect([timeOf(0, 'c'), timeOf(2, 'c'), timeOf(2, 'b')]).toEqual(Array(3).fill(timeOf(0, 'a')))
+    expect(timeOf(1, 'a')).toBeGreaterThan(timeOf(0, 'a'))
+    expect(timeOf(2, 'a')).toBe(timeOf(1, 'a'))
+  })
+
+  it.each([{}, { scratch: true, local: ['state/pid'] }])('fail no ledger by their modes, with %j', async (options) => {
+    const { send } = await open(options)
+    const ask = async (...scripts: string[]) => (await send(scripts, { continues: true })).answers
+    expect(await ask('chmod 500 .; echo 1')).toEqual(['1'])
+    expect(await ask('echo 2 > d/new; chmod -R 644 d 2>/dev/null; echo 2', 'echo 3')).toEqual(['2', '3'])
+    expect(await ask('chmod 300 d; echo 4', 'chmod 600 d; exit 1', 'cat d/new')).toEqual([
+      '4',
+      'the program exited with 1',
+      '2'
+    ])
+  })
+
+  it('keep their times in a deploy over another build with the same defaults', async () => {
+    const { dir } = await open()
+    const adapter = readFileSync(join(dir, 'bin/hp-adapter.mjs'), 'utf8')
+    const network = { dir: writeTree(await makeTempDir(), { 'state/.hp-times': '' }) }
+    for (const options of [{}, { times: true }]) {
+      const old = { name: 'stdio', options, release: 11, adapter } as const
+      expect(await deployOver(old, { name: 'stdio' }, network)).toEqual({ options, notes: [] })
+    }
   })
 
   it.each([{ times: false }, { scratch: false }, { world: false }])('have no record with %j', async (options) => {

@@ -43,3 +43,16 @@ it('each millisecond has a time that Node.js sets exactly', () => {
     expect(fs.statSync(dir).mtime.getTime()).toBe(Number(ms))
   }
 })
+
+it('settable times are those that exact arithmetic finds, since stored records have them', () => {
+  for (const [firstMs, perSecond] of [
+    [1_800_000_000_900n, 2n ** 22n],
+    [4_000_000_000_900n, 2n ** 21n]
+  ] as const) {
+    for (let ms = firstMs; ms < firstMs + 125n; ms++) {
+      let steps = (ms * perSecond + 999n) / 1000n
+      while (((steps * 10n ** 9n) / perSecond) % 1000n !== 0n) steps++
+      expect(toSettable(ms * 1_000_000n)).toBe((steps * 10n ** 9n) / perSecond)
+    }
+  }
+})
