@@ -66,8 +66,8 @@ module.exports = {
       name: 'only-the-engine-opens-stores',
       comment: 'open a store through stopped.ts, and take its type from index.ts',
       severity: 'error',
-      from: { pathNot: '^src/engine/' },
-      to: { path: '^src/engine/(ledger/(store|leveldb/db)|state/store)\\.ts$' }
+      from: { pathNot: '^src/(engine|storage)/' },
+      to: { path: '^src/storage/(ledger/(store|leveldb/db)|state/store)\\.ts$' }
     },
     {
       name: 'only-the-root-opens-the-engine',

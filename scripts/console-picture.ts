@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { chromium } from 'playwright-core'
 import { HotPocketClient } from '../dist/client/node.js'
-import { findInPath } from '../dist/engine/config/index.js'
+import { findInPath } from '../dist/config/index.js'
 import { startNetwork } from './bench/network.js'
 
 const NAMES = ['paris', 'oslo', 'lisbon', 'vienna']

@@ -12,6 +12,7 @@ const layers = {
     order: [
       'base',
       ['consensus', 'network', 'contract', 'sdk'],
+      ['config', 'storage'],
       ['engine', 'adapters'],
       'governance',
       'users',
@@ -26,7 +27,9 @@ const layers = {
       network: 'The libp2p network: finds peers behind NATs, and carries gossip and requests',
       contract: "The contract's process: starts, confines and supervises it",
       sdk: 'The libraries with which contracts are written and tested, and the Python client',
-      engine: 'Combines consensus, the network and the contract; keeps the ledgers and the state, and reads hp.cfg',
+      config: "hp.cfg, which is read before anything runs, and so imports little besides other components' limits",
+      storage: 'Keeps the ledgers and the state on disk',
+      engine: 'Combines consensus, the network, the contract and the stores into a replica',
       adapters: 'Run an unmodified program as a contract',
       governance: 'Changes a running network: deploys, validators and invitations',
       users: "The users' server: WebSocket and HTTP",
@@ -99,14 +102,18 @@ const layers = {
       resident: 'Keeps a program alive between executions, and exchanges frames with it'
     }
   },
-  'src/engine': {
-    order: [['config', 'ledger', 'state', 'mempool'], ['compare', 'run', 'peers', 'lifecycle'], 'api', 'replication'],
+  'src/storage': {
+    order: [['ledger', 'state'], 'compare'],
     jobs: {
-      config: "hp.cfg, which is read before anything runs, and so imports little besides other components' limits",
       ledger: 'The chain and the execution records, in LevelDB',
       state: "The contract's files: their hash tree, their agreed snapshot, and their copying from peers",
+      compare: 'Describes how two results differ'
+    }
+  },
+  'src/engine': {
+    order: ['mempool', ['run', 'peers', 'lifecycle'], 'api', 'replication'],
+    jobs: {
       mempool: 'The inputs that wait for a ledger, and how they share its space and time',
-      compare: 'Describes how two results differ',
       run: "Turns a ledger into the contract's input, and its output into a result. `replay` and `check` use it too.",
       peers: 'Requests to peers that `join` needs too; `Fetch`, which chooses the source of everything that is fetched',
       lifecycle: 'Stops the parts of a node in order, on request or after a fatal error',
@@ -114,7 +121,7 @@ const layers = {
       replication: 'Keeps the chain and the state in sync with the peers: inputs, consensus, execution and catch-up'
     }
   },
-  'src/engine/state': {
+  'src/storage/state': {
     order: ['disk', 'tree', 'scan', 'snapshot', 'serve', 'store', 'upload-links', ['copy', 'replica'], 'index'],
     jobs: {
       disk: 'File operations, errors and limits',
@@ -189,32 +196,32 @@ const limits = {
   contract: { only: `${FORMATS} base/logs/log-times base/system base/compat` },
   'contract/native': { nothingBut: '' },
   sdk: { nothingBut: 'node:' },
-  'engine/config': {
+  config: {
     only: `${FORMATS} contract/limits contract/sandbox/types contract/hotpocket/patch network/limits`
   },
-  'engine/ledger': { only: `${FORMATS} base/system base/leveldb consensus` },
-  'engine/state': { only: `${FORMATS} base/system` },
+  'storage/ledger': { only: `${FORMATS} base/system base/leveldb consensus` },
+  'storage/state': { only: `${FORMATS} base/system` },
   'engine/mempool': { only: FORMATS },
-  'engine/compare': { only: `${FORMATS} engine/state` },
+  'storage/compare': { only: `${FORMATS} storage/state` },
   'engine/replication': { never: 'base/compat sdk' },
   adapters: { nothingBut: 'sdk base/model/times-file base/model/close-watch node:' },
-  governance: { never: 'base/compat sdk engine/mempool engine/compare' },
-  'governance/programs': { only: `${FORMATS} base/compat contract engine/config engine/state adapters` },
-  users: { only: `${FORMATS} base/net engine/mempool/types engine/config/user-limits` },
+  governance: { never: 'base/compat sdk engine/mempool storage/compare' },
+  'governance/programs': { only: `${FORMATS} base/compat contract config storage/state adapters` },
+  users: { only: `${FORMATS} base/net engine/mempool/types config/user-limits` },
   'users/open': { never: 'base/logs base/compat sdk engine/mempool' },
   'users/*/service': { never: 'base/system base/logs base/compat sdk' },
-  operator: { never: 'sdk engine/mempool engine/compare adapters' },
+  operator: { never: 'sdk engine/mempool storage/compare adapters' },
   'operator/admin-api': {
-    only: `${FORMATS} base/system engine/ledger/views governance/types`
+    only: `${FORMATS} base/system storage/ledger/views governance/types`
   },
   'operator/web-console': { only: 'base/logs operator/admin-api' },
   'operator/backup': {
-    only: `${FORMATS} base/logs/command-log base/system engine/config engine/ledger engine/state engine/replication/stopped adapters/options adapters/machine operator/admin-api`
+    only: `${FORMATS} base/logs/command-log base/system config storage/ledger storage/state engine/replication/stopped adapters/options adapters/machine operator/admin-api`
   },
   'operator/query': { only: 'sdk operator/admin-api/query' },
   node: {
     never:
-      'base/codec base/logs base/compat sdk engine/mempool engine/compare adapters operator/web-console operator/query'
+      'base/codec base/logs base/compat sdk engine/mempool storage/compare adapters operator/web-console operator/query'
   },
   client: {
     only: `base/crypto base/net base/codec/error base/codec/frames base/codec/request-batch base/codec/transfers
@@ -223,7 +230,7 @@ const limits = {
       sdk/node/exact-json sdk/node/lists/filter sdk/node/lists/fold`
   },
   cli: { never: 'operator/web-console operator/query' },
-  'cli/debug': { never: 'base/compat network engine/ledger engine/mempool operator/web-console node cli' }
+  'cli/debug': { never: 'base/compat network storage/ledger engine/mempool operator/web-console node cli' }
 }
 
 /** Returns the names in a list or in one line of an `order`. */

@@ -1,7 +1,7 @@
 /** npm run generate:docs: writes the JSON schema, the tables of folders and the references from the source. */
 
 import { readFileSync, writeFileSync } from 'node:fs'
-import { createConfigSchema } from '../src/engine/config/json-schema.js'
+import { createConfigSchema } from '../src/config/json-schema.js'
 import { TROUBLESHOOTING, withConditionTables } from './condition-tables.js'
 import { FOLDER_PAGES, withFolderTables } from './folder-tables.js'
 import { makeReferences } from './reference/index.js'

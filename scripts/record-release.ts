@@ -19,7 +19,7 @@ import { Signer } from '../src/base/crypto/index.js'
 import { VERSION } from '../src/base/util/package.js'
 import { type ContractEvent, fromRecoveryPhrase, HotPocketClient } from '../src/client/node.js'
 import { seal } from '../src/client/seal.js'
-import { contractPaths, loadConfig } from '../src/engine/config/index.js'
+import { contractPaths, loadConfig } from '../src/config/index.js'
 import { type EvidenceChain, EvidenceStore } from '../src/engine/replication/driver/evidence-store.js'
 import {
   adminPost,

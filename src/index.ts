@@ -19,8 +19,7 @@ export {
   loadConfig,
   type NodeConfig,
   type RekeyResult
-} from './engine/config/index.js'
-export type { LedgerSummary, LedgerView, VerifyReport } from './engine/ledger/index.js'
+} from './config/index.js'
 export { NodeError, openOfflineLedgers, type RunningNode, type StartOptions, startNode } from './node/index.js'
 export {
   AdminError,
@@ -32,3 +31,4 @@ export {
   type PeerRow
 } from './operator/admin-api/index.js'
 export { rekeyContractDir } from './operator/offline/rekey.js'
+export type { LedgerSummary, LedgerView, VerifyReport } from './storage/ledger/index.js'

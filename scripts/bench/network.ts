@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { openNetwork } from '../../dist/cli/devnet/network.js'
 import { NodeProcess } from '../../dist/cli/devnet/node-process.js'
 import { HotPocketClient } from '../../dist/client/node.js'
-import { parseConfigText, readConfigText, writeConfig } from '../../dist/engine/config/index.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../dist/config/index.js'
 import { adminRequest, type NodeStatus } from '../../dist/operator/admin-api/index.js'
 import { userUrls } from '../../src/cli/devnet/ports.js'
 

@@ -1,7 +1,7 @@
-import { contractKeys } from '../../src/engine/config/contract-keys.js'
-import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../src/engine/config/key-groups.js'
-import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from '../../src/engine/config/keys.js'
-import { readKeys } from '../../src/engine/config/read-keys.js'
+import { contractKeys } from '../../src/config/contract-keys.js'
+import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../src/config/key-groups.js'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from '../../src/config/keys.js'
+import { readKeys } from '../../src/config/read-keys.js'
 import { blocks, showDefault, table } from './markdown.js'
 
 const FURTHER = ['Node and peers', 'Users', 'Contract'] as const

@@ -1,6 +1,6 @@
 import { OPTION_ROWS } from '../../src/adapters/options.js'
 import { CONTRACT_JSON_KEYS } from '../../src/cli/project/contract-json.js'
-import { isNeed, NEED_KEYS, SETTING_KEYS } from '../../src/engine/config/program-settings.js'
+import { isNeed, NEED_KEYS, SETTING_KEYS } from '../../src/config/program-settings.js'
 import { readPropertyDocs, requireDoc } from './exports.js'
 import { showDefault, table } from './markdown.js'
 

@@ -1,5 +1,5 @@
-import type { ConfigKey } from '../../src/engine/config/keys.js'
-import { DEFAULT_USER_LIMITS, type UserLimits } from '../../src/engine/config/user-limits.js'
+import type { ConfigKey } from '../../src/config/keys.js'
+import { DEFAULT_USER_LIMITS, type UserLimits } from '../../src/config/user-limits.js'
 import { CloseCode } from '../../src/users/server/close-codes.js'
 import { readPropertyDocs, requireDoc } from './exports.js'
 import { table } from './markdown.js'

@@ -2,7 +2,7 @@
 // It listens below the contract, which misses the ledgers that its node does not execute.
 import { appendFileSync } from 'node:fs'
 import { decodeNplPayload, decodeSignedNpl } from '../../dist/base/codec/index.js'
-import { loadConfig } from '../../dist/engine/config/index.js'
+import { loadConfig } from '../../dist/config/index.js'
 import { NplBridge } from '../../dist/engine/replication/execution/npl-bridge.js'
 import { startNode } from '../../dist/node/index.js'
 

@@ -10,30 +10,30 @@ import type { WebhookStart } from '../base/model/webhook.js'
 import { acquireNodeLock } from '../base/system/directory-lock.js'
 import { keepWakingThreadPool } from '../base/system/wake-thread-pool.js'
 import type { StrayErrors } from '../base/util/stray-errors.js'
-import type { NodeConfig } from '../engine/config/index.js'
-import { fullNetworkIdOf } from '../engine/ledger/config-dates.js'
+import type { NodeConfig } from '../config/index.js'
+import { openLedgerStore } from '../engine/replication/stopped.js'
+import {
+  type AdminSource,
+  type LedgerRef,
+  type LedgerSearch,
+  type LedgersFound,
+  rethrowAsAdminError,
+  type StateRootView,
+  type SyncState
+} from '../operator/admin-api/index.js'
+import type { RequestSearch, RequestsFound } from '../operator/admin-api/request-list.js'
+import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.js'
+import { searchRequests } from '../operator/requests/search.js'
+import { findStateRoot } from '../operator/state-diff.js'
+import { fullNetworkIdOf } from '../storage/ledger/config-dates.js'
 import {
   type LedgerStore,
   type LedgerSummary,
   type LedgerView,
   type VerifyReport,
   verifyKept
-} from '../engine/ledger/index.js'
-import { openLedgerStore } from '../engine/replication/stopped.js'
-import type { SyncProgress } from '../engine/state/index.js'
-import type {
-  AdminSource,
-  LedgerRef,
-  LedgerSearch,
-  LedgersFound,
-  StateRootView,
-  SyncState
-} from '../operator/admin-api/index.js'
-import { rethrowAsAdminError } from '../operator/admin-api/index.js'
-import type { RequestSearch, RequestsFound } from '../operator/admin-api/request-list.js'
-import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.js'
-import { searchRequests } from '../operator/requests/search.js'
-import { findStateRoot } from '../operator/state-diff.js'
+} from '../storage/ledger/index.js'
+import type { SyncProgress } from '../storage/state/index.js'
 import { readDeliveredSeq } from '../users/webhooks/service/stored-progress.js'
 import { createDefaultLog } from './default-log.js'
 import { type HotPocketNode, openNode } from './node.js'

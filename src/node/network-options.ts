@@ -5,7 +5,7 @@
 
 import { configuredHosts } from '../base/net/proxy-tunnel.js'
 import { VERSION } from '../base/util/package.js'
-import { contractPaths } from '../engine/config/index.js'
+import { contractPaths } from '../config/index.js'
 import type { OpenedDisk } from '../engine/replication/open.js'
 import { invitationOf } from '../governance/join/join-services.js'
 import type { Membership } from '../governance/open.js'

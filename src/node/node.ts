@@ -8,7 +8,7 @@
 import type { Logger } from 'pino'
 import { StrayErrors } from '../base/util/stray-errors.js'
 import { isDiskFull } from '../base/util/thrown.js'
-import type { NodeConfig } from '../engine/config/index.js'
+import type { NodeConfig } from '../config/index.js'
 import { diskFullError } from '../engine/lifecycle/disk-full.js'
 import { Lifecycle } from '../engine/lifecycle/lifecycle.js'
 import { isVitalError, openStores } from '../engine/replication/open.js'
@@ -20,8 +20,7 @@ import { OwnNonVotingReasons } from '../operator/diagnosis/own-non-voting-reason
 import { serveOperator, watchQuorum } from '../operator/index.js'
 import type { NodeView } from '../operator/node-view.js'
 import { IntegrationStore } from '../users/integrations/store.js'
-import type { Users } from '../users/open.js'
-import { openUsers } from '../users/open.js'
+import { openUsers, type Users } from '../users/open.js'
 import { networkOptions } from './network-options.js'
 import type { Platform } from './platform.js'
 

@@ -11,9 +11,6 @@ import { WIRE, wireOf } from '../base/model/wire.js'
 import { NodeError } from '../base/util/node-error.js'
 import { shellWord } from '../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../base/util/thrown.js'
-import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
-import { resolveBinary } from '../contract/binary.js'
-import { CONTRACT_PATH } from '../contract/process/command.js'
 import {
   contractPaths,
   describeGrantCost,
@@ -21,7 +18,10 @@ import {
   findUnmetNeeds,
   formatNeeds,
   grantsOf
-} from '../engine/config/index.js'
+} from '../config/index.js'
+import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
+import { resolveBinary } from '../contract/binary.js'
+import { CONTRACT_PATH } from '../contract/process/command.js'
 import { readDeployments, traceRollbacks } from '../governance/deploy/history.js'
 import { checkBudget } from '../governance/programs/budget.js'
 import { findDeployedBinary } from '../governance/programs/command.js'

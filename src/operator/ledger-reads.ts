@@ -4,7 +4,7 @@ import { isFrame, splitFrames } from '../base/codec/frames.js'
 import { findEditionIn } from '../base/compat/edition.js'
 import { workOf } from '../base/model/retry.js'
 import { describeSpan } from '../base/util/duration.js'
-import { contractPaths } from '../engine/config/index.js'
+import { contractPaths } from '../config/index.js'
 import {
   describeRanges,
   type LedgerSummary,
@@ -13,7 +13,7 @@ import {
   type SharedLedgers,
   summary,
   view
-} from '../engine/ledger/index.js'
+} from '../storage/ledger/index.js'
 import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type LedgersFound } from './admin-api/index.js'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */

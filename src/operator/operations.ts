@@ -7,7 +7,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import type { PublicKey } from '../base/model/index.js'
 import { ReserveError } from '../base/system/disk-reserve.js'
 import { errorCodeOf } from '../base/util/thrown.js'
-import { peerToMultiaddr } from '../engine/config/index.js'
+import { peerToMultiaddr } from '../config/index.js'
 import { isProgramWhole } from '../governance/deploy/store.js'
 import { NetworkError, toPublicKey } from '../network/index.js'
 import {

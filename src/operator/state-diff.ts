@@ -4,10 +4,10 @@
  */
 
 import type { Hash, PublicKey } from '../base/model/index.js'
-import { contractPaths } from '../engine/config/index.js'
-import type { SharedLedgers } from '../engine/ledger/index.js'
-import { type DirNode, hashState, StateError } from '../engine/state/index.js'
+import { contractPaths } from '../config/index.js'
 import { RequestError, withDeadline } from '../network/index.js'
+import type { SharedLedgers } from '../storage/ledger/index.js'
+import { type DirNode, hashState, StateError } from '../storage/state/index.js'
 import { AdminError, type StateDiffRequest, type StateDiffView, type StateRootView } from './admin-api/index.js'
 import type { NodeView } from './node-view.js'
 

@@ -4,8 +4,8 @@
  */
 
 import { VERSION } from '../base/util/package.js'
-import { verifyKept } from '../engine/ledger/index.js'
-import { measureTree, type SyncProgress } from '../engine/state/index.js'
+import { verifyKept } from '../storage/ledger/index.js'
+import { measureTree, type SyncProgress } from '../storage/state/index.js'
 import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from './admin-api/index.js'
 import { readBackupStatus } from './backup/index.js'
 import { findAbsentees } from './diagnosis/absentees.js'

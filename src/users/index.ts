@@ -3,7 +3,7 @@
  * outputs. Start with user-server.ts. protocols/users.md and protocols/http.md specify the wire formats.
  */
 
-export { checkUserLimits, DEFAULT_USER_LIMITS, type UserLimits } from '../engine/config/user-limits.js'
+export { checkUserLimits, DEFAULT_USER_LIMITS, type UserLimits } from '../config/user-limits.js'
 export {
   type OrderedReads,
   READS_PER_USER,

@@ -2,9 +2,8 @@
 
 import { spareBytes } from '../base/system/disk-reserve.js'
 import { measureSizedDisk } from '../base/system/disk-room.js'
-import type { Engine, NodeContext } from '../engine/api/engine.js'
-import { forPart } from '../engine/api/engine.js'
-import { contractPaths } from '../engine/config/index.js'
+import { contractPaths } from '../config/index.js'
+import { type Engine, forPart, type NodeContext } from '../engine/api/engine.js'
 import type { Governance } from '../governance/open.js'
 import { ConfirmCalls } from './confirm/service/confirm-calls.js'
 import { createSubscribeCalls } from './events/by-web-socket.js'
@@ -18,8 +17,7 @@ import { ContractReads, type ContractReadsOptions } from './reads/service/contra
 import type { CutOff } from './reads/types.js'
 import { createSignedRequests } from './requests/service/index.js'
 import type { Requests } from './requests/types.js'
-import type { GatewayOptions } from './server/service/gateway.js'
-import { Gateway } from './server/service/gateway.js'
+import { Gateway, type GatewayOptions } from './server/service/gateway.js'
 import { Webhooks } from './webhooks/service/webhooks.js'
 
 /** Just after its start, a node may be far behind and not know it yet. Its last ledger is then older than a round and this. */

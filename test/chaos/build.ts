@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { WIRE } from '../../src/base/model/wire.js'
 import { prepareContract } from '../../src/cli/devnet/contract.js'
 import * as client from '../../src/client/node.js'
-import { createContractDir } from '../../src/engine/config/index.js'
+import { createContractDir } from '../../src/config/index.js'
 import { MAIN } from '../helpers/node-process.js'
 
 /** The copy of hp-p2p under test. It makes the nodes' directories too, because another release may not understand ours. */
@@ -37,6 +37,8 @@ export async function loadBuild(root: string): Promise<Build> {
   // Up to release 0.7, the modules lay one folder higher.
   const pathOf = (file: string): string => join(dist, existsSync(join(dist, file)) ? file : file.replace(/^\w+\//, ''))
   const load = <Module>(file: string): Promise<Module> => import(pathToFileURL(pathOf(file)).href)
+  // Releases 0.8 to 0.11 have the configuration inside the engine.
+  const config = existsSync(join(dist, 'config')) ? 'config/index.js' : 'engine/config/index.js'
   return {
     main,
     wireVersion: (await load<{ WIRE: typeof WIRE }>('base/model/wire.js')).WIRE.newest,
@@ -44,6 +46,6 @@ export async function loadBuild(root: string): Promise<Build> {
     sharesIntegrations: existsSync(join(dist, 'users/webhooks/failover.js')),
     client: await load<Build['client']>('library/client.js'),
     prepareContract: (await load<Pick<Build, 'prepareContract'>>('cli/devnet/contract.js')).prepareContract,
-    createContractDir: (await load<Pick<Build, 'createContractDir'>>('engine/config/index.js')).createContractDir
+    createContractDir: (await load<Pick<Build, 'createContractDir'>>(config)).createContractDir
   }
 }

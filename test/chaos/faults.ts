@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { rename } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
-import { contractPaths } from '../../src/engine/config/index.js'
+import { contractPaths } from '../../src/config/index.js'
 import { MAIN, type NodeProcess } from '../helpers/node-process.js'
 import { fillDisk } from '../helpers/small-disk.js'
 import { Random } from '../sim/random.js'

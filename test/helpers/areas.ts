@@ -123,7 +123,7 @@ export const AREAS: Area[] = [
     /hp[-_]contract|hp_client/
   ),
   area(
-    'src/engine/compare/ src/cli/debug/',
+    'src/storage/compare/ src/cli/debug/',
     'differences dry-run adapted-life old-adapters gallery change-nodejs',
     CHECK,
     /'(check|replay)'/
@@ -143,7 +143,7 @@ export const AREAS: Area[] = [
     'governance/'
   ),
   area(
-    'src/engine/state/',
+    'src/storage/state/',
     REPLICATED,
     BACKED_UP,
     PARSED,
@@ -151,7 +151,7 @@ export const AREAS: Area[] = [
     'sdk/ reads slow-link malicious-peer change-nodejs'
   ),
   area(
-    'src/engine/ledger/ src/engine/replication/',
+    'src/storage/ledger/ src/engine/replication/',
     REPLICATED,
     BACKED_UP,
     GOVERNED,

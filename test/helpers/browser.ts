@@ -1,5 +1,5 @@
 import { type BrowserContextOptions, chromium, type Page } from 'playwright-core'
-import { findInPath } from '../../src/engine/config/index.js'
+import { findInPath } from '../../src/config/index.js'
 import { onCleanup } from './cluster.js'
 import { PATIENCE_MS } from './wait.js'
 

@@ -1,5 +1,5 @@
 /** Prepares a node directory that a command has made, so that its node can run beside other tests. */
-import { parseConfigText, readConfigText, writeConfig } from '../../src/engine/config/index.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../src/config/index.js'
 import { NodeProcess } from './node-process.js'
 import { findFreePort, HOST } from './ports.js'
 

@@ -1,4 +1,4 @@
-import { tryPort } from '../../src/engine/config/index.js'
+import { tryPort } from '../../src/config/index.js'
 import { PORT_SHARES } from './port-shares.js'
 
 export const HOST = '127.0.0.1'

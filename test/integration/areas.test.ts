@@ -41,7 +41,7 @@ it.each([
   ['src/users/http/body.ts', 'fuzz-ports-known'],
   ['src/operator/backup/new.ts', 'engine/power-cut'],
   ['src/users/webhooks/new.ts', 'engine/histories'],
-  ['test/unit/engine/state/long-paths.test.ts', 'heap-check'],
+  ['test/unit/storage/state/long-paths.test.ts', 'heap-check'],
   ['src/consensus/quorum.ts', 'core'],
   ['test/helpers/cluster.ts', 'engine/absence'],
   ['test/helpers/seeded-properties.ts', 'engine/state-store'],

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { errnoName, errorCodeOf, isDiskFull, isOverQuota, messageOf } from '../../src/base/util/thrown.js'
 import { closeQuietly, TempFiles } from '../../src/contract/temp-files.js'
-import { explainNoRoom } from '../../src/engine/state/index.js'
+import { explainNoRoom } from '../../src/storage/state/index.js'
 import { useBundledScript } from '../helpers/bundled-script.js'
 import { NEEDS_CC, NEEDS_LINUX } from '../helpers/needs.js'
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
-import { ATTEMPTS_MAX } from '../../src/engine/ledger/index.js'
+import { ATTEMPTS_MAX } from '../../src/storage/ledger/index.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import type { NodeProcess } from '../helpers/node-process.js'
 

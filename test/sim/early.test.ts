@@ -3,7 +3,7 @@ import { genesisLedger } from '../../src/base/codec/ledger.js'
 import type { Ledger, PublicKey, Vote } from '../../src/base/model/index.js'
 import { tipOf } from '../../src/consensus/close-ledger.js'
 import { Consensus } from '../../src/consensus/consensus.js'
-import { makeConfig, SIGNERS } from '../unit/engine/ledger/chain.js'
+import { makeConfig, SIGNERS } from '../unit/storage/ledger/chain.js'
 import { SIGNATURE } from './messages.js'
 
 const config = makeConfig(SIGNERS.slice(0, 4))

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { verifyReceipt } from '../../src/client/node.js'
-import { CONFIG_KEYS, type ConfigKey } from '../../src/engine/config/index.js'
+import { CONFIG_KEYS, type ConfigKey } from '../../src/config/index.js'
 import { listReleases, readReleaseFile, readReleaseSample, readReleaseSurface } from '../helpers/release.js'
 import { readSurface } from '../helpers/surface.js'
 

@@ -23,11 +23,11 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'cli/operator/recovery-option.ts': [1, 'says where a hash comes from'],
   'cli/project/dev-network.ts': [2, 'concerns only the trial network of `dev`'],
   'cli/service/move.ts': [1, 'moves a folder that is in the way as a whole, which loses nothing'],
-  'engine/config/keys.ts': [1, 'says where a hash comes from'],
-  'engine/config/read.ts': [3, 'only for a missing key or an empty hp.cfg, after the advice to put it back [load]'],
+  'config/keys.ts': [1, 'says where a hash comes from'],
+  'config/read.ts': [3, 'only for a missing key or an empty hp.cfg, after the advice to put it back [load]'],
   'consensus/abstention.ts': [1, 'only for a lone validator that awaits no other node [after-restore]'],
   'consensus/invariants.ts': [1, 'warns against the step'],
-  'engine/ledger/recovery.ts': [1, 'accepting a recovery removes nothing [recover]'],
+  'storage/ledger/recovery.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'network/peers/duplicate-keys.ts': [1, 'only while a second node has the key [duplicate-keys]'],
   'operator/diagnosis/absentees.ts': [4, 'only for a halt that no other node can end [absentees, refusals]'],
   'operator/diagnosis/backups.ts': [1, 'deletes only the record of copies, which the next copy makes anew [encrypted]'],
@@ -46,7 +46,7 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
     'only for a journal that the node cannot use [journal, rekey, cleanups]'
   ],
   'engine/replication/driver/journaled.ts': [1, 'only for a damaged journal; the validator then abstains [journaled]'],
-  'engine/state/snapshot/outside-changes.ts': [1, 'moves only an entry that the agreed state lacks, or has a copy of'],
+  'storage/state/snapshot/outside-changes.ts': [1, 'moves only an entry that the agreed state lacks, or has a copy of'],
   'engine/peers/gap.ts': [2, 'discards only abandoned ledgers, after a backup [recover]'],
   'engine/replication/recovery/recoveries.ts': [1, 'accepting a recovery removes nothing [recover]'],
   'users/hotpocket/self-signed.ts': [1, 'only for an unusable certificate that the node has made [hotpocket]']

@@ -5,14 +5,14 @@ import { ClassicLevel } from 'classic-level'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { writeParts } from '../../src/base/system/file-writes.js'
 import { exists } from '../../src/base/util/files.js'
-import { KEYS } from '../../src/engine/ledger/keys.js'
-import { LedgerDb } from '../../src/engine/ledger/leveldb/db.js'
-import { LedgerStore } from '../../src/engine/ledger/store.js'
 import { describeFiles } from '../../src/governance/programs/files.js'
 import { checkReplaceable } from '../../src/governance/programs/folders.js'
 import { PAGE_FOLDER } from '../../src/governance/programs/page.js'
+import { KEYS } from '../../src/storage/ledger/keys.js'
+import { LedgerDb } from '../../src/storage/ledger/leveldb/db.js'
+import { LedgerStore } from '../../src/storage/ledger/store.js'
 import { PageFiles } from '../../src/users/http/service/page-files.js'
-import { GENESIS, log, makeChain, makeDir } from './engine/ledger/chain.js'
+import { GENESIS, log, makeChain, makeDir } from './storage/ledger/chain.js'
 
 let root: string
 let loop: string

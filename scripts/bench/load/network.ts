@@ -1,7 +1,7 @@
 import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openNetwork } from '../../../dist/cli/devnet/network.js'
-import { parseConfigText, readConfigText, writeConfig } from '../../../dist/engine/config/index.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../../dist/config/index.js'
 import { HOST, userUrls } from '../../../src/cli/devnet/ports.js'
 import { loadBuild, OWN_BUILD } from '../../../test/chaos/build.js'
 import { NodeProcess } from '../../../test/helpers/node-process.js'

@@ -1,6 +1,6 @@
 /**
  * Tells the node's changes of the state from a server's late writes. Between ledgers, the node resets the owner's
- * permissions and replaces each hard link by a copy (src/engine/state/scan/scanner.ts). That moves the change times by which
+ * permissions and replaces each hard link by a copy (src/storage/state/scan/scanner.ts). That moves the change times by which
  * the adapter finds writes, as for each of git's read-only objects.
  *
  * So a ledger's end notes the entries that the node is going to touch. Only those are excused, and only while their content

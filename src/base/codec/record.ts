@@ -1,7 +1,7 @@
 /**
  * Encodes a ledger record, the form in which a closed ledger is stored, exported and sent to a peer that catches up. It
  * consists of the header, the body with users and inputs, the certificate, and the new config if the ledger changes it.
- * Decoding checks the form; src/engine/ledger/check.ts checks hashes and signatures.
+ * Decoding checks the form; src/storage/ledger/check.ts checks hashes and signatures.
  */
 
 import type {

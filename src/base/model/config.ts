@@ -1,6 +1,6 @@
 /**
  * The agreed config: the validators and the settings that all nodes of a network share. The genesis holds the first
- * config, and only a ledger can change it. A node's own settings are in src/engine/config instead.
+ * config, and only a ledger can change it. A node's own settings are in src/config instead.
  */
 
 import type { Hash, PublicKey } from './ids.js'

@@ -1,6 +1,6 @@
 /**
  * Writes parts of a state file on behalf of a resident program (protocols/resident.md). Since the node makes the writes
- * itself, it knows what has changed. The next scan hashes only those pages (engine/state/scan/own-writes.ts), and the journal
+ * itself, it knows what has changed. The next scan hashes only those pages (storage/state/scan/own-writes.ts), and the journal
  * gets the changed bytes without a comparison with the snapshot.
  */
 

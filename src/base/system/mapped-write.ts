@@ -1,5 +1,5 @@
 /**
- * Makes one write through mmap, so that engine/state/scan/file-times.ts can test whether a file system updates its timestamps
+ * Makes one write through mmap, so that storage/state/scan/file-times.ts can test whether a file system updates its timestamps
  * for such writes.
  */
 

@@ -18,10 +18,10 @@ import {
   readConfigText,
   readNotedVariables,
   variableOf
-} from '../../engine/config/index.js'
-import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../engine/config/key-groups.js'
-import type { NodeNames } from '../../engine/config/names.js'
-import { applyVariables } from '../../engine/config/settings.js'
+} from '../../config/index.js'
+import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../config/key-groups.js'
+import type { NodeNames } from '../../config/names.js'
+import { applyVariables } from '../../config/settings.js'
 import { adminRequest, type ConfigView } from '../../operator/admin-api/index.js'
 import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'

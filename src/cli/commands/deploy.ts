@@ -1,6 +1,6 @@
 /** Declares `hp-p2p deploy` and its arguments. The work is in ../deploy, which is loaded only when it is needed. */
 import type { Command } from 'commander'
-import { isContractDir } from '../../engine/config/index.js'
+import { isContractDir } from '../../config/index.js'
 import { hasConfig, placeDirs } from '../default-dir.js'
 import type { DeployOptions } from '../deploy/deploy.js'
 import { usageError } from '../errors.js'

@@ -15,14 +15,8 @@ import { withCommandLock } from '../../base/system/directory-lock.js'
 import { makeDurable } from '../../base/util/durable-file.js'
 import { exists, removeAll } from '../../base/util/files.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import {
-  CONFIG_KEY_NAMES,
-  CONFIG_KEYS,
-  contractPaths,
-  createContractDir,
-  loadConfig
-} from '../../engine/config/index.js'
-import { saveDefaultName } from '../../engine/config/names.js'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, contractPaths, createContractDir, loadConfig } from '../../config/index.js'
+import { saveDefaultName } from '../../config/names.js'
 import { hasSecretName } from '../../governance/programs/left-out.js'
 import { byPath } from '../../governance/programs/manifest.js'
 import { readDevkitFolder } from '../devnet/devkit.js'

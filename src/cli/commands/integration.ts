@@ -5,7 +5,7 @@ import { acquireNodeLock } from '../../base/system/directory-lock.js'
 import { DAY_MS, durationMs } from '../../base/util/duration.js'
 import { formatCount } from '../../base/util/format.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { loadConfig } from '../../engine/config/index.js'
+import { loadConfig } from '../../config/index.js'
 import { adminPost, adminRequest } from '../../operator/admin-api/index.js'
 import type {
   EditedIntegration,

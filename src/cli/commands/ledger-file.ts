@@ -5,9 +5,9 @@
 
 import type { Command } from 'commander'
 import { formatCount } from '../../base/util/format.js'
-import type { Recovery } from '../../engine/ledger/index.js'
 import { describeAwaited } from '../../operator/admin-api/history-words.js'
 import { MAX_SEQ } from '../../operator/admin-api/index.js'
+import type { Recovery } from '../../storage/ledger/index.js'
 import { CliError } from '../errors.js'
 import { STDIO, withInputFile, withOutputFile } from '../named-file.js'
 import { addIdentityOption, type IdentityOption, readIdentities } from '../operator/age-options.js'

@@ -8,7 +8,7 @@ import { statOrNull } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
 import { pause } from '../../base/util/pause.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { isContractDir } from '../../engine/config/index.js'
+import { isContractDir } from '../../config/index.js'
 import {
   describeAwaited,
   describeMissingOutputs,

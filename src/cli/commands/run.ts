@@ -23,7 +23,7 @@ import {
   noteVariables,
   ownVariables,
   variableOf
-} from '../../engine/config/index.js'
+} from '../../config/index.js'
 import type { RunningNode } from '../../node/index.js'
 import { CliError } from '../errors.js'
 import { forgetFailure, recordFailure } from '../operator/last-failure.js'

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import { bareIdOf } from '../../base/model/network-id.js'
-import { loadConfig } from '../../engine/config/index.js'
+import { loadConfig } from '../../config/index.js'
 import { adminRequest } from '../../operator/admin-api/index.js'
 import { identify } from '../operator/identity.js'
 import { chooseAddressToShare } from '../operator/invitation-addresses.js'

@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { exists } from '../../base/util/files.js'
-import { contractPaths, isContractDir } from '../../engine/config/index.js'
+import { contractPaths, isContractDir } from '../../config/index.js'
 import {
   adminPost,
   adminRequest,
@@ -46,7 +46,7 @@ async function askNode(dir: string): Promise<StateHash> {
 }
 
 async function hashFiles(stateDir: string, findLedger: (root: string) => Promise<StateRootView | null>) {
-  const { hashState, measureTree } = await import('../../engine/state/index.js')
+  const { hashState, measureTree } = await import('../../storage/state/index.js')
   const { root, tree, bytes } = await hashState(stateDir)
   const { files } = measureTree(tree)
   return { of: 'files', root, files, bytes, isIntact: true, ledger: await findLedger(root) } satisfies StateHash

@@ -5,8 +5,8 @@
 
 import type { Command } from 'commander'
 import { formatCount } from '../../base/util/format.js'
-import { isContractDir } from '../../engine/config/index.js'
-import type { NodeNames } from '../../engine/config/names.js'
+import { isContractDir } from '../../config/index.js'
+import type { NodeNames } from '../../config/names.js'
 import { adminRequest, type UnlRow, type UnlView } from '../../operator/admin-api/index.js'
 import { usageError } from '../errors.js'
 import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'

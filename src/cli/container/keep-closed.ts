@@ -4,7 +4,7 @@
  *
  * Any `restrict` in hp.cfg stays as it is, and HP_P2P_CFG_RESTRICT overrides what is written here.
  */
-import { ownVariables, parseConfigText, readConfigText, variableOf, writeConfig } from '../../engine/config/index.js'
+import { ownVariables, parseConfigText, readConfigText, variableOf, writeConfig } from '../../config/index.js'
 import type { Access } from '../../governance/join/first-hop.js'
 import type { Entry } from './records.js'
 

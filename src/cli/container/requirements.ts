@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { pino } from 'pino'
 import { exists, withTempDir } from '../../base/util/files.js'
+import { findInPath, loadConfig, ownVariables, variableOf } from '../../config/index.js'
 import { ContractRunner, DEFAULT_LIMITS } from '../../contract/index.js'
 import { CONTRACT_PATH } from '../../contract/process/command.js'
 import { findMissingProgram } from '../../contract/sandbox/programs.js'
-import { findInPath, loadConfig, ownVariables, variableOf } from '../../engine/config/index.js'
 import { CliError } from '../errors.js'
 
 const PACKAGES_ADVICE =

@@ -2,10 +2,10 @@
 import { mkdir, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { messageOf } from '../../base/util/thrown.js'
-import type { DirNode, StateStore, TreeNode } from '../../engine/state/index.js'
 import type { Cell } from '../../operator/admin-api/query.js'
 import type { DataChange, FileChange } from '../../operator/query/changes.js'
 import { readFromProcess } from '../../operator/query-process.js'
+import type { DirNode, StateStore, TreeNode } from '../../storage/state/index.js'
 
 export type { DataChange }
 

@@ -9,6 +9,7 @@ import { outputsRootOf } from '../../base/codec/index.js'
 import { LOG_FILES } from '../../base/logs/index.js'
 import type { Hash, Ledger } from '../../base/model/index.js'
 import { removeAll } from '../../base/util/files.js'
+import { contractPaths, type NodeConfig } from '../../config/index.js'
 import type {
   ContractLimits,
   ContractRunner,
@@ -17,15 +18,14 @@ import type {
   ExecutionOutcome
 } from '../../contract/index.js'
 import { executeUndoing } from '../../contract/run/undo.js'
-import { LocalResult } from '../../engine/compare/result.js'
-import { contractPaths, type NodeConfig } from '../../engine/config/index.js'
 import { openStateStore } from '../../engine/replication/stopped.js'
 import { recordAnswers } from '../../engine/run/ledger-requests.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../../engine/run/runner.js'
-import { isStateError } from '../../engine/state/disk/errors.js'
-import { OPEN_READ } from '../../engine/state/disk/files.js'
-import type { StateStore } from '../../engine/state/index.js'
-import { rootOf } from '../../engine/state/tree/tree.js'
+import { LocalResult } from '../../storage/compare/result.js'
+import { isStateError } from '../../storage/state/disk/errors.js'
+import { OPEN_READ } from '../../storage/state/disk/files.js'
+import type { StateStore } from '../../storage/state/index.js'
+import { rootOf } from '../../storage/state/tree/tree.js'
 
 const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
 const PRINTED_BYTES_MAX = 8192

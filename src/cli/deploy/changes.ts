@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { formatBytes, formatCount } from '../../base/util/format.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { isNeed } from '../../engine/config/index.js'
+import { isNeed } from '../../config/index.js'
 import { findDeployedBinary } from '../../governance/programs/command.js'
 import { PAGE_FOLDER } from '../../governance/programs/page.js'
 import type { ProgramView } from '../../operator/admin-api/index.js'

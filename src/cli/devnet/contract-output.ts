@@ -3,7 +3,7 @@ import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, read
 import { basename, join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { LOG_FILES } from '../../base/logs/index.js'
-import { contractPaths } from '../../engine/config/index.js'
+import { contractPaths } from '../../config/index.js'
 import { printable } from '../terminal/output.js'
 
 const POLL_MS = 100

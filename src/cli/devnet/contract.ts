@@ -4,7 +4,7 @@
  */
 import { basename, join, resolve } from 'node:path'
 import { exists, statOrNull } from '../../base/util/files.js'
-import { findInPath, isNeed } from '../../engine/config/index.js'
+import { findInPath, isNeed } from '../../config/index.js'
 import { CliError, usageError } from '../errors.js'
 import { checkProgram } from '../operator/own-program.js'
 import { type AdapterFlags, isAdapter } from '../project/adapters/choice.js'

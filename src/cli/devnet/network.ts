@@ -23,7 +23,7 @@ import {
   parseConfigText,
   readConfigText,
   writeConfig
-} from '../../engine/config/index.js'
+} from '../../config/index.js'
 import { CliError, usageError } from '../errors.js'
 import { peerIdOf } from '../operator/identity.js'
 import type { AdapterFlags } from '../project/adapters/choice.js'

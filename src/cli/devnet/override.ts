@@ -2,8 +2,8 @@
 import { CONFIG_RANGES } from '../../base/codec/limits.js'
 import type { ConfigNumber, ConsensusConfig } from '../../base/model/index.js'
 import { WIRE } from '../../base/model/wire.js'
+import { AGREED_NUMBERS, agreedKeysOf, isJsonObject } from '../../config/index.js'
 import { applyPatch, patchOf } from '../../contract/hotpocket/patch.js'
-import { AGREED_NUMBERS, agreedKeysOf, isJsonObject } from '../../engine/config/index.js'
 
 type Keys = Record<string, unknown>
 

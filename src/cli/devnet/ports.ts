@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
 import { formatCount } from '../../base/util/format.js'
-import { tryPort } from '../../engine/config/index.js'
+import { tryPort } from '../../config/index.js'
 import { CliError, usageError } from '../errors.js'
 
 export const HOST = '127.0.0.1'

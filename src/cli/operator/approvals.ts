@@ -9,9 +9,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, InvalidArgumentError } from 'commander'
 import type { ConfigApproval } from '../../base/model/index.js'
 import { shellWord } from '../../base/util/shell-word.js'
+import { AGREED_KEYS } from '../../config/index.js'
+import type { NodeNames } from '../../config/names.js'
 import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import { AGREED_KEYS } from '../../engine/config/index.js'
-import type { NodeNames } from '../../engine/config/names.js'
 import { LAST_COPY, STILL_FETCHING } from '../../operator/admin-api/history-words.js'
 import {
   AdminError,

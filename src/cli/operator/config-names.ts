@@ -2,7 +2,7 @@
 
 import type { ConfigApproval } from '../../base/model/index.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEY_NAMES, CONFIG_KEYS, nearestWord } from '../../engine/config/index.js'
+import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEY_NAMES, CONFIG_KEYS, nearestWord } from '../../config/index.js'
 import { CliError, usageError } from '../errors.js'
 
 /** Explains how to change a key of hp.cfg that `config set` does not handle. */

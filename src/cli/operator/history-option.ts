@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from 'commander'
 import type { History } from '../../base/model/history.js'
 import { hasThousandsPoint, isDuration, spellOutAmbiguous } from '../../base/util/duration.js'
-import { HISTORY_MIN } from '../../engine/config/index.js'
+import { HISTORY_MIN } from '../../config/index.js'
 
 const HISTORY_MAX = 10_000_000
 

@@ -2,7 +2,7 @@
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
 import type { PublicKey } from '../../base/model/index.js'
-import type { NodeConfig } from '../../engine/config/index.js'
+import type { NodeConfig } from '../../config/index.js'
 import { publicFirst } from '../../network/addresses/addresses.js'
 import { ownAddresses } from '../../network/addresses/local-address.js'
 import type { NodeId } from '../../operator/admin-api/index.js'

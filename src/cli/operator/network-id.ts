@@ -1,10 +1,10 @@
 import { networkIdOf } from '../../base/codec/index.js'
 import type { Hash } from '../../base/model/index.js'
 import { exists } from '../../base/util/files.js'
-import { contractPaths, type NodeConfig } from '../../engine/config/index.js'
-import { ConfigDates } from '../../engine/ledger/config-dates.js'
+import { contractPaths, type NodeConfig } from '../../config/index.js'
 import { createGenesis } from '../../engine/peers/genesis.js'
 import { adminRequest } from '../../operator/admin-api/index.js'
+import { ConfigDates } from '../../storage/ledger/config-dates.js'
 import { orOffline, withLedgers, withLedgersIfAny } from './node-api.js'
 
 /** Returns the full network id of a running or stopped node that has ledgers. It is `bare` if they do not tell. */
@@ -14,7 +14,7 @@ export async function readFullNetworkId(dir: string, bare: Hash): Promise<string
 }
 
 async function scanState(stateDir: string): Promise<Hash> {
-  const { EMPTY_ROOT, hashState } = await import('../../engine/state/index.js')
+  const { EMPTY_ROOT, hashState } = await import('../../storage/state/index.js')
   if (!(await exists(stateDir))) return EMPTY_ROOT
   return (await hashState(stateDir)).root
 }

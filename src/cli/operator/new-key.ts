@@ -4,8 +4,8 @@
  */
 
 import type { ConsensusConfig } from '../../base/model/index.js'
+import type { RekeyResult } from '../../config/index.js'
 import { quorumOf } from '../../consensus/quorum.js'
-import type { RekeyResult } from '../../engine/config/index.js'
 import { withLedgersIfAny } from './node-api.js'
 
 export const loadRekey = () => import('../../operator/offline/rekey.js')

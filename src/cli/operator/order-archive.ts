@@ -2,7 +2,7 @@
 import { open, rm } from 'node:fs/promises'
 import { readPieces, withOpen } from '../../base/util/files.js'
 import type { Send } from '../../base/util/send.js'
-import { newScratchPath } from '../../engine/config/index.js'
+import { newScratchPath } from '../../config/index.js'
 import { AdminError, type AdminPosts, adminPost, adminStreamFile } from '../../operator/admin-api/index.js'
 import type { ArchiveTarget } from '../../operator/backup/archive.js'
 import type { LedgerProgress } from '../../operator/backup/ledger-frames.js'

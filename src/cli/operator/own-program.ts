@@ -11,9 +11,9 @@ import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:pa
 import { adviseOnNotExecutable } from '../../base/util/executable.js'
 import { isFile, isReachable, statOrNull } from '../../base/util/files.js'
 import { shellWord } from '../../base/util/shell-word.js'
+import { findInPath } from '../../config/index.js'
 import { isInSystem } from '../../contract/sandbox/system-paths.js'
 import { checkShebang } from '../../contract/shebang.js'
-import { findInPath } from '../../engine/config/index.js'
 import { CliError } from '../errors.js'
 
 /** Matches a path in the new node directory, where the operator will put the program later. */

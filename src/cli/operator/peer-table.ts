@@ -2,7 +2,7 @@
 
 import { describeSpan } from '../../base/util/duration.js'
 import { formatBytes } from '../../base/util/format.js'
-import type { NodeNames } from '../../engine/config/names.js'
+import type { NodeNames } from '../../config/names.js'
 import { listClaims } from '../../operator/admin-api/claimed-names.js'
 import type { PeerRow } from '../../operator/admin-api/index.js'
 import { formatMs, formatTime, formatYesNo, printable } from '../terminal/output.js'

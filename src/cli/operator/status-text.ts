@@ -2,7 +2,7 @@
 
 import type { WebhookStatus } from '../../base/model/webhook.js'
 import { formatCount } from '../../base/util/format.js'
-import type { NodeNames } from '../../engine/config/names.js'
+import type { NodeNames } from '../../config/names.js'
 import { type Condition, DUTIES, SEVERITIES, summarize } from '../../operator/admin-api/conditions.js'
 import { describeExecution } from '../../operator/admin-api/execution-words.js'
 import type { NodeStatus, PeerRow } from '../../operator/admin-api/index.js'

@@ -5,9 +5,9 @@
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { tryParseJson } from '../../base/util/json.js'
+import { isJsonObject } from '../../config/index.js'
 import { UPDATE_LIBRARY } from '../../contract/run/hints.js'
 import { NO_NETWORK } from '../../contract/sandbox/hidden.js'
-import { isJsonObject } from '../../engine/config/index.js'
 import type { Listing } from '../../governance/programs/listing.js'
 import { type ContractFile, hasBelow, type ProgramCommand } from '../../governance/programs/manifest.js'
 

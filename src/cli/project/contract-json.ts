@@ -11,9 +11,9 @@ import {
   isJsonObject,
   nearestWord,
   SETTING_KEYS
-} from '../../engine/config/index.js'
-import { findJsonProblem } from '../../engine/config/json.js'
-import { showValue, WrongValue } from '../../engine/config/specs.js'
+} from '../../config/index.js'
+import { findJsonProblem } from '../../config/json.js'
+import { showValue, WrongValue } from '../../config/specs.js'
 import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
 import { readDataPaths } from './adapters/data.js'
 import { readIncludedPaths } from './include.js'

@@ -5,7 +5,7 @@ import { acquireNodeLock, refuseNewerFormat } from '../../base/system/directory-
 import { listIfThere, removeAll } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { CONFIG_KEYS, isContractDir } from '../../engine/config/index.js'
+import { CONFIG_KEYS, isContractDir } from '../../config/index.js'
 import { type Contract, contractOf } from '../devnet/contract.js'
 import { type Network, openNetwork } from '../devnet/network.js'
 import { DEFAULT_NODES, findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.js'

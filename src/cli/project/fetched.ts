@@ -8,7 +8,7 @@ import { realpath } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { exists } from '../../base/util/files.js'
 import { isWithin } from '../../base/util/is-within.js'
-import { contractPaths, isContractDir } from '../../engine/config/index.js'
+import { contractPaths, isContractDir } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { CONTRACT_JSON } from './contract-json.js'
 

@@ -15,7 +15,7 @@ import {
   NEED_KEYS,
   NETWORK_ENDS_READS,
   parseSettings
-} from '../../engine/config/index.js'
+} from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { collect } from '../options.js'
 import { printable, printNote } from '../terminal/output.js'

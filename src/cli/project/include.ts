@@ -5,7 +5,7 @@
 import { readdir, writeFile } from 'node:fs/promises'
 import { join, posix } from 'node:path'
 import { ifThere, makeDirs, statOrNull } from '../../base/util/files.js'
-import { showValue, WrongValue } from '../../engine/config/specs.js'
+import { showValue, WrongValue } from '../../config/specs.js'
 import { describeFile } from '../../governance/programs/files.js'
 import { INCLUDED_FILE, isIncludable } from '../../governance/programs/left-out.js'
 import type { Listing } from '../../governance/programs/listing.js'

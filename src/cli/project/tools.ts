@@ -1,7 +1,7 @@
 /** A Mac has placeholders for its developer tools, which exist and fail until the real ones are installed. */
 import { spawnSync } from 'node:child_process'
 import { basename } from 'node:path'
-import { findInPath } from '../../engine/config/index.js'
+import { findInPath } from '../../config/index.js'
 
 /** All of these know `--version`. Other tools, such as go and sh, may fail on it although they work. */
 const APPLE_TOOLS = ['cc', 'c++', 'clang', 'clang++', 'gcc', 'g++', 'make', 'git', 'python3']

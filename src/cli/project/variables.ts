@@ -1,7 +1,7 @@
 /** Reads `env` of contract.json. Our own variables win on a node, so naming one is an error here. */
-import { isJsonObject } from '../../engine/config/index.js'
-import { nameOfVariable, variablesKey } from '../../engine/config/program-variables.js'
-import { showValue, WrongValue } from '../../engine/config/specs.js'
+import { isJsonObject } from '../../config/index.js'
+import { nameOfVariable, variablesKey } from '../../config/program-variables.js'
+import { showValue, WrongValue } from '../../config/specs.js'
 import { CliError } from '../errors.js'
 
 const OF_NODE = /^(HP_.*|PATH|HOME|PWD|TZ|LANG|LC_CTYPE|PYTHON(HASHSEED|DONTWRITEBYTECODE))$/

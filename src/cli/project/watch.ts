@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { restAfter } from '../../base/util/pause.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { isNeed } from '../../engine/config/index.js'
+import { isNeed } from '../../config/index.js'
 import { adminRequest } from '../../operator/admin-api/index.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { printable, printableLines } from '../terminal/output.js'

@@ -1,6 +1,6 @@
 /** What the operator's own settings of Caddy mean for a new site: how Caddy takes it up, and which ports it needs. */
 import * as v from 'valibot'
-import { tryPort } from '../../engine/config/index.js'
+import { tryPort } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import type { Step } from './plan.js'
 import { runTool } from './tools.js'

@@ -7,7 +7,7 @@ import { isIP, isIPv6 } from 'node:net'
 import { domainToASCII } from 'node:url'
 import { ifThere, makeDirs } from '../../base/util/files.js'
 import { messageOf } from '../../base/util/thrown.js'
-import type { NodeConfig } from '../../engine/config/index.js'
+import type { NodeConfig } from '../../config/index.js'
 import { SERVICE_HEADER } from '../../users/http/misdirected.js'
 import { CliError, usageError } from '../errors.js'
 import {

@@ -20,7 +20,7 @@ import {
   readConfigText,
   variableOf,
   writeConfig
-} from '../../engine/config/index.js'
+} from '../../config/index.js'
 import { runDoctor } from '../commands/doctor.js'
 import { CliError } from '../errors.js'
 import { findNodeOwner } from '../sudo/owners.js'

@@ -2,7 +2,7 @@
 
 import { asUser } from '../../base/system/credentials.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { listPorts, loadConfig, type NodeConfig } from '../../engine/config/index.js'
+import { listPorts, loadConfig, type NodeConfig } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'
 import { listServiceDirs, NODES, type Service } from './places.js'

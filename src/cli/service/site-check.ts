@@ -1,7 +1,7 @@
 /** The line of `doctor` that says whether a service's domain leads to its node. */
 
 import { messageOf } from '../../base/util/thrown.js'
-import { loadConfig } from '../../engine/config/index.js'
+import { loadConfig } from '../../config/index.js'
 import type { DoctorCheck } from '../../operator/admin-api/index.js'
 import { check, raise } from '../../operator/diagnosis/check.js'
 import { formatSite, type Listener, sitePathOf } from './caddy.js'

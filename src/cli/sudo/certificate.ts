@@ -12,7 +12,7 @@ import { constants } from 'node:fs'
 import { resolve } from 'node:path'
 import { asUser, ROOT } from '../../base/system/credentials.js'
 import { setTlsFallback } from '../../base/util/tls-files.js'
-import { readSetting } from '../../engine/config/index.js'
+import { readSetting } from '../../config/index.js'
 import { mayAccess } from './become.js'
 
 const READER = `

@@ -8,8 +8,8 @@ import { type DestinationStream, type Level, type Logger, multistream, pino } fr
 import { LOG_FILES, type LogEntry, parseLogLine } from '../../base/logs/index.js'
 import { pidPath } from '../../base/system/directory-lock.js'
 import { printableJson } from '../../base/util/printable-json.js'
+import { contractPaths, LOG_LEVELS, type LogLevel, type NodeConfig } from '../../config/index.js'
 import { LogFile } from '../../contract/log-files.js'
-import { contractPaths, LOG_LEVELS, type LogLevel, type NodeConfig } from '../../engine/config/index.js'
 import { printable } from './output.js'
 import { queueOf } from './output-queue.js'
 

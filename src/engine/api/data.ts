@@ -2,8 +2,8 @@
 
 import type { Hash, Ledger, ProposalUser, PublicKey, UserOutput } from '../../base/model/index.js'
 import type { UserNotice } from '../../base/model/user-notice.js'
+import type { DirNode } from '../../storage/state/tree/tree.js'
 import type { InputSource } from '../mempool/types.js'
-import type { DirNode } from '../state/tree/tree.js'
 
 // Inputs
 

@@ -25,17 +25,17 @@ import type {
   PublicKey,
   UserOutput
 } from '../../base/model/index.js'
+import type { NodeConfig } from '../../config/index.js'
 import type { Execution } from '../../contract/index.js'
 import type { Network } from '../../network/index.js'
-import type { NodeConfig } from '../config/index.js'
-import type { ConfigDates } from '../ledger/config-dates.js'
-import type { SharedLedgers } from '../ledger/index.js'
+import type { ConfigDates } from '../../storage/ledger/config-dates.js'
+import type { SharedLedgers } from '../../storage/ledger/index.js'
+import type { SharedState, StateDiff } from '../../storage/state/index.js'
+import type { DirNode } from '../../storage/state/tree/tree.js'
 import type { Lifecycle } from '../lifecycle/lifecycle.js'
 import type { InputSource, QueueAdmission } from '../mempool/types.js'
 import type { RecordedAnswers } from '../run/ledger-requests.js'
 import type { Run } from '../run/run.js'
-import type { SharedState, StateDiff } from '../state/index.js'
-import type { DirNode } from '../state/tree/tree.js'
 import type {
   BatchEvents,
   BatchOffer,

@@ -11,9 +11,9 @@ import type { ProgramFault } from '../../base/model/program-fault.js'
 import type { FileLoss } from '../../base/system/watched-file.js'
 import type { AbstentionReason } from '../../consensus/abstention.js'
 import type { ContractRunner } from '../../contract/index.js'
-import type { Hole } from '../ledger/activity.js'
+import type { Hole } from '../../storage/ledger/activity.js'
+import type { SyncProgress } from '../../storage/state/index.js'
 import type { Holdings } from '../peers/holdings.js'
-import type { SyncProgress } from '../state/index.js'
 import type { StateVersion } from './data.js'
 
 export type EngineStatus = Readonly<EngineFacts> & EngineQueries

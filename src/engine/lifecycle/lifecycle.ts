@@ -8,7 +8,7 @@ import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'
 import { NodeError } from '../../base/util/node-error.js'
 import { isDiskFull, toError } from '../../base/util/thrown.js'
-import { LedgerStoreError } from '../ledger/index.js'
+import { LedgerStoreError } from '../../storage/ledger/index.js'
 import { DirectoryWatch } from './directory-watch.js'
 import { diskFullError } from './disk-full.js'
 

@@ -4,7 +4,7 @@
  * ledger has included.
  *
  * After its handshake, a signed request meets these limits, in this order:
- * - its connection's message size and rate (src/engine/config/user-limits.ts);
+ * - its connection's message size and rate (src/config/user-limits.ts);
  * - the waiters of its address (src/users/requests/service/request-service.ts);
  * - its address's share of the queue's batches and bytes (src/engine/replication/inputs/batch-intake.ts);
  * - the time that the queued work will take (src/engine/mempool/load-shedder.ts, by cost-book.ts and own-time.ts);

@@ -6,9 +6,9 @@
 import { CodecError, decodeCanonical } from '../../base/codec/index.js'
 import * as pb from '../../base/codec/pb/sync.js'
 import type { PublicKey } from '../../base/model/index.js'
+import type { NodeConfig } from '../../config/index.js'
 import { type Network, RequestError } from '../../network/index.js'
-import type { NodeConfig } from '../config/index.js'
-import type { KeptRange, SharedLedgers } from '../ledger/index.js'
+import type { KeptRange, SharedLedgers } from '../../storage/ledger/index.js'
 
 const SERVICE = 'holdings'
 const RANGES_MAX = 4096

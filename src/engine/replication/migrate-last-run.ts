@@ -8,7 +8,7 @@ import { decodeOutputList, outputsRootOf } from '../../base/codec/index.js'
 import { blake3Hex } from '../../base/crypto/index.js'
 import type { SetAside } from '../../base/util/set-aside.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
-import { type LedgerStore, orNull } from '../ledger/index.js'
+import { type LedgerStore, orNull } from '../../storage/ledger/index.js'
 
 /** Ledger hash, state root, checksum of both and the outputs, and the length of the outputs that follow. */
 const HEAD = /^([0-9a-f]{64}) ([0-9a-f]{64}) ([0-9a-f]{64}) (\d{10})\n$/

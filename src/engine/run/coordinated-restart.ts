@@ -21,7 +21,7 @@ import { workOf } from '../../base/model/retry.js'
 import { pause } from '../../base/util/pause.js'
 import { TokenBucket } from '../../base/util/rates/token-bucket.js'
 import type { ContractRunner } from '../../contract/index.js'
-import { type LedgerStore, orNull } from '../ledger/index.js'
+import { type LedgerStore, orNull } from '../../storage/ledger/index.js'
 
 const KEY_DOMAIN = 'hp-p2p/common-start/1'
 const MESSAGE = /^hp-p2p common start (\d{16})$/

@@ -10,8 +10,8 @@ import type { Hash } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import { Mutex } from '../../base/util/mutex.js'
 import { messageOf } from '../../base/util/thrown.js'
+import { findOriginalRoot, isDeployed } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import { findOriginalRoot, isDeployed } from '../../engine/config/index.js'
 import {
   checkKnownFaults,
   type FaultReport,

@@ -9,7 +9,7 @@
 import type { Hash } from '../../base/model/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { isOnTrial } from '../../consensus/trial.js'
-import type { SharedLedgers } from '../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../storage/ledger/index.js'
 import type { Deployment } from '../types.js'
 
 /** This many of the latest programs outlive their ledgers, so that operators can go back to them. */

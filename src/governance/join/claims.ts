@@ -9,10 +9,10 @@ import { decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } f
 import * as pb from '../../base/codec/pb/join.js'
 import { createKeyPair, Signer, verifySignature } from '../../base/crypto/index.js'
 import type { Hash, PublicKey } from '../../base/model/index.js'
-import { type MetaStore, readStored, writeStored } from '../../engine/ledger/stored-json.js'
 import { readRequest } from '../../engine/peers/read-request.js'
 import { JOIN_SERVICES } from '../../engine/peers/service-names.js'
 import { type Network, RequestError } from '../../network/index.js'
+import { type MetaStore, readStored, writeStored } from '../../storage/ledger/stored-json.js'
 
 export const CLAIM_BYTES = 128
 export const INTRODUCTION_BYTES = CLAIM_BYTES + 64

@@ -39,8 +39,7 @@ import {
   describeTaken,
   loadConfig,
   readGivenKey
-} from '../../engine/config/index.js'
-import { RECENT_LEDGERS } from '../../engine/ledger/index.js'
+} from '../../config/index.js'
 import { describeJoinGap } from '../../engine/peers/gap.js'
 import { describeNetwork } from '../../engine/peers/genesis.js'
 import { askForOlder } from '../../engine/peers/holdings.js'
@@ -49,6 +48,7 @@ import { beginVotes, createLedgerStore } from '../../engine/replication/stopped.
 import { type Network, NetworkError, RequestError } from '../../network/index.js'
 import { createNetwork } from '../../network/network.js'
 import { MAX_INVITATION_BYTES } from '../../network/protocols/invitation.js'
+import { RECENT_LEDGERS } from '../../storage/ledger/index.js'
 import { chooseJoinedCommand } from '../programs/command.js'
 import { type ContractManifest, manifestHash } from '../programs/manifest.js'
 import {

@@ -10,11 +10,11 @@
 import * as pb from '../../base/codec/pb/join.js'
 import type { PublicKey } from '../../base/model/index.js'
 import { quorumOf } from '../../consensus/quorum.js'
-import type { SharedLedgers } from '../../engine/ledger/index.js'
 import { fetchHoldings, isBeforeBackfill } from '../../engine/peers/holdings.js'
 import { JOIN_SERVICES } from '../../engine/peers/service-names.js'
 import type { Wanted } from '../../engine/peers/start-records.js'
 import { type Network, RequestError } from '../../network/index.js'
+import type { SharedLedgers } from '../../storage/ledger/index.js'
 
 /** A history of up to this many ledgers takes seconds, and is fetched before the node votes. */
 export const SHORT_HISTORY = 5000

@@ -6,7 +6,7 @@
  */
 import { adaptedOf } from '../../adapters/arguments.js'
 import { budgetMsOf, DEFAULT_OPTIONS, openRequestsOf } from '../../adapters/options.js'
-import { parseSettings } from '../../engine/config/index.js'
+import { parseSettings } from '../../config/index.js'
 import type { ProgramCommand } from './manifest.js'
 
 /**

@@ -5,8 +5,8 @@
 
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
 import { isFile, isReachable } from '../../base/util/files.js'
+import { findInPath } from '../../config/index.js'
 import { CONTRACT_PATH } from '../../contract/process/command.js'
-import { findInPath } from '../../engine/config/index.js'
 import type { ProgramCommand } from './manifest.js'
 
 /** Falls back to a lookup on PATH, with a warning, if the contract's program is missing on this machine. */

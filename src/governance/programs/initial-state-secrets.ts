@@ -2,7 +2,7 @@
 import type { Logger } from 'pino'
 import { isReachable } from '../../base/util/files.js'
 import { NodeError } from '../../base/util/node-error.js'
-import { contractPaths, type NodeConfig } from '../../engine/config/index.js'
+import { contractPaths, type NodeConfig } from '../../config/index.js'
 import { forEachFile } from './files.js'
 import { findSecretKey, HOLDS_INTEGRATIONS, HOLDS_NODE_KEY, listFilesBelow } from './secret-keys.js'
 

@@ -22,7 +22,7 @@ import type { Hash } from '../../base/model/index.js'
 import { WIRE } from '../../base/model/wire.js'
 import { abbreviate } from '../../base/util/format.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { keyOfSetting, parseSettings, SETTINGS_MAX, toSettings } from '../../engine/config/index.js'
+import { keyOfSetting, parseSettings, SETTINGS_MAX, toSettings } from '../../config/index.js'
 
 export const CONTRACT_FILES_MAX = 65_536
 export const CONTRACT_BYTES_MAX = 1024 * 1024 * 1024

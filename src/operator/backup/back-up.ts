@@ -1,6 +1,6 @@
 /** A backup as an operator orders it, of a running or a stopped node. */
 import { resolve } from 'node:path'
-import { contractPaths, isScratchPath, loadConfig, removeAbandonedScratch } from '../../engine/config/index.js'
+import { contractPaths, isScratchPath, loadConfig, removeAbandonedScratch } from '../../config/index.js'
 import type { BackupResult } from '../admin-api/index.js'
 import type { ArchiveTarget } from './archive.js'
 import { toArchiveError } from './errors.js'

@@ -1,5 +1,5 @@
 import { errorCodeOf, isDiskFull, messageOf } from '../../base/util/thrown.js'
-import { explainNoRoom } from '../../engine/state/index.js'
+import { explainNoRoom } from '../../storage/state/index.js'
 
 /**
  * `io`: a disk operation failed. `exists`: the target path is taken. `no-archive`: the file is of another kind.

@@ -14,8 +14,8 @@ import {
   orNull,
   type Recovery,
   type SharedLedgers
-} from '../../engine/ledger/index.js'
-import { inRuns } from '../../engine/ledger/runs.js'
+} from '../../storage/ledger/index.js'
+import { inRuns } from '../../storage/ledger/runs.js'
 import {
   ArchiveReader,
   type ArchiveSource,

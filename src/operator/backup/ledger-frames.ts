@@ -21,7 +21,7 @@ import {
 } from '../../base/codec/index.js'
 import type { Verify } from '../../base/crypto/keys.js'
 import type { Certificate, ConsensusConfig, Genesis, Ledger, LedgerHeader, UserOutput } from '../../base/model/index.js'
-import { ConfigDates } from '../../engine/ledger/config-dates.js'
+import { ConfigDates } from '../../storage/ledger/config-dates.js'
 import {
   type AcceptedRecoveries,
   checkClosedLedger,
@@ -34,8 +34,8 @@ import {
   type Recovery,
   TrustChain,
   verifyChain
-} from '../../engine/ledger/index.js'
-import { followVotes, inRuns, verifyAhead } from '../../engine/ledger/runs.js'
+} from '../../storage/ledger/index.js'
+import { followVotes, inRuns, verifyAhead } from '../../storage/ledger/runs.js'
 import type { ArchiveReader, ArchiveWriter, Frame } from './archive.js'
 import { ArchiveError } from './errors.js'
 

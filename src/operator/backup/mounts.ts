@@ -9,7 +9,7 @@ import * as v from 'valibot'
 import { replaceFile } from '../../base/util/durable-file.js'
 import { ifThere } from '../../base/util/files.js'
 import { isWithin } from '../../base/util/is-within.js'
-import { contractPaths } from '../../engine/config/index.js'
+import { contractPaths } from '../../config/index.js'
 import { ArchiveError } from './errors.js'
 import { resolveLinks } from './place.js'
 

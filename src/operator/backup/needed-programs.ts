@@ -3,8 +3,8 @@
 import { join, relative } from 'node:path'
 import type { Hash } from '../../base/model/index.js'
 import { isReachable } from '../../base/util/files.js'
-import { findOriginalRoot, type NodeConfig } from '../../engine/config/index.js'
-import type { SharedLedgers } from '../../engine/ledger/index.js'
+import { findOriginalRoot, type NodeConfig } from '../../config/index.js'
+import type { SharedLedgers } from '../../storage/ledger/index.js'
 import { ArchiveError } from './errors.js'
 
 export interface ProgramCheck {

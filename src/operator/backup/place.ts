@@ -2,7 +2,7 @@
 import { realpath } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { isWithin } from '../../base/util/is-within.js'
-import { contractPaths } from '../../engine/config/index.js'
+import { contractPaths } from '../../config/index.js'
 import { ArchiveError } from './errors.js'
 
 /** Resolves the links in a path whose last names may not exist yet. */

@@ -9,7 +9,7 @@ import * as v from 'valibot'
 import { replaceFile } from '../../base/util/durable-file.js'
 import { isAbsence } from '../../base/util/files.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { contractPaths } from '../../engine/config/index.js'
+import { contractPaths } from '../../config/index.js'
 import type { BackupResult, BackupStatus } from '../admin-api/index.js'
 import { ArchiveError } from './errors.js'
 

@@ -25,13 +25,13 @@ import {
   isContractDir,
   loadConfig,
   settleRestoredKey
-} from '../../engine/config/index.js'
-import { fullNetworkIdOf } from '../../engine/ledger/config-dates.js'
-import { type LedgerStore, RECENT_LEDGERS, verifyChain } from '../../engine/ledger/index.js'
-import { PENDING } from '../../engine/ledger/older-record.js'
-import { RESTORED_META } from '../../engine/ledger/restored.js'
+} from '../../config/index.js'
 import { withLedgerStore, withStateStore } from '../../engine/replication/stopped.js'
-import { StateError } from '../../engine/state/index.js'
+import { fullNetworkIdOf } from '../../storage/ledger/config-dates.js'
+import { type LedgerStore, RECENT_LEDGERS, verifyChain } from '../../storage/ledger/index.js'
+import { PENDING } from '../../storage/ledger/older-record.js'
+import { RESTORED_META } from '../../storage/ledger/restored.js'
+import { StateError } from '../../storage/state/index.js'
 import { describeAwaited } from '../admin-api/history-words.js'
 import { ArchiveReader, type ArchiveSource } from './archive.js'
 import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'

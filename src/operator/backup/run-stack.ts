@@ -6,7 +6,7 @@
 import { type FileHandle, open, rm } from 'node:fs/promises'
 import { HistoryRun } from '../../base/codec/pb/sync.js'
 import { readRange, withOpen } from '../../base/util/files.js'
-import type { KeptRange } from '../../engine/ledger/index.js'
+import type { KeptRange } from '../../storage/ledger/index.js'
 import type { NumberedRun } from './ledger-runs.js'
 
 export class RunStack {

@@ -8,7 +8,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { KeyPair } from '../../base/crypto/index.js'
-import { ConfigError, loadConfig, type NodeConfig, parseConfigText, readConfigText } from '../../engine/config/index.js'
+import { ConfigError, loadConfig, type NodeConfig, parseConfigText, readConfigText } from '../../config/index.js'
 import { adminRequest } from '../admin-api/index.js'
 
 const FROM_MEMORY =

@@ -1,7 +1,7 @@
 /** The result of a check: `check` for one that has found nothing wrong, and `raise` for a condition. */
 
 import { errorCodeOf, isDiskFull } from '../../base/util/thrown.js'
-import { explainNoRoom } from '../../engine/state/index.js'
+import { explainNoRoom } from '../../storage/state/index.js'
 import { type Condition, SEVERITIES, type Severity } from '../admin-api/conditions.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { CATALOGUE, type Code } from './catalogue.js'

@@ -7,7 +7,7 @@
  * Checks that load the disk or the network are in running.ts.
  */
 
-import { contractPaths } from '../../engine/config/index.js'
+import { contractPaths } from '../../config/index.js'
 import type { DoctorCheck, NodeStatus } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import { describeOwnAbstention, examineChain } from './after-restore.js'

@@ -19,9 +19,9 @@ import {
   type NodeConfig,
   readSettings,
   variableOf
-} from '../../engine/config/index.js'
+} from '../../config/index.js'
 import { inspectVotes } from '../../engine/replication/stopped.js'
-import { FILE_SYSTEM_ADVICE, LINKED_STATE } from '../../engine/state/index.js'
+import { FILE_SYSTEM_ADVICE, LINKED_STATE } from '../../storage/state/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { adviseOnFiles, check, raise } from './check.js'
 

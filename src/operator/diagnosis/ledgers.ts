@@ -1,6 +1,6 @@
 /** The check of `hp-p2p doctor` that verifies the newest stored ledgers, to detect damage on disk. */
 
-import { describeRanges, LedgerStoreError, type SharedLedgers, verifyChain } from '../../engine/ledger/index.js'
+import { describeRanges, LedgerStoreError, type SharedLedgers, verifyChain } from '../../storage/ledger/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { adviseOnFiles, check, raise } from './check.js'
 

@@ -3,7 +3,7 @@
  * stopped.ts is the counterpart for a node that does not answer.
  */
 
-import { contractPaths } from '../../engine/config/index.js'
+import { contractPaths } from '../../config/index.js'
 import type { DoctorReport, NodeStatus } from '../admin-api/index.js'
 import { adviseOnProgram, describeUnmetNeeds } from '../deploys.js'
 import type { NodeView } from '../node-view.js'

@@ -8,7 +8,7 @@ import type { Certificate, Ledger, PublicKey } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import type { LedgerListener } from '../../engine/api/engine.js'
 import type { EngineObserver, LastExecution } from '../../engine/api/status.js'
-import { orNull } from '../../engine/ledger/index.js'
+import { orNull } from '../../storage/ledger/index.js'
 import { missingValidators, type NodeView } from '../node-view.js'
 import type { LedgerRow, Participation } from '../web-console/index.js'
 

@@ -15,14 +15,14 @@ import { hasLedgers } from '../../base/system/directory-owner.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { SetAside } from '../../base/util/set-aside.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { contractPaths, readRecoveries, writeRecoveries } from '../../engine/config/index.js'
-import type { LedgerLink, LedgerStore } from '../../engine/ledger/index.js'
+import { contractPaths, readRecoveries, writeRecoveries } from '../../config/index.js'
 import {
   listRecoveries,
   restoreLastResult,
   withLedgerStore,
   withStoppedLedgers
 } from '../../engine/replication/stopped.js'
+import type { LedgerLink, LedgerStore } from '../../storage/ledger/index.js'
 import { planRecovery } from './recovery-plan.js'
 
 export interface RecoveryReport {

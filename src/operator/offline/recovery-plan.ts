@@ -8,16 +8,16 @@
 import type { Certificate, ConsensusConfig, ExecutionResult, Ledger, PublicKey } from '../../base/model/index.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { shellWord } from '../../base/util/shell-word.js'
+import { readVotes } from '../../engine/replication/stopped.js'
+import { failedRun, isSkipped, skippedRun } from '../../engine/run/run.js'
 import {
   ATTEMPTS_MAX,
   buildRecovery,
   type LedgerLink,
   type LedgerStore,
   type RecoveredResult
-} from '../../engine/ledger/index.js'
-import { readConfig, readToExecute } from '../../engine/ledger/read-chain.js'
-import { readVotes } from '../../engine/replication/stopped.js'
-import { failedRun, isSkipped, skippedRun } from '../../engine/run/run.js'
+} from '../../storage/ledger/index.js'
+import { readConfig, readToExecute } from '../../storage/ledger/read-chain.js'
 
 /** The recovery that a survivor can make from its last ledger. */
 export interface Plan {

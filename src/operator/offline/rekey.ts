@@ -5,7 +5,7 @@
 
 import type { PublicKey } from '../../base/model/index.js'
 import { hasLedgers } from '../../base/system/directory-owner.js'
-import { type RekeyResult, replaceKey } from '../../engine/config/index.js'
+import { type RekeyResult, replaceKey } from '../../config/index.js'
 import { beginVotes, restoreLastResult, withLedgerStore } from '../../engine/replication/stopped.js'
 import { rethrowAsAdminError } from '../admin-api/index.js'
 

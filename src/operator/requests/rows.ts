@@ -3,7 +3,7 @@
 import { EMPTY_OUTPUTS_ROOT } from '../../base/codec/index.js'
 import type { Ledger, LedgerHeader, UserOutput } from '../../base/model/index.js'
 import { hasEffect } from '../../base/model/retry.js'
-import { isoTime } from '../../engine/ledger/views.js'
+import { isoTime } from '../../storage/ledger/views.js'
 import type { LoggedLine, RequestFilter, RequestOutcome, RequestRow, RequestText } from '../admin-api/request-list.js'
 import { createInflateBudget, decodeMessage, type InflateBudget, isText, unescapeForm } from './decoding.js'
 import { assignLines } from './logged-lines.js'

@@ -7,7 +7,7 @@ import { createGunzip } from 'node:zlib'
 import type { Signal } from '../../base/util/light-signal.js'
 import { setExtensibleTimeout, TimeCredit } from '../../base/util/rates/pace.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { fragmentsMax, type UserLimits } from '../../engine/config/user-limits.js'
+import { fragmentsMax, type UserLimits } from '../../config/user-limits.js'
 import { badRequest, HttpError } from './errors.js'
 
 export interface BodyOptions {

@@ -7,7 +7,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { LightSignal, type Signal, toAbortSignal } from '../../base/util/light-signal.js'
 import { setExtensibleTimeout, TimeCredit } from '../../base/util/rates/pace.js'
-import type { UserLimits } from '../../engine/config/user-limits.js'
+import type { UserLimits } from '../../config/user-limits.js'
 import type { Integration } from '../integrations/types.js'
 import type { CutOff } from '../reads/types.js'
 import type { PublicConditions } from '../server/conditions.js'

@@ -8,7 +8,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Logger } from 'pino'
-import type { UserLimits } from '../../engine/config/user-limits.js'
+import type { UserLimits } from '../../config/user-limits.js'
 import { HttpError, stopping } from './errors.js'
 import { type Caller, Exchange, type ExchangeContext, within } from './exchange.js'
 import { IdleSockets } from './idle.js'

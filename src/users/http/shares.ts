@@ -6,7 +6,7 @@
 import type { PublicKey } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import { PeerRates } from '../../base/util/rates/peer-rates.js'
-import type { UserLimits } from '../../engine/config/user-limits.js'
+import type { UserLimits } from '../../config/user-limits.js'
 import type { Arrival } from '../server/connection-rates.js'
 import type { InputPacer } from '../server/input-pacer.js'
 import { HttpError } from './errors.js'

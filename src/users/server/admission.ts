@@ -4,7 +4,7 @@
  * handshakes or buffers pile up. `Listener` limits the raw sockets before that.
  */
 
-import type { UserLimits } from '../../engine/config/user-limits.js'
+import type { UserLimits } from '../../config/user-limits.js'
 import { CloseCode } from './close-codes.js'
 import type { Connection } from './connection.js'
 

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../base/model/index.js'
 import type { PeerRates } from '../../base/util/rates/peer-rates.js'
-import type { UserLimits } from '../../engine/config/user-limits.js'
+import type { UserLimits } from '../../config/user-limits.js'
 import type { Connection } from './connection.js'
 import { RaisedLimits } from './raised-limits.js'
 import { createUserRates } from './user-rates.js'

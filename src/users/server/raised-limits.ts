@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../base/model/index.js'
 import type { PeerRates } from '../../base/util/rates/peer-rates.js'
-import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from '../../engine/config/user-limits.js'
+import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from '../../config/user-limits.js'
 import { createUserRates } from './user-rates.js'
 
 const { messagesPerMinute } = DEFAULT_USER_LIMITS

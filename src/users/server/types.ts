@@ -1,7 +1,7 @@
 /** The options and the status of `UserServer`. */
 import type { Logger } from 'pino'
 import type { Hash, PublicKey } from '../../base/model/index.js'
-import type { UserLimits } from '../../engine/config/user-limits.js'
+import type { UserLimits } from '../../config/user-limits.js'
 import type { HttpService, HttpStatus } from '../http/types.js'
 import type { TlsFiles } from './port.js'
 import type { InputHandler, UserProtocol } from './user-protocol.js'

@@ -4,7 +4,7 @@
  */
 import { WebSocket } from 'ws'
 import { internalsOf } from '../../base/util/internals.js'
-import { fragmentsMax } from '../../engine/config/user-limits.js'
+import { fragmentsMax } from '../../config/user-limits.js'
 import { CloseCode } from './close-codes.js'
 
 /** The memory overhead of each read. */

@@ -10,9 +10,9 @@ import {
   loadConfig,
   parseConfigText,
   peerToMultiaddr
-} from '../../../src/engine/config/index.js'
-import { findJsonProblem } from '../../../src/engine/config/json.js'
-import { checkConfigShape } from '../../../src/engine/config/read.js'
+} from '../../../src/config/index.js'
+import { findJsonProblem } from '../../../src/config/json.js'
+import { checkConfigShape } from '../../../src/config/read.js'
 import { claim, target } from '../engine/target.js'
 import { makeTempDir, mustWork, textOf, UNL, utf8 } from './shared.js'
 

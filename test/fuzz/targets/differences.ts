@@ -1,8 +1,8 @@
 import { CodecError } from '../../../src/base/codec/index.js'
-import { compareResults, describeComparison } from '../../../src/engine/compare/compare.js'
-import { LocalResult } from '../../../src/engine/compare/result.js'
 import { answerRequest, remoteResult } from '../../../src/engine/replication/differences/wire.js'
-import { EMPTY_DIR } from '../../../src/engine/state/tree/tree.js'
+import { compareResults, describeComparison } from '../../../src/storage/compare/compare.js'
+import { LocalResult } from '../../../src/storage/compare/result.js'
+import { EMPTY_DIR } from '../../../src/storage/state/tree/tree.js'
 import { claim, target } from '../engine/target.js'
 import { UNL, utf8 } from './shared.js'
 

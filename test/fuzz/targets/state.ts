@@ -3,15 +3,16 @@ import { join } from 'node:path'
 import { StateRequest } from '../../../src/base/codec/pb/sync.js'
 import { blake3Hex, createHasher } from '../../../src/base/crypto/index.js'
 import { serveState } from '../../../src/engine/replication/fetch/state-copy.js'
-import { TargetTree } from '../../../src/engine/state/copy/target-tree.js'
-import { StateError, toStateError } from '../../../src/engine/state/disk/errors.js'
-import { DEFAULT_LIMITS } from '../../../src/engine/state/disk/limits.js'
-import { loadIndex } from '../../../src/engine/state/scan/index-file.js'
-import { SnapshotJournal } from '../../../src/engine/state/snapshot/journal.js'
-import { ChunkPack } from '../../../src/engine/state/snapshot/pack.js'
-import { StateStore } from '../../../src/engine/state/store.js'
-import { type ChunkWant, isChunk, rootWant } from '../../../src/engine/state/tree/chunks.js'
-import { NameMap } from '../../../src/engine/state/tree/name-map.js'
+import { type Network, RequestError, type RequestHandler } from '../../../src/network/index.js'
+import { TargetTree } from '../../../src/storage/state/copy/target-tree.js'
+import { StateError, toStateError } from '../../../src/storage/state/disk/errors.js'
+import { DEFAULT_LIMITS } from '../../../src/storage/state/disk/limits.js'
+import { loadIndex } from '../../../src/storage/state/scan/index-file.js'
+import { SnapshotJournal } from '../../../src/storage/state/snapshot/journal.js'
+import { ChunkPack } from '../../../src/storage/state/snapshot/pack.js'
+import { StateStore } from '../../../src/storage/state/store.js'
+import { type ChunkWant, isChunk, rootWant } from '../../../src/storage/state/tree/chunks.js'
+import { NameMap } from '../../../src/storage/state/tree/name-map.js'
 import {
   decodeListing,
   encodeListing,
@@ -20,9 +21,8 @@ import {
   NO_BLOCKS,
   rootOf,
   type TreeNode
-} from '../../../src/engine/state/tree/tree.js'
-import { type Network, RequestError, type RequestHandler } from '../../../src/network/index.js'
-import { hashContent } from '../../unit/engine/state/naive-root.js'
+} from '../../../src/storage/state/tree/tree.js'
+import { hashContent } from '../../unit/storage/state/naive-root.js'
 import { mutateBytes } from '../engine/mutate/bytes.js'
 import { claim, target } from '../engine/target.js'
 import { hashBytes, hashHex, makeTempDir, silent, textOf, utf8 } from './shared.js'

@@ -3,7 +3,7 @@ import { cpSync, existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { YOUNG_LEDGERS } from '../../../src/base/model/wire.js'
-import { loadConfig } from '../../../src/engine/config/index.js'
+import { loadConfig } from '../../../src/config/index.js'
 import { brief, openAdapted } from '../../helpers/adapted.js'
 import { NEEDS_TRACER } from '../../unit/adapters/world-helpers.js'
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { loadConfig } from '../../../src/engine/config/index.js'
+import { loadConfig } from '../../../src/config/index.js'
 import { adviseOnAddress } from '../../../src/network/addresses/address-advice.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'

@@ -4,7 +4,7 @@ import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { createContractDir } from '../../../src/engine/config/index.js'
+import { createContractDir } from '../../../src/config/index.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { NEEDS_PYTHON, TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'

@@ -7,7 +7,7 @@ import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { formatFields } from '../../../src/cli/terminal/output.js'
 import { type Column, formatTable } from '../../../src/cli/terminal/table.js'
-import { createContractDir } from '../../../src/engine/config/index.js'
+import { createContractDir } from '../../../src/config/index.js'
 import {
   type AdminServer,
   type AdminSource,

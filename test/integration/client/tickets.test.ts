@@ -8,7 +8,7 @@ import { Seen } from '../../../src/client/seen.js'
 import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
 import type { Outcome } from '../../../src/users/requests/types.js'
 import { BUSY, type Carry, connect, PaperNodes, silence } from '../../unit/client/paper-nodes.js'
-import { SIGNERS } from '../../unit/engine/ledger/chain.js'
+import { SIGNERS } from '../../unit/storage/ledger/chain.js'
 import { configOf, PaperNetwork } from '../../unit/users/requests/rig.js'
 
 const EXPIRED = { status: 'not_executed', code: 'expired', reason: 'too late' } as const

@@ -12,10 +12,10 @@ import { carriedIn, type RequestReport, STOP_CAUSES, workOf } from '../../../src
 import { WIRE } from '../../../src/base/model/wire.js'
 import { wireNeededBy } from '../../../src/base/model/wire-needs.js'
 import { closeLedger, type LedgerTip, nextTip } from '../../../src/consensus/close-ledger.js'
-import { checkBody } from '../../../src/engine/ledger/check.js'
-import { InputAudit } from '../../../src/engine/ledger/input-audit.js'
 import { lostIn, spentIn } from '../../../src/engine/replication/execution/costs.js'
 import { stoppedIn } from '../../../src/engine/run/ledger-requests.js'
+import { checkBody } from '../../../src/storage/ledger/check.js'
+import { InputAudit } from '../../../src/storage/ledger/input-audit.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../../unit/consensus/helpers.js'
 
 const BUDGET_MS = 1000

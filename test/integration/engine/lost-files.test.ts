@@ -7,13 +7,13 @@ import { Key } from 'interface-datastore'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { RememberedFile } from '../../../src/base/system/remembered-file.js'
 import { SetAside } from '../../../src/base/util/set-aside.js'
-import { LedgerDb } from '../../../src/engine/ledger/leveldb/db.js'
 import { Lifecycle } from '../../../src/engine/lifecycle/lifecycle.js'
 import { openJournalFile } from '../../../src/engine/replication/driver/journal-file.js'
 import { DeliveredMark } from '../../../src/engine/replication/execution/delivered.js'
 import { FileWatch } from '../../../src/engine/replication/file-watch.js'
+import { LedgerDb } from '../../../src/storage/ledger/leveldb/db.js'
 import { canMountDisks, fillDisk, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
-import { log, makeBytes, quickDir, Sandbox } from '../../unit/engine/state/helpers.js'
+import { log, makeBytes, quickDir, Sandbox } from '../../unit/storage/state/helpers.js'
 
 const HARMS: Record<string, (path: string) => void> = {
   deleted: (path) => fs.rmSync(path),

@@ -9,18 +9,18 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
 import { StrayErrors } from '../../../src/base/util/stray-errors.js'
+import { createContractDir, loadConfig } from '../../../src/config/index.js'
 import { Consensus } from '../../../src/consensus/consensus.js'
-import { createContractDir, loadConfig } from '../../../src/engine/config/index.js'
-import { LedgerStoreError } from '../../../src/engine/ledger/index.js'
 import type { Parts } from '../../../src/engine/replication/assemble.js'
 import { assemble } from '../../../src/engine/replication/assemble.js'
 import { Journal, JournalError } from '../../../src/engine/replication/driver/journal.js'
 import { Executor } from '../../../src/engine/replication/execution/executor.js'
 import { StateScrub } from '../../../src/engine/replication/execution/state-scrub.js'
 import { Scrub } from '../../../src/engine/replication/history/scrub.js'
-import { StateError } from '../../../src/engine/state/index.js'
 import { type HotPocketNode, openNode } from '../../../src/node/node.js'
 import { NATIVE_PLATFORM } from '../../../src/node/platform.js'
+import { LedgerStoreError } from '../../../src/storage/ledger/index.js'
+import { StateError } from '../../../src/storage/state/index.js'
 import { TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { quickDir } from '../../helpers/quick-dir.js'
@@ -95,13 +95,13 @@ it('an error of these parts stops the node also when their caller has dropped it
   expect(shutOut).toHaveBeenCalledWith(1)
 })
 
-const FOLDERS = ['consensus', 'engine/replication/driver', 'engine/ledger', 'engine/state']
+const FOLDERS = ['consensus', 'engine/replication/driver', 'storage/ledger', 'storage/state']
 const STARTS_WORK = /^\s*void |\b(setTimeout|setInterval|setImmediate|queueMicrotask|nextTick)\((?!\))/gm
 
 /** The places that start work which no caller awaits, and why no error of that work goes astray. */
 const BACKGROUND_WORK: Record<string, string[]> = {
-  'engine/ledger/reclaimer.ts': ['logs its error; a failed write also fails every later one'],
-  'engine/ledger/store.ts': ['only wakes a waiter'],
+  'storage/ledger/reclaimer.ts': ['logs its error; a failed write also fails every later one'],
+  'storage/ledger/store.ts': ['only wakes a waiter'],
   'engine/replication/driver/consensus-driver.ts': ['the loop reports to `fail`', 'the same loop'],
   'engine/replication/driver/effects.ts': [
     '`push` reports to `fail`',
@@ -113,8 +113,8 @@ const BACKGROUND_WORK: Record<string, string[]> = {
   'engine/replication/driver/evidence-store.ts': ['`save` logs its errors'],
   'engine/replication/driver/gossip-intake.ts': ['`take` does not reject, and `push` reports to `fail`'],
   'engine/replication/driver/user-proofs.ts': ['only yields', 'only yields'],
-  'engine/state/copy/fetcher.ts': ['only aborts a request'],
-  'engine/state/snapshot/write-back-timer.ts': ['logs its error; the next commit writes again, and fails']
+  'storage/state/copy/fetcher.ts': ['only aborts a request'],
+  'storage/state/snapshot/write-back-timer.ts': ['logs its error; the next commit writes again, and fails']
 }
 
 it('these parts start no background work but that which was reviewed for stray errors', () => {

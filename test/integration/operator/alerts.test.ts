@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, it } from 'vitest'
-import { findInPath } from '../../../src/engine/config/index.js'
+import { findInPath } from '../../../src/config/index.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
 const RULES = resolve('cfg/monitoring/alerts.yml')

@@ -2,12 +2,12 @@ import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/index.js'
-import { contractPaths, createContractDir } from '../../../src/engine/config/index.js'
-import { writeRecoveries } from '../../../src/engine/config/recoveries.js'
-import { buildRecovery } from '../../../src/engine/ledger/index.js'
+import { contractPaths, createContractDir } from '../../../src/config/index.js'
+import { writeRecoveries } from '../../../src/config/recoveries.js'
 import { withLedgerStore } from '../../../src/engine/replication/stopped.js'
 import { examineDirectory } from '../../../src/operator/diagnosis/stopped.js'
-import { type Closed, GENESIS, makeChain, makeDir } from '../../unit/engine/ledger/chain.js'
+import { buildRecovery } from '../../../src/storage/ledger/index.js'
+import { type Closed, GENESIS, makeChain, makeDir } from '../../unit/storage/ledger/chain.js'
 
 // These checks time the disk.
 vi.mock('../../../src/operator/diagnosis/machine.js', () => ({

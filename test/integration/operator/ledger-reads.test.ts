@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { LedgerStore } from '../../../src/engine/ledger/store.js'
 import { listLedgers, searchLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
-import { certify, GENESIS, log, makeChain, makeDir, makeLedger } from '../../unit/engine/ledger/chain.js'
+import { LedgerStore } from '../../../src/storage/ledger/store.js'
+import { certify, GENESIS, log, makeChain, makeDir, makeLedger } from '../../unit/storage/ledger/chain.js'
 
 let dir: Awaited<ReturnType<typeof makeDir>>
 let store: LedgerStore

@@ -15,13 +15,7 @@ import type { ExecutionResult, Hash } from '../../../src/base/model/index.js'
 import { withOpen } from '../../../src/base/util/files.js'
 import { SetAside } from '../../../src/base/util/set-aside.js'
 import { readChallenge } from '../../../src/client/messages.js'
-import { contractPaths, createContractDir, readRecoveries, writeRecoveries } from '../../../src/engine/config/index.js'
-import { encodeExecutionRecord } from '../../../src/engine/ledger/execution-record.js'
-import { buildRecovery, verifyChain } from '../../../src/engine/ledger/index.js'
-import { KEYS } from '../../../src/engine/ledger/keys.js'
-import { RESTORED_META } from '../../../src/engine/ledger/restored.js'
-import { LedgerStore } from '../../../src/engine/ledger/store.js'
-import { writeStored } from '../../../src/engine/ledger/stored-json.js'
+import { contractPaths, createContractDir, readRecoveries, writeRecoveries } from '../../../src/config/index.js'
 import { describeGap, describeJoinGap, findGap } from '../../../src/engine/peers/gap.js'
 import { Journal, openJournalFile } from '../../../src/engine/replication/driver/journal.js'
 import { beginJournal } from '../../../src/engine/replication/driver/journal-note.js'
@@ -31,8 +25,23 @@ import type { PeerInfo } from '../../../src/network/index.js'
 import { adviseAfterRecovery } from '../../../src/operator/offline/forget-votes.js'
 import { acceptRecoveries, recover } from '../../../src/operator/offline/recover.js'
 import { rekeyContractDir } from '../../../src/operator/offline/rekey.js'
+import { encodeExecutionRecord } from '../../../src/storage/ledger/execution-record.js'
+import { buildRecovery, verifyChain } from '../../../src/storage/ledger/index.js'
+import { KEYS } from '../../../src/storage/ledger/keys.js'
+import { RESTORED_META } from '../../../src/storage/ledger/restored.js'
+import { LedgerStore } from '../../../src/storage/ledger/store.js'
+import { writeStored } from '../../../src/storage/ledger/stored-json.js'
 import { encodeChallenge } from '../../../src/users/websocket/protocol.js'
-import { certify, GENESIS, log, makeChain, makeDir, makeLedger, SIGNERS, ZERO } from '../../unit/engine/ledger/chain.js'
+import {
+  certify,
+  GENESIS,
+  log,
+  makeChain,
+  makeDir,
+  makeLedger,
+  SIGNERS,
+  ZERO
+} from '../../unit/storage/ledger/chain.js'
 
 type Result = Omit<ExecutionResult, 'configHash'>
 

@@ -2,9 +2,9 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { hashState } from '../../../src/engine/state/index.js'
 import { exportState, importState } from '../../../src/operator/state-export.js'
-import { makeBytes, Sandbox } from '../../unit/engine/state/helpers.js'
+import { hashState } from '../../../src/storage/state/index.js'
+import { makeBytes, Sandbox } from '../../unit/storage/state/helpers.js'
 
 async function open() {
   const box = new Sandbox()

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { loadConfig } from '../../../src/engine/config/index.js'
+import { loadConfig } from '../../../src/config/index.js'
 import { brief, openAdapted, prepareAdapted } from '../../helpers/adapted.js'
 import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
 import { findSandboxLack } from '../../helpers/sandbox-lack.js'

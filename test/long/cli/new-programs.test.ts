@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createProgram } from '../../../src/cli/start/program.js'
-import { loadConfig } from '../../../src/engine/config/index.js'
+import { loadConfig } from '../../../src/config/index.js'
 import { HAS_PYTHON, needs } from '../../helpers/needs.js'
 import { BIN, type CliResult, finishCli } from '../../unit/cli/run-cli.js'
 

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { loadConfig } from '../../../src/engine/config/index.js'
+import { loadConfig } from '../../../src/config/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { runCli } from '../../helpers/cli.js'
 import { Cluster } from '../../helpers/cluster.js'

@@ -2,7 +2,7 @@ import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it } from 'vitest'
-import { contractPaths } from '../../../src/engine/config/index.js'
+import { contractPaths } from '../../../src/config/index.js'
 import { checkOneChain } from '../../helpers/chain.js'
 import { Cluster } from '../../helpers/cluster.js'
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { BY_HAND, expectReported, startArchive, tamper } from '../../helpers/archive.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
-import '../../integration/engine/state/outside-changes.test.js'
+import '../../integration/storage/state/outside-changes.test.js'
 
 const conditionsOf = async (node: NodeProcess) => (await node.waitFor('its status', () => true)).conditions ?? []
 

@@ -1,7 +1,7 @@
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { contractPaths } from '../../../src/engine/config/index.js'
+import { contractPaths } from '../../../src/config/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { findFreePort } from '../../helpers/ports.js'

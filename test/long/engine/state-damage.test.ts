@@ -1,7 +1,7 @@
 import { appendFile, mkdir, open, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { contractPaths } from '../../../src/engine/config/index.js'
+import { contractPaths } from '../../../src/config/index.js'
 import { checkOneChain } from '../../helpers/chain.js'
 import { runCli, runJson } from '../../helpers/cli.js'
 import { Cluster } from '../../helpers/cluster.js'

@@ -2,11 +2,17 @@ import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { type FetchChunks, hashState, StateError, type StateStore, syncState } from '../../../src/engine/state/index.js'
-import { StateStore as Store } from '../../../src/engine/state/store.js'
+import {
+  type FetchChunks,
+  hashState,
+  StateError,
+  type StateStore,
+  syncState
+} from '../../../src/storage/state/index.js'
+import { StateStore as Store } from '../../../src/storage/state/store.js'
 import { needs } from '../../helpers/needs.js'
-import { serveTree } from '../../unit/engine/state/crash/serve-tree.js'
-import { log, makeBytes, Sandbox } from '../../unit/engine/state/helpers.js'
+import { serveTree } from '../../unit/storage/state/crash/serve-tree.js'
+import { log, makeBytes, Sandbox } from '../../unit/storage/state/helpers.js'
 
 const DISK_KIB = 64 * 1024
 /** As good as all of it. */

@@ -5,10 +5,10 @@ import * as pb from '../../../src/base/codec/pb/sync.js'
 import type { KeyPair } from '../../../src/base/crypto/index.js'
 import { copyState, diffWithPeer, serveState } from '../../../src/engine/replication/fetch/state-copy.js'
 import { askStateRoot, findRoots, STATE_SERVICE } from '../../../src/engine/replication/fetch/state-sources.js'
-import type { StateStore, SyncProgress } from '../../../src/engine/state/index.js'
 import type { Network, RequestHandler } from '../../../src/network/index.js'
-import { listTree, log, makeBytes, Sandbox } from '../../unit/engine/state/helpers.js'
+import type { StateStore, SyncProgress } from '../../../src/storage/state/index.js'
 import { createKeyPairs, startNode, until } from '../../unit/network/helpers.js'
+import { listTree, log, makeBytes, Sandbox } from '../../unit/storage/state/helpers.js'
 
 describe('copying a state over the network', { timeout: 90_000 }, () => {
   let boxes: Sandbox[]

@@ -1,7 +1,7 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { ATTEMPTS_MAX } from '../../../src/engine/ledger/index.js'
+import { ATTEMPTS_MAX } from '../../../src/storage/ledger/index.js'
 import { Cluster } from '../../helpers/cluster.js'
 
 const config = { sandbox: 'off', exectimeout: 120_000 }

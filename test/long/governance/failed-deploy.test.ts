@@ -1,7 +1,7 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { contractPaths } from '../../../src/engine/config/index.js'
+import { contractPaths } from '../../../src/config/index.js'
 import { adminRequest, type Deployment } from '../../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { checkOneChain } from '../../helpers/chain.js'

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { loadConfig } from '../../../src/engine/config/index.js'
+import { loadConfig } from '../../../src/config/index.js'
 import { ProgramStore } from '../../../src/governance/deploy/store.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { callCli } from '../../helpers/call-cli.js'

@@ -13,7 +13,7 @@ import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { TEMPLATES, type TemplateName } from '../../../src/cli/project/templates.js'
 import { HotPocketClient } from '../../../src/client/node.js'
-import { CONFIG_KEYS, type ConfigKey, variableOf } from '../../../src/engine/config/index.js'
+import { CONFIG_KEYS, type ConfigKey, variableOf } from '../../../src/config/index.js'
 import {
   addWebhook,
   buildSite,

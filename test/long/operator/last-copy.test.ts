@@ -1,6 +1,6 @@
 import { ClassicLevel } from 'classic-level'
 import { expect, it } from 'vitest'
-import { contractPaths } from '../../../src/engine/config/index.js'
+import { contractPaths } from '../../../src/config/index.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { Cluster } from '../../helpers/cluster.js'

@@ -2,7 +2,7 @@
 import { mkdir, mkdtemp, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll } from 'vitest'
-import { findInPath } from '../../../src/engine/config/index.js'
+import { findInPath } from '../../../src/config/index.js'
 import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
 import { type Machine, Machines } from '../../helpers/machines.js'
 import { pack, run } from '../../helpers/pack.js'

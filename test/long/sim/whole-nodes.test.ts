@@ -75,7 +75,7 @@ describe('whole nodes on simulated machines', () => {
   })
 
   describe('a backfill under power cuts', () => {
-    const SHORT_RUNS = { file: 'engine/ledger/runs.ts', from: 'RUN = { ledgers: 256,', to: 'RUN = { ledgers: 4,' }
+    const SHORT_RUNS = { file: 'storage/ledger/runs.ts', from: 'RUN = { ledgers: 256,', to: 'RUN = { ledgers: 4,' }
     const override = {
       ...{ ...QUIET, history: 1, raisesHistory: true, inputEveryMs: 500, downMs: 100, powerShare: 1 },
       ...{ firstWire: WIRE.newest, deployEveryMs: 0, faultMs: 120_000, faultLedgers: 400 }
@@ -89,7 +89,7 @@ describe('whole nodes on simulated machines', () => {
 
     test('is found out if it does not sync', { timeout: 600_000 }, async () => {
       const from = 'value: encodeSeq(first) }], { sync: true })'
-      const unsynced = { file: 'engine/ledger/store.ts', from, to: from.replace('true', 'false') }
+      const unsynced = { file: 'storage/ledger/store.ts', from, to: from.replace('true', 'false') }
       const { violation } = await simulateWhole(await loadProgram([SHORT_RUNS, unsynced]), 1, { override })
       expect(violation).toMatchObject({ kind: 'not-durable', message: expect.stringContaining('has lost ledgers') })
     })

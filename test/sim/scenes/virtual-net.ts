@@ -38,8 +38,8 @@ import { ProposalPool } from '../../../src/engine/replication/driver/proposal-po
 import { ProposalFetcher } from '../../../src/engine/replication/fetch/proposal-fetcher.js'
 import type { Network, RequestOptions } from '../../../src/network/index.js'
 import { MemoryFile } from '../../helpers/memory-file.js'
-import { log, makeConfig } from '../../unit/engine/ledger/chain.js'
 import { TestUser } from '../../unit/engine/replication/forwarding/helpers.js'
+import { log, makeConfig } from '../../unit/storage/ledger/chain.js'
 import type { ClosedLedger } from '../messages.js'
 import { beginVirtualTime, runNextTimer } from './time.js'
 

@@ -64,7 +64,7 @@ export const BATCH_MUTANTS: WholeMutant[] = [
   ),
   mutant(
     'records are not stored with their ledgers',
-    ['engine/ledger/writing.ts', 'if (taken !== null) ops.push', 'if (false) ops.push'],
+    ['storage/ledger/writing.ts', 'if (taken !== null) ops.push', 'if (false) ops.push'],
     ['batch'],
     { ...SENDING, n: 1, quorum: 1, roundtimeMs: 1000, crashEveryMs: 500, downMs: 10 }
   ),

@@ -7,9 +7,9 @@ import {
   splitOutput
 } from '../../../src/base/codec/index.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, UserOutput } from '../../../src/base/model/index.js'
-import { decodeSeq, KEYS } from '../../../src/engine/ledger/keys.js'
 import { recordAnswers } from '../../../src/engine/run/ledger-requests.js'
 import { executionOf } from '../../../src/engine/run/run.js'
+import { decodeSeq, KEYS } from '../../../src/storage/ledger/keys.js'
 import type { UserNotice } from '../../../src/users/index.js'
 import { BatchHistory } from '../batch-history.js'
 import { mayDropOutputs } from '../own-outputs.js'

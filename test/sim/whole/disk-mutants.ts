@@ -8,7 +8,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'an execution that ends its node begins again for ever',
     replacements: [
-      { file: 'engine/ledger/executions.ts', from: 'if (record.attempts >= ATTEMPTS_MAX) return false', to: '' }
+      { file: 'storage/ledger/executions.ts', from: 'if (record.attempts >= ATTEMPTS_MAX) return false', to: '' }
     ],
     expected: ['no-progress'],
     override: { ...QUIET, deadlyRate: 0.1, downMs: 10, faultMs: 2000 }
@@ -92,7 +92,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'store does not ask LevelDB for a sync',
-    replacements: [{ file: 'engine/ledger/leveldb/db.ts', from: 'sync: options.sync', to: 'sync: false' }],
+    replacements: [{ file: 'storage/ledger/leveldb/db.ts', from: 'sync: options.sync', to: 'sync: false' }],
     expected: ['not-durable']
   },
   {

@@ -1,5 +1,5 @@
 import { WIRE } from '../../../src/base/model/wire.js'
-import { KEYS } from '../../../src/engine/ledger/keys.js'
+import { KEYS } from '../../../src/storage/ledger/keys.js'
 import { Losses } from './losses.js'
 import type { Stage } from './stage.js'
 import { type CrashKind, JOURNAL_PATH, LEDGERS_PATH, type WholeNode } from './whole-node.js'

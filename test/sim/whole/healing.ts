@@ -1,6 +1,6 @@
 import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/index.js'
 import { WIRE } from '../../../src/base/model/wire.js'
-import { KEYS } from '../../../src/engine/ledger/keys.js'
+import { KEYS } from '../../../src/storage/ledger/keys.js'
 import { expectedQuorum } from '../profile.js'
 import type { Crowd } from './crowd.js'
 import type { Faults } from './faults.js'

@@ -1,4 +1,4 @@
-import { KEYS } from '../../../src/engine/ledger/keys.js'
+import { KEYS } from '../../../src/storage/ledger/keys.js'
 import type { SimFiles } from './sim-files.js'
 import type { Stage } from './stage.js'
 import { DIR, HIST_PATH, JOURNAL_PATH, LEDGERS_PATH, STATE_PATH, type WholeNode } from './whole-node.js'

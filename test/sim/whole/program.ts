@@ -6,12 +6,12 @@ import { build, type Plugin } from 'esbuild'
 import { WIRE } from '../../../src/base/model/wire.js'
 import type { ContractError } from '../../../src/contract/errors.js'
 import type { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
-import type { checkClosedLedger } from '../../../src/engine/ledger/check.js'
 import type { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.js'
 import type { Executor } from '../../../src/engine/replication/execution/executor.js'
 import type { RequestError } from '../../../src/network/errors.js'
 import type { openNode } from '../../../src/node/node.js'
 import type { approve } from '../../../src/operator/membership.js'
+import type { checkClosedLedger } from '../../../src/storage/ledger/check.js'
 import { ROOT } from '../bundle.js'
 import { applyReplacements, type Replacement } from '../replacements.js'
 import { makeDebuggable } from './debuggable.js'
@@ -43,7 +43,7 @@ export interface Program extends Exports {
 const SOURCE = join(ROOT, 'src')
 const ENTRY = `
   export { openNode } from './node/node.js'
-  export { checkClosedLedger } from './engine/ledger/check.js'
+  export { checkClosedLedger } from './storage/ledger/check.js'
   export { ContractError } from './contract/errors.js'
   export { RequestError } from './network/errors.js'
   export { approve } from './operator/membership.js'
@@ -59,8 +59,8 @@ function lowerable(file: string, name: string, usual: string, small: number): Re
 
 const SMALL_LIMITS = [
   lowerable('engine/replication/driver/journal.ts', 'RESET_BYTES', '4 * 1024 * 1024', 300),
-  lowerable('engine/state/snapshot/journal-limit.ts', 'JOURNAL_BYTES_MAX', '64 * 1024 * 1024', 1500),
-  lowerable('engine/state/tree/changes.ts', 'INLINE_BYTES_MAX', '8 * 1024 * 1024', 100)
+  lowerable('storage/state/snapshot/journal-limit.ts', 'JOURNAL_BYTES_MAX', '64 * 1024 * 1024', 1500),
+  lowerable('storage/state/tree/changes.ts', 'INLINE_BYTES_MAX', '8 * 1024 * 1024', 100)
 ]
 
 /** An older release is simulated by these sources with a lower newest version. */

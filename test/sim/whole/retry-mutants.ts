@@ -49,7 +49,7 @@ export const RETRY_MUTANTS: WholeMutant[] = [
   mutant(
     'a restart forgets the report',
     [
-      'engine/ledger/execution-record.ts',
+      'storage/ledger/execution-record.ts',
       'result !== null && statusIndex === WITH_REPORT) result.report =',
       'statusIndex === WITH_REPORT) void'
     ],

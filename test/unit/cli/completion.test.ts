@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
-import { findInPath } from '../../../src/engine/config/index.js'
+import { findInPath } from '../../../src/config/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 
 /** Each program prints what its shell offers at the end of `line`. Zsh completes only in a terminal, so its builtins are replaced. */

@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { formatInvitation, joinInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
 import { nodeAddress } from '../../../src/cli/options.js'
 import { readHex32, readUrl } from '../../../src/cli/terminal/pasted.js'
-import { createContractDir } from '../../../src/engine/config/index.js'
+import { createContractDir } from '../../../src/config/index.js'
 import {
   AdminError,
   type AdminSource,

@@ -11,7 +11,7 @@ import { serviceOf } from '../../../src/cli/service/places.js'
 import { requireSettingsInFile, requireVisiblePaths } from '../../../src/cli/service/requirements.js'
 import { findSharedPorts } from '../../../src/cli/service/shared-ports.js'
 import { compareSite } from '../../../src/cli/service/site-check.js'
-import { createContractDir, type NodeConfig } from '../../../src/engine/config/index.js'
+import { createContractDir, type NodeConfig } from '../../../src/config/index.js'
 
 it('takes a domain as people type it, and nothing that means more to Caddy', () => {
   for (const given of ['a.example', 'A.Example.', ' https://a.example/\r']) expect(readDomain(given)).toBe('a.example')

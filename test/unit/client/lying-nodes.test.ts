@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
 import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
 import type { Outcome } from '../../../src/users/requests/types.js'
-import { SIGNERS } from '../engine/ledger/chain.js'
+import { SIGNERS } from '../storage/ledger/chain.js'
 import { configOf, PaperNetwork } from '../users/requests/rig.js'
 import { connect, PaperNodes, silence } from './paper-nodes.js'
 

@@ -16,7 +16,7 @@ import type { ClientOptions, HotPocketClient, SubscribeOptions } from '../../../
 import { refusalOf } from '../../../src/users/confirm/service/answer-signer.js'
 import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
 import { encodeNotice } from '../../../src/users/websocket/protocol.js'
-import { SIGNERS } from '../engine/ledger/chain.js'
+import { SIGNERS } from '../storage/ledger/chain.js'
 import { type Cheat, Site } from '../users/confirm/rig.js'
 import { configOf, PaperNetwork } from '../users/requests/rig.js'
 import { BUSY, type Carry, connect } from './paper-nodes.js'

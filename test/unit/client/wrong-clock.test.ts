@@ -5,7 +5,7 @@ import { HotPocketClient, QuorumClient } from '../../../src/client/node.js'
 import { CLOCK_LIMITS } from '../../../src/client/signed/proven-clock.js'
 import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
 import type { Submission } from '../../../src/users/requests/types.js'
-import { SIGNERS } from '../engine/ledger/chain.js'
+import { SIGNERS } from '../storage/ledger/chain.js'
 import { configOf, PaperNetwork } from '../users/requests/rig.js'
 import { connect, PaperNodes, silence } from './paper-nodes.js'
 

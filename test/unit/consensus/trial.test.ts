@@ -11,7 +11,7 @@ import { WIRE } from '../../../src/base/model/wire.js'
 import { wireNeededBy } from '../../../src/base/model/wire-needs.js'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
 import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import { buildRecovery } from '../../../src/engine/ledger/recovery.js'
+import { buildRecovery } from '../../../src/storage/ledger/recovery.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP, typesOf, Validator } from './helpers.js'
 
 const [OLD, NEW] = [hashOf('old program'), hashOf('new program')]

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
+import { agreedKeysOf, createContractDir, loadConfig } from '../../../src/config/index.js'
 import { applyPatch, lowerLimits, patchOf } from '../../../src/contract/hotpocket/patch.js'
 import { DEFAULT_LIMITS } from '../../../src/contract/index.js'
-import { agreedKeysOf, createContractDir, loadConfig } from '../../../src/engine/config/index.js'
 import { keyOf, makeDir } from './helpers.js'
 import { AGREED } from './hotpocket-helpers.js'
 

@@ -1,7 +1,6 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { ConfigDates } from '../../../src/engine/ledger/config-dates.js'
 import { Guests } from '../../../src/governance/guests.js'
 import { Invitations } from '../../../src/governance/invitations.js'
 import { type ClaimStage, createClaim, encodeClaim, encodeIntroduction } from '../../../src/governance/join/claims.js'
@@ -10,7 +9,8 @@ import type { Network } from '../../../src/network/index.js'
 import { examineExposure } from '../../../src/operator/diagnosis/risks.js'
 import { expelGuest, viewGuests } from '../../../src/operator/guests.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
-import { GENESIS } from '../engine/ledger/chain.js'
+import { ConfigDates } from '../../../src/storage/ledger/config-dates.js'
+import { GENESIS } from '../storage/ledger/chain.js'
 
 type Handler = (request: Uint8Array, from: string) => Promise<Uint8Array>
 

@@ -5,7 +5,7 @@ import { Invitations, type InvitationsOptions } from '../../../src/governance/in
 import { type ClaimStage, createClaim, encodeClaim, openClaim, saveClaim } from '../../../src/governance/join/claims.js'
 import { seekAdmission } from '../../../src/operator/candidacy.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
-import { GENESIS } from '../engine/ledger/chain.js'
+import { GENESIS } from '../storage/ledger/chain.js'
 
 const newKey = () => createKeyPair().publicKey
 const [networkId, self, ann, bob] = ['aa'.repeat(32), newKey(), newKey(), newKey()]

@@ -5,7 +5,7 @@ import { WIRE } from '../../../src/base/model/wire.js'
 import { WireUpgrade } from '../../../src/governance/wire-upgrade.js'
 import type { PeerInfo } from '../../../src/network/index.js'
 import { checkVersionOverlap, offerTo } from '../../../src/network/peers/versions.js'
-import { GENESIS } from '../engine/ledger/chain.js'
+import { GENESIS } from '../storage/ledger/chain.js'
 
 function createUpgrade(versions: Record<string, number>, more: Partial<ConsensusConfig> = {}) {
   const agreed = { ...GENESIS.config, unl: ['self', 'ann'], ...more }

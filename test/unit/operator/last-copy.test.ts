@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
 import * as pb from '../../../src/base/codec/pb/sync.js'
-import type { KeptRange } from '../../../src/engine/ledger/index.js'
 import type { Holdings } from '../../../src/engine/peers/holdings.js'
 import { RequestError } from '../../../src/network/index.js'
 import { findLastCopies, judgeLastCopies } from '../../../src/operator/last-copy.js'
 import { approve } from '../../../src/operator/membership.js'
+import type { KeptRange } from '../../../src/storage/ledger/index.js'
 import { Random } from '../../sim/random.js'
 import { createRig, key, remove, synced, TIP, unlOf } from './operator-rig.js'
 

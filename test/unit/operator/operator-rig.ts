@@ -2,12 +2,12 @@ import { pino } from 'pino'
 import { Holdings } from '../../../src/base/codec/pb/sync.js'
 import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../../src/base/model/index.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
-import type { Hole } from '../../../src/engine/ledger/activity.js'
 import { holdingsOf } from '../../../src/engine/peers/holdings.js'
 import { Approvals } from '../../../src/governance/approvals.js'
 import { type NonVotingReason, type PeerInfo, type RelayUse, RequestError } from '../../../src/network/index.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
 import { checkProposalSafety } from '../../../src/operator/quorum-guard.js'
+import type { Hole } from '../../../src/storage/ledger/activity.js'
 
 export const TIP = 100
 export const key = (index: number): PublicKey => index.toString(16).repeat(64)

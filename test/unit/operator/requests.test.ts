@@ -10,11 +10,11 @@ import { CLOCK_KEY } from '../../../src/base/model/jobs.js'
 import type { ContractLimits } from '../../../src/contract/index.js'
 import { LogFile } from '../../../src/contract/log-files.js'
 import { LogTimes } from '../../../src/contract/log-times.js'
-import type { LedgerStore } from '../../../src/engine/ledger/index.js'
 import type { RequestFilter } from '../../../src/operator/admin-api/request-list.js'
 import { rowsOf } from '../../../src/operator/requests/rows.js'
 import { searchRequests } from '../../../src/operator/requests/search.js'
 import { describeRequest } from '../../../src/sdk/node/error-log.js'
+import type { LedgerStore } from '../../../src/storage/ledger/index.js'
 
 const [ADA, BOB, HASH] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [string, string, string]
 

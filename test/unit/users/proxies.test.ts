@@ -1,7 +1,7 @@
 import type { ClientRequest } from 'node:http'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { TrustedProxies } from '../../../src/base/util/rates/proxies.js'
-import { CONFIG_KEYS } from '../../../src/engine/config/index.js'
+import { CONFIG_KEYS } from '../../../src/config/index.js'
 import { createSelfSigned } from '../../../src/users/hotpocket/self-signed.js'
 import { CloseCode } from '../../../src/users/index.js'
 import { RawUser, startServer } from './helpers.js'

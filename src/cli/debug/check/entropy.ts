@@ -6,7 +6,7 @@ import { readFile, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { AdaptedCommand } from '../../../adapters/options.js'
 import { listFilesBelow } from '../../../base/util/file-texts.js'
-import { findInPath } from '../../../engine/config/index.js'
+import { findInPath } from '../../../config/index.js'
 import type { CheckReport } from './report.js'
 
 const FILE_BYTES_MAX = 512 * 2 ** 20

@@ -5,8 +5,8 @@
 import { lstatSync, readdirSync, realpathSync } from 'node:fs'
 import { basename, dirname, normalize } from 'node:path'
 import { type AdaptedCommand, DEFAULT_OPTIONS } from '../../../adapters/options.js'
+import { DEFAULT_GRANTS } from '../../../config/index.js'
 import { isShownToAll } from '../../../contract/sandbox/system-paths.js'
-import { DEFAULT_GRANTS } from '../../../engine/config/index.js'
 import { type Need, needOf, type Settings } from './needs.js'
 import { type Profiled, proposePlaces } from './profile.js'
 

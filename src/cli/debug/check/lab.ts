@@ -8,16 +8,16 @@ import { adaptedOf } from '../../../adapters/arguments.js'
 import { type AdaptedCommand, MIRROR_FOLDER } from '../../../adapters/options.js'
 import type { ConsensusConfig, PublicKey } from '../../../base/model/index.js'
 import { WIRE } from '../../../base/model/wire.js'
-import type { Execution, SandboxFact } from '../../../contract/index.js'
-import { listOwnFiles } from '../../../contract/run/own-files.js'
 import {
   type CreateOptions,
   contractPaths,
   createContractDir,
   loadConfig,
   type NodeConfig
-} from '../../../engine/config/index.js'
-import { removeTree } from '../../../engine/state/disk/files.js'
+} from '../../../config/index.js'
+import type { Execution, SandboxFact } from '../../../contract/index.js'
+import { listOwnFiles } from '../../../contract/run/own-files.js'
+import { removeTree } from '../../../storage/state/disk/files.js'
 import { ScratchNode, type ScratchRun } from '../scratch-node.js'
 import { Browser } from './browser.js'
 import { Progress } from './progress.js'

@@ -12,7 +12,7 @@ import type {
   LedgerHeader,
   UserOutput
 } from '../../../base/model/index.js'
-import { newScratchPath, readRecoveries } from '../../../engine/config/index.js'
+import { newScratchPath, readRecoveries } from '../../../config/index.js'
 import { isSkipped } from '../../../engine/run/run.js'
 import { ArchiveReader } from '../../../operator/backup/archive.js'
 import { FrameQueue, LedgerFrames, ledgerFrameBytes } from '../../../operator/backup/ledger-frames.js'

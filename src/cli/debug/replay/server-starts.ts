@@ -5,10 +5,10 @@
  */
 
 import type { Hash, LedgerHeader } from '../../../base/model/index.js'
+import type { NodeConfig } from '../../../config/index.js'
 import type { Execution } from '../../../contract/index.js'
 import { lifetimeOf, periodOf } from '../../../contract/resident/lifetime.js'
 import { adapterOf } from '../../../contract/run/agreed-world.js'
-import type { NodeConfig } from '../../../engine/config/index.js'
 import { ASK_LIFE_MS, StartRequests } from '../../../engine/run/coordinated-restart.js'
 import { findProgram } from '../../../governance/deploy/store.js'
 import type { ScratchNode } from '../scratch-node.js'

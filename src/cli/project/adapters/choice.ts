@@ -2,7 +2,7 @@
 import { InvalidArgumentError, Option } from 'commander'
 import { orElse } from '../../../adapters/machine.js'
 import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, checkOption } from '../../../adapters/options.js'
-import { isJsonObject, showValue, WrongValue } from '../../../engine/config/specs.js'
+import { isJsonObject, showValue, WrongValue } from '../../../config/specs.js'
 import { usageError } from '../../errors.js'
 
 export type AdapterChoice = AdapterName | 'none'

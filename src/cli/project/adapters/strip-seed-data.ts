@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { FOLDER_MARK, innerPathOf, isProvided, provideData } from '../../../adapters/data.js'
 import type { Hash } from '../../../base/model/index.js'
 import { makeDirs } from '../../../base/util/files.js'
-import { contractPaths } from '../../../engine/config/index.js'
+import { contractPaths } from '../../../config/index.js'
 import { describeFile } from '../../../governance/programs/files.js'
 import {
   byPath,

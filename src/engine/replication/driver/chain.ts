@@ -7,10 +7,9 @@
 import type { Logger } from 'pino'
 import type { ConsensusConfig, PublicKey } from '../../../base/model/index.js'
 import { formatCount } from '../../../base/util/format.js'
-import type { AgreedChain, LedgerListener, LedgerStage } from '../../api/engine.js'
-import { LEDGER_STAGES } from '../../api/engine.js'
-import type { ConfigDates } from '../../ledger/config-dates.js'
-import type { ClosedLedger, LedgerStore } from '../../ledger/index.js'
+import type { ConfigDates } from '../../../storage/ledger/config-dates.js'
+import type { ClosedLedger, LedgerStore } from '../../../storage/ledger/index.js'
+import { type AgreedChain, LEDGER_STAGES, type LedgerListener, type LedgerStage } from '../../api/engine.js'
 
 /** Names the fields that differ, with the new value of each number. */
 function listChanges(before: ConsensusConfig, after: ConsensusConfig): string[] {

@@ -6,7 +6,7 @@
 
 import { readFile } from 'node:fs/promises'
 import { ifThere } from '../../../base/util/files.js'
-import type { LedgerStore } from '../../ledger/index.js'
+import type { LedgerStore } from '../../../storage/ledger/index.js'
 import { readSoundRecords } from './journal-format.js'
 
 /**

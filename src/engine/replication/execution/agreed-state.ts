@@ -8,9 +8,9 @@
  */
 
 import type { Hash, Ledger } from '../../../base/model/index.js'
+import { type DirNode, rootOf, type StateStore } from '../../../storage/state/index.js'
 import type { Position, StateVersion } from '../../api/data.js'
 import type { Run } from '../../run/run.js'
-import { type DirNode, rootOf, type StateStore } from '../../state/index.js'
 
 export class AgreedState {
   onChange: () => void = () => {}

@@ -7,9 +7,9 @@ import type { Logger } from 'pino'
 import type { PublicKey } from '../../../base/model/index.js'
 import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
 import { messageOf } from '../../../base/util/thrown.js'
+import { type NodeConfig, peerToMultiaddr } from '../../../config/index.js'
 import type { ContractRunner, PeerChanges } from '../../../contract/index.js'
 import type { Network } from '../../../network/index.js'
-import { type NodeConfig, peerToMultiaddr } from '../../config/index.js'
 import type { Chain } from '../driver/chain.js'
 
 /** A contract can add at most this many peers. It may dial that many in a burst, and then one per second. */

@@ -6,8 +6,8 @@
 import { pause } from '../../../base/util/pause.js'
 import { ContractError, type ContractRunner, type Execution, type ExecutionOutcome } from '../../../contract/index.js'
 import { executeUndoing } from '../../../contract/run/undo.js'
+import type { StateStore } from '../../../storage/state/index.js'
 import type { Lifecycle } from '../../lifecycle/lifecycle.js'
-import type { StateStore } from '../../state/index.js'
 import type { StateRepair } from './state-repair.js'
 
 interface Parts {

@@ -6,7 +6,7 @@
 import type { Logger } from 'pino'
 import { BackgroundTask } from '../../../base/util/background-task.js'
 import { pause, restAfter } from '../../../base/util/pause.js'
-import { listFiles, type StateCopy, type StateStore } from '../../state/index.js'
+import { listFiles, type StateCopy, type StateStore } from '../../../storage/state/index.js'
 import type { Executor } from './executor.js'
 import type { StateRepair } from './state-repair.js'
 

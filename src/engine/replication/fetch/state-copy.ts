@@ -1,6 +1,6 @@
 /**
  * State sync over the network: it serves chunks of this node's state to peers, copies a state from peers, and compares
- * the local state with a peer's. The algorithms are in `src/engine/state`, which verifies each chunk by its hash. This file
+ * the local state with a peer's. The algorithms are in `src/storage/state`, which verifies each chunk by its hash. This file
  * connects them to the `state` request, and `state-sources.ts` chooses the peers.
  */
 
@@ -10,7 +10,6 @@ import * as pb from '../../../base/codec/pb/sync.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
 import { travelMsOf } from '../../../base/util/rates/pace.js'
 import { type Network, RequestError } from '../../../network/index.js'
-import { ANSWER_MS_MAX } from '../../peers/fetch.js'
 import {
   type ChunkWant,
   type DiffOptions,
@@ -23,7 +22,8 @@ import {
   type StateStore,
   type SyncProgress,
   syncState
-} from '../../state/index.js'
+} from '../../../storage/state/index.js'
+import { ANSWER_MS_MAX } from '../../peers/fetch.js'
 import { ANSWER_BYTES, askStateRoot, STATE_SERVICE, StateSources } from './state-sources.js'
 
 /** Allows for a path, a hash and a few numbers for each requested chunk. */

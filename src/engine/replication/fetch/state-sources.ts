@@ -13,8 +13,6 @@ import type { Hash, PublicKey } from '../../../base/model/index.js'
 import { pause } from '../../../base/util/pause.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import { type Network, RequestError, type RequestOptions } from '../../../network/index.js'
-import { Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
-import type { Ask, Turn } from '../../peers/race.js'
 import {
   BLOCK_BYTES,
   type ChunkAnswer,
@@ -23,7 +21,9 @@ import {
   REQUEST_CHUNKS_MAX,
   rootOfChunk,
   rootWant
-} from '../../state/index.js'
+} from '../../../storage/state/index.js'
+import { Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
+import type { Ask, Turn } from '../../peers/race.js'
 
 export const STATE_SERVICE = 'state'
 export const ANSWER_BYTES = REQUEST_CHUNKS_MAX * (BLOCK_BYTES + 64)

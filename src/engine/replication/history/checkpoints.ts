@@ -16,14 +16,19 @@ import { durationMs } from '../../../base/util/duration.js'
 import { makeDirs } from '../../../base/util/files.js'
 import { formatBytes } from '../../../base/util/format.js'
 import { restAfter } from '../../../base/util/pause.js'
+import type { NodeConfig } from '../../../config/index.js'
 import type { ContractRunner } from '../../../contract/index.js'
 import { lifetimeOf, periodOf } from '../../../contract/resident/lifetime.js'
-import type { NodeConfig } from '../../config/index.js'
-import { KEPT_FOR_OTHERS, type LedgerStore } from '../../ledger/index.js'
-import { type Checkpoint, checkpointAt, checkpointsDir, listCheckpoints } from '../../state/checkpoint-files.js'
-import { EXECUTABLE_MODE, FILE_MODE, syncPaths } from '../../state/disk/files.js'
-import { type DirNode, EMPTY_ROOT, type FileNode, type StateStore } from '../../state/index.js'
-import { blockCount, blockHash, blockLength } from '../../state/tree/tree.js'
+import { KEPT_FOR_OTHERS, type LedgerStore } from '../../../storage/ledger/index.js'
+import {
+  type Checkpoint,
+  checkpointAt,
+  checkpointsDir,
+  listCheckpoints
+} from '../../../storage/state/checkpoint-files.js'
+import { EXECUTABLE_MODE, FILE_MODE, syncPaths } from '../../../storage/state/disk/files.js'
+import { type DirNode, EMPTY_ROOT, type FileNode, type StateStore } from '../../../storage/state/index.js'
+import { blockCount, blockHash, blockLength } from '../../../storage/state/tree/tree.js'
 
 const INTERVAL_MAX = 1000
 /** A short history gets this many checkpoints, so that most of its ledgers have one before them. */

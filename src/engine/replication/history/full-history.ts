@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import { spellOutAmbiguous } from '../../../base/util/duration.js'
-import type { NodeConfig } from '../../config/index.js'
-import type { LedgerStore } from '../../ledger/index.js'
+import type { NodeConfig } from '../../../config/index.js'
+import type { LedgerStore } from '../../../storage/ledger/index.js'
 
 /** Returns the config for a node whose store keeps everything because of a doubtful `history`. Nothing else is erased then. */
 export function withHistoryInForce(

@@ -10,9 +10,9 @@
 import type { Logger } from 'pino'
 import { BackgroundTask } from '../../../base/util/background-task.js'
 import { pause, restAfter } from '../../../base/util/pause.js'
-import { BLOCK_LEDGERS, blockEndOf, blockOf, type Hole } from '../../ledger/activity.js'
-import { KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
-import { countLedgers } from '../../ledger/ranges.js'
+import { BLOCK_LEDGERS, blockEndOf, blockOf, type Hole } from '../../../storage/ledger/activity.js'
+import { KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../../storage/ledger/index.js'
+import { countLedgers } from '../../../storage/ledger/ranges.js'
 
 const POLL_MS = 1000
 const AFTER_FAULT_MS = 60_000

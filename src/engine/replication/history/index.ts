@@ -1,10 +1,10 @@
 /** Builds the two parts that keep the chain complete: the catch-up for missed ledgers, and the scrub for damaged ones. */
 
 import type { Logger } from 'pino'
+import type { NodeConfig } from '../../../config/index.js'
 import type { Network } from '../../../network/index.js'
-import type { NodeConfig } from '../../config/index.js'
-import type { LedgerStore } from '../../ledger/index.js'
-import { readConfig, readTip } from '../../ledger/read-chain.js'
+import type { LedgerStore } from '../../../storage/ledger/index.js'
+import { readConfig, readTip } from '../../../storage/ledger/read-chain.js'
 import type { Lifecycle } from '../../lifecycle/lifecycle.js'
 import { SERVICES } from '../../peers/service-names.js'
 import type { Chain } from '../driver/chain.js'

@@ -15,7 +15,7 @@ import {
   type LedgerStore,
   orNull,
   type TrustChain
-} from '../../ledger/index.js'
+} from '../../../storage/ledger/index.js'
 import { Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
 import type { Turn } from '../../peers/race.js'
 import { SERVICES } from '../../peers/service-names.js'

@@ -8,8 +8,13 @@
 
 import { CodecError, type ParsedRecord, parseLedgerRecord } from '../../../base/codec/index.js'
 import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../../base/model/index.js'
-import { type AcceptedRecoveries, type ClosedLedger, checkClosedLedger, type LedgerLink } from '../../ledger/index.js'
-import { inRuns, type PreparedRun, verifyAhead, votesOf } from '../../ledger/runs.js'
+import {
+  type AcceptedRecoveries,
+  type ClosedLedger,
+  checkClosedLedger,
+  type LedgerLink
+} from '../../../storage/ledger/index.js'
+import { inRuns, type PreparedRun, verifyAhead, votesOf } from '../../../storage/ledger/runs.js'
 import type { Turn } from '../../peers/race.js'
 
 /** A request brings several such runs, so that receiving, verifying and storing overlap. */

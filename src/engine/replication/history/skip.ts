@@ -11,7 +11,13 @@ import type { History } from '../../../base/model/history.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { Network } from '../../../network/index.js'
-import { decodeLinkRecord, describeRanges, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
+import {
+  decodeLinkRecord,
+  describeRanges,
+  KEPT_MIN,
+  type LedgerStore,
+  LedgerStoreError
+} from '../../../storage/ledger/index.js'
 import { Fetch } from '../../peers/fetch.js'
 import { askForOlder } from '../../peers/holdings.js'
 import type { Turn } from '../../peers/race.js'

@@ -1,8 +1,8 @@
 /** Joins the pool of replicas to the programs that read them, which a higher layer builds after the engine. */
 
 import type { Logger } from 'pino'
+import type { StateStore } from '../../../storage/state/index.js'
 import type { Lease, Position, StateReaders } from '../../api/data.js'
-import type { StateStore } from '../../state/index.js'
 import type { AgreedState } from '../execution/agreed-state.js'
 import { ReplicaPool } from './replica-pool.js'
 

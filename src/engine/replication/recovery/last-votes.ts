@@ -17,9 +17,9 @@ import type { ConsensusConfig, Hash, Proposal } from '../../../base/model/index.
 import { ifThere } from '../../../base/util/files.js'
 import { NodeError } from '../../../base/util/node-error.js'
 import { shellWord } from '../../../base/util/shell-word.js'
+import { contractPaths } from '../../../config/index.js'
 import { closeLedger, tipOf } from '../../../consensus/close-ledger.js'
-import { contractPaths } from '../../config/index.js'
-import type { LedgerLink, RecoveredResult } from '../../ledger/index.js'
+import type { LedgerLink, RecoveredResult } from '../../../storage/ledger/index.js'
 import { JournalError, type JournalRecord, parseJournal } from '../driver/journal-format.js'
 import { seqOfRecord } from '../driver/journaled.js'
 

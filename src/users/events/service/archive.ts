@@ -11,7 +11,7 @@ import { EVENTS_KEY } from '../../../base/model/reserved-keys.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { Engine } from '../../../engine/api/engine.js'
 import type { EngineStatus } from '../../../engine/api/status.js'
-import type { SharedLedgers } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../storage/ledger/index.js'
 import type { EventArchive } from '../types.js'
 
 /** Subscribers can repeat a fault at will, and must not fill the log that way. */

@@ -7,10 +7,10 @@
 
 import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
 import type { Ledger } from '../../../base/model/index.js'
+import type { NodeConfig } from '../../../config/index.js'
 import type { Clock, Settlement } from '../../../engine/api/data.js'
 import type { AgreedChain, LedgerListener } from '../../../engine/api/engine.js'
 import type { EngineStatus } from '../../../engine/api/status.js'
-import type { NodeConfig } from '../../../engine/config/index.js'
 import { DEFAULT_USER_LIMITS } from '../../index.js'
 import type { ContractReads } from '../../reads/service/contract-reads.js'
 import type { CutOff } from '../../reads/types.js'

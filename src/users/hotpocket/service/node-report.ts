@@ -5,10 +5,10 @@
  */
 
 import type { Ledger } from '../../../base/model/index.js'
+import type { NodeConfig } from '../../../config/index.js'
 import type { AgreedChain, Engine, LedgerListener } from '../../../engine/api/engine.js'
-import type { NodeConfig } from '../../../engine/config/index.js'
-import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import type { Network } from '../../../network/index.js'
+import type { SharedLedgers } from '../../../storage/ledger/index.js'
 import type { Reads } from '../../index.js'
 import type { Audience } from '../audience.js'
 import { HP_VERSION, keyBytes, type Message } from '../values.js'

@@ -10,7 +10,7 @@ import { usersOutputsOf } from '../../../base/model/reserved-keys.js'
 import { BoundedMap, Changes } from '../../../base/util/collections/index.js'
 import type { SettledOutputs } from '../../../engine/api/data.js'
 import type { AgreedChain } from '../../../engine/api/engine.js'
-import { orNull, type SharedLedgers } from '../../../engine/ledger/index.js'
+import { orNull, type SharedLedgers } from '../../../storage/ledger/index.js'
 import { OutputTree } from './output-tree.js'
 import { KEPT_LEDGERS, type SignatureSource } from './wire.js'
 

@@ -19,9 +19,9 @@ import { toHex } from '../../../base/crypto/index.js'
 import type { ConsensusConfig, LedgerProof, ReceiptLink, ReceiptMilestone } from '../../../base/model/index.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { quorumOf } from '../../../consensus/quorum.js'
-import { quorumRuleOf } from '../../../engine/ledger/config-dates.js'
-import { decodeLinkRecord, type LedgerEntry, type SharedLedgers } from '../../../engine/ledger/index.js'
 import type { RecordedAnswers } from '../../../engine/run/ledger-requests.js'
+import { quorumRuleOf } from '../../../storage/ledger/config-dates.js'
+import { decodeLinkRecord, type LedgerEntry, type SharedLedgers } from '../../../storage/ledger/index.js'
 
 export type ProofLedgers = Pick<SharedLedgers, 'getGenesis' | 'getConfig' | 'linkRecord' | 'milestones'>
 

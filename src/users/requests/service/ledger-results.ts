@@ -18,9 +18,9 @@ import { messageOf } from '../../../base/util/thrown.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
 import type { Settlement } from '../../../engine/api/data.js'
 import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
-import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import { hasBatches, RecordedAnswers } from '../../../engine/run/ledger-requests.js'
 import { Deadline } from '../../../network/wire/deadline.js'
+import type { SharedLedgers } from '../../../storage/ledger/index.js'
 import type { NotExecuted, Unknown } from '../types.js'
 
 export const RESULT_LIMITS = {

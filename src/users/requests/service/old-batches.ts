@@ -16,7 +16,7 @@ import { PeerTimes } from '../../../base/util/rates/peer-rates.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
 import type { BatchStatus } from '../../../engine/api/data.js'
-import type { SharedLedgers } from '../../../engine/ledger/index.js'
+import type { SharedLedgers } from '../../../storage/ledger/index.js'
 
 const SEARCH_LIMITS = {
   atOnce: 2,

@@ -4,9 +4,9 @@ import type { Logger } from 'pino'
 import type { Hash } from '../../../base/model/index.js'
 import { WIRE, wireOf } from '../../../base/model/wire.js'
 import { ownServiceName } from '../../../base/util/own-service.js'
+import type { NodeConfig } from '../../../config/index.js'
+import { DEFAULT_USER_LIMITS } from '../../../config/user-limits.js'
 import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
-import type { NodeConfig } from '../../../engine/config/index.js'
-import { DEFAULT_USER_LIMITS } from '../../../engine/config/user-limits.js'
 import type { HttpService } from '../../http/types.js'
 import {
   type CallService,

@@ -8,9 +8,9 @@
  */
 import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { WebhookStart } from '../../../base/model/webhook.js'
-import { orNull } from '../../../engine/ledger/errors.js'
-import type { SharedLedgers } from '../../../engine/ledger/index.js'
 import type { Network } from '../../../network/index.js'
+import { orNull } from '../../../storage/ledger/errors.js'
+import type { SharedLedgers } from '../../../storage/ledger/index.js'
 import type { Sender, WebhookIntegration } from '../sender.js'
 import type { Progress } from '../types.js'
 

@@ -9,8 +9,8 @@ import type { RequestHandler } from '../../../../src/network/index.js'
 import { describeExecution } from '../../../../src/operator/admin-api/execution-words.js'
 import { waitUntil } from '../../../helpers/wait.js'
 import { type Files, openState } from '../../../unit/cli/debug/helpers.js'
-import { log, makeLedger, ZERO } from '../../../unit/engine/ledger/chain.js'
 import { outputsOf } from '../../../unit/engine/replication/execution-rig.js'
+import { log, makeLedger, ZERO } from '../../../unit/storage/ledger/chain.js'
 
 const VOID: AgreedResult = { ...ZERO.header.result, status: 'void' }
 const { signal } = new AbortController()

@@ -5,13 +5,6 @@ import { encodeLedgerRecord, encodeOutputList } from '../../../../src/base/codec
 import * as pb from '../../../../src/base/codec/pb/sync.js'
 import type { Certificate, Ledger } from '../../../../src/base/model/index.js'
 import { reserveOf } from '../../../../src/base/system/disk-reserve.js'
-import {
-  type KeptLedgers,
-  type LedgerStore,
-  LedgerStoreError,
-  verifyKept
-} from '../../../../src/engine/ledger/index.js'
-import { RUN } from '../../../../src/engine/ledger/runs.js'
 import { holdingsOf, serveHoldings } from '../../../../src/engine/peers/holdings.js'
 import type { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
 import * as runs from '../../../../src/engine/replication/fetch/history-runs.js'
@@ -22,6 +15,14 @@ import { serveStart } from '../../../../src/governance/join/join-services.js'
 import { type Network, RequestError } from '../../../../src/network/index.js'
 import { examineOutputs } from '../../../../src/operator/diagnosis/history.js'
 import {
+  type KeptLedgers,
+  type LedgerStore,
+  LedgerStoreError,
+  verifyKept
+} from '../../../../src/storage/ledger/index.js'
+import { RUN } from '../../../../src/storage/ledger/runs.js'
+import { outputsOf, textsOf } from '../../../unit/engine/replication/execution-rig.js'
+import {
   certify,
   GENESIS,
   input,
@@ -30,11 +31,10 @@ import {
   makeLedger,
   SIGNERS,
   USERS
-} from '../../../unit/engine/ledger/chain.js'
-import { appendAll, makeChangingChain } from '../../../unit/engine/ledger/changing-chain.js'
-import { outputsOf, textsOf } from '../../../unit/engine/replication/execution-rig.js'
-import { recentStore } from '../ledger/recent-store.js'
-import { sparseChain } from '../ledger/sparse-store.js'
+} from '../../../unit/storage/ledger/chain.js'
+import { appendAll, makeChangingChain } from '../../../unit/storage/ledger/changing-chain.js'
+import { recentStore } from '../../storage/ledger/recent-store.js'
+import { sparseChain } from '../../storage/ledger/sparse-store.js'
 
 // The exports of a built module cannot be spied on.
 vi.mock('../../../../src/engine/replication/fetch/history-runs.js', async (original) => ({

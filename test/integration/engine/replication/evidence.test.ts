@@ -15,8 +15,8 @@ import { GossipIntake, type GossipIntakeOptions } from '../../../../src/engine/r
 import { type ProposalDraft, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
 import { callCli } from '../../../helpers/call-cli.js'
 import { quickDir } from '../../../helpers/quick-dir.js'
-import { makeConfig, SIGNERS } from '../../../unit/engine/ledger/chain.js'
 import { makeSigner } from '../../../unit/engine/replication/forwarding/helpers.js'
+import { makeConfig, SIGNERS } from '../../../unit/storage/ledger/chain.js'
 
 const [networkId, ONE, TWO] = ['ab'.repeat(32), '01'.repeat(32), '02'.repeat(32)]
 const SEQ = 1000

@@ -15,7 +15,6 @@ import type {
 } from '../../../../src/base/model/index.js'
 import type { ExecutionOutcome } from '../../../../src/contract/index.js'
 import type { Settlement } from '../../../../src/engine/api/data.js'
-import { LedgerStoreError } from '../../../../src/engine/ledger/index.js'
 import { Lifecycle } from '../../../../src/engine/lifecycle/lifecycle.js'
 import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
 import { Backlog } from '../../../../src/engine/replication/execution/backlog.js'
@@ -24,7 +23,8 @@ import { FastForward, type FastForwardOptions } from '../../../../src/engine/rep
 import { findUncommittedRun } from '../../../../src/engine/replication/execution/resume.js'
 import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.js'
 import { CoordinatedRestart } from '../../../../src/engine/run/coordinated-restart.js'
-import { StateError } from '../../../../src/engine/state/index.js'
+import { LedgerStoreError } from '../../../../src/storage/ledger/index.js'
+import { StateError } from '../../../../src/storage/state/index.js'
 
 const USER = 'ab'.repeat(32)
 const hashOf = (seq: number): Hash => seq.toString(16).padStart(64, '0')

@@ -4,10 +4,10 @@ import { pino } from 'pino'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.js'
 import { StateScrub } from '../../../../src/engine/replication/execution/state-scrub.js'
-import { BLOCK_BYTES, hashState } from '../../../../src/engine/state/index.js'
 import { describeDiverged, examineState } from '../../../../src/operator/diagnosis/state.js'
 import type { NodeView } from '../../../../src/operator/node-view.js'
-import { DISK_DIR, makeBytes, Sandbox } from '../../../unit/engine/state/helpers.js'
+import { BLOCK_BYTES, hashState } from '../../../../src/storage/state/index.js'
+import { DISK_DIR, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.js'
 
 // Only the day between two passes is kept.
 vi.mock('../../../../src/base/util/pause.js', async (original) => {

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import * as pb from '../../../../src/base/codec/pb/join.js'
 import { blake3Hex } from '../../../../src/base/crypto/index.js'
-import { createContractDir, loadConfig, type NodeConfig } from '../../../../src/engine/config/index.js'
+import { createContractDir, loadConfig, type NodeConfig } from '../../../../src/config/index.js'
 import {
   CONTRACT_BYTES_MAX,
   CONTRACT_FILES_MAX,

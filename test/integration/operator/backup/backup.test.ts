@@ -31,12 +31,8 @@ import {
   parseConfigText,
   readConfigText,
   writeConfig
-} from '../../../../src/engine/config/index.js'
-import { encodeLinkRecord, type LedgerLink, verifyChain, verifyKept } from '../../../../src/engine/ledger/index.js'
-import { RESTORED_META } from '../../../../src/engine/ledger/restored.js'
-import { LedgerStore } from '../../../../src/engine/ledger/store.js'
+} from '../../../../src/config/index.js'
 import { withLedgerStore } from '../../../../src/engine/replication/stopped.js'
-import { StateStore } from '../../../../src/engine/state/store.js'
 import { Approvals } from '../../../../src/governance/approvals.js'
 import { isProgramWhole } from '../../../../src/governance/deploy/store.js'
 import { GuestLists } from '../../../../src/governance/join/guest-lists.js'
@@ -53,11 +49,15 @@ import {
   verifyExport,
   writeBackup
 } from '../../../../src/operator/backup/index.js'
+import { encodeLinkRecord, type LedgerLink, verifyChain, verifyKept } from '../../../../src/storage/ledger/index.js'
+import { RESTORED_META } from '../../../../src/storage/ledger/restored.js'
+import { LedgerStore } from '../../../../src/storage/ledger/store.js'
+import { StateStore } from '../../../../src/storage/state/store.js'
 import { needs } from '../../../helpers/needs.js'
 import { waitUntil } from '../../../helpers/wait.js'
 import { callCli, finishCli, startCli } from '../../../unit/cli/run-cli.js'
-import { certify, input, log, makeConfig, makeLedger, USERS } from '../../../unit/engine/ledger/chain.js'
 import { outputsOf } from '../../../unit/engine/replication/execution-rig.js'
+import { certify, input, log, makeConfig, makeLedger, USERS } from '../../../unit/storage/ledger/chain.js'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 

@@ -4,14 +4,14 @@ import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { encodeGenesis, encodeLedgerRecord, encodeOutputList } from '../../../../src/base/codec/index.js'
 import { blake3 } from '../../../../src/base/crypto/index.js'
-import { verifyChain } from '../../../../src/engine/ledger/index.js'
-import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { ArchiveReader, writeArchive } from '../../../../src/operator/backup/archive.js'
 import { ArchiveError, exportLedgers, importLedgers, verifyExport } from '../../../../src/operator/backup/index.js'
 import { LEDGER_FRAMES } from '../../../../src/operator/backup/ledger-frames.js'
+import { verifyChain } from '../../../../src/storage/ledger/index.js'
+import { LedgerStore } from '../../../../src/storage/ledger/store.js'
 import { useCachedVerification } from '../../../helpers/cached-verification.js'
 import { useInlineReads } from '../../../helpers/inline-reads.js'
-import { certify, GENESIS, log, makeDir, makeLedger, SIGNERS, ZERO } from '../../../unit/engine/ledger/chain.js'
+import { certify, GENESIS, log, makeDir, makeLedger, SIGNERS, ZERO } from '../../../unit/storage/ledger/chain.js'
 import {
   appendAll,
   collect,
@@ -20,7 +20,7 @@ import {
   makeChangingChain,
   milestonesOf,
   type Step
-} from '../../../unit/engine/ledger/changing-chain.js'
+} from '../../../unit/storage/ledger/changing-chain.js'
 
 useCachedVerification()
 

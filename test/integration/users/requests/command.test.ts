@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { afterAll, describe, expect, it } from 'vitest'
 import { callCli } from '../../../helpers/call-cli.js'
-import { SIGNERS, USERS } from '../../../unit/engine/ledger/chain.js'
+import { SIGNERS, USERS } from '../../../unit/storage/ledger/chain.js'
 import { PaperNetwork } from '../../../unit/users/requests/rig.js'
 
 const [ALICE] = USERS as [string]

@@ -13,7 +13,7 @@ import { RESULT_LIMITS } from '../../../../src/users/requests/service/ledger-res
 import { WAITER_LIMITS } from '../../../../src/users/requests/service/request-service.js'
 import type { Answered, Outcome, Submission } from '../../../../src/users/requests/types.js'
 import { RecentCalls } from '../../../../src/users/server/recent-calls.js'
-import { log, SIGNERS, USERS } from '../../../unit/engine/ledger/chain.js'
+import { log, SIGNERS, USERS } from '../../../unit/storage/ledger/chain.js'
 import { type Closing, PaperNetwork, type Ran, utf8 } from '../../../unit/users/requests/rig.js'
 
 const [ALICE] = USERS as [string]

@@ -7,7 +7,7 @@ import type { Receipt, UserOutput } from '../../../../src/base/model/index.js'
 import { ANSWERS_KEY } from '../../../../src/base/model/reserved-keys.js'
 import { ReceiptError, type VerifyOptions, verifyReceipt } from '../../../../src/client/receipts/verify.js'
 import { IS_LONG } from '../../../helpers/long.js'
-import { input, SIGNERS, USERS } from '../../../unit/engine/ledger/chain.js'
+import { input, SIGNERS, USERS } from '../../../unit/storage/ledger/chain.js'
 import { configOf, PaperNetwork, signersOf, utf8 } from '../../../unit/users/requests/rig.js'
 
 const [ALICE, BOB, CAROL] = USERS as [string, string, string]

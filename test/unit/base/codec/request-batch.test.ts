@@ -15,7 +15,7 @@ import {
 import type { LedgerInput } from '../../../../src/base/model/index.js'
 import { signRequests } from '../../../helpers/request-batch.js'
 import { signInput } from '../../../helpers/signed-input.js'
-import { SIGNERS } from '../../engine/ledger/chain.js'
+import { SIGNERS } from '../../storage/ledger/chain.js'
 
 const signer = SIGNERS[0]!
 const networkId = '0f'.repeat(32)

@@ -17,7 +17,7 @@ import {
   toPbResult
 } from '../../../../src/base/codec/index.js'
 import type { ConfigApproval, ConsensusConfig } from '../../../../src/base/model/index.js'
-import { decodeExecutionRecord, encodeExecutionRecord } from '../../../../src/engine/ledger/execution-record.js'
+import { decodeExecutionRecord, encodeExecutionRecord } from '../../../../src/storage/ledger/execution-record.js'
 import { signInput } from '../../../helpers/signed-input.js'
 import { hashOf, makeConfig, RESULT } from '../../consensus/helpers.js'
 import { makeSigner } from '../../engine/replication/forwarding/helpers.js'

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { Checkpoints, findSurplus } from '../../../../src/engine/replication/history/checkpoints.js'
-import { type Checkpoint, listCheckpoints } from '../../../../src/engine/state/checkpoint-files.js'
-import { hashState } from '../../../../src/engine/state/index.js'
-import { log, ZERO } from '../../engine/ledger/chain.js'
+import { type Checkpoint, listCheckpoints } from '../../../../src/storage/state/checkpoint-files.js'
+import { hashState } from '../../../../src/storage/state/index.js'
+import { log, ZERO } from '../../storage/ledger/chain.js'
 import { openState } from './helpers.js'
 
 /** Each offer goes to a new instance, as after a restart, which has no rest to wait for. */

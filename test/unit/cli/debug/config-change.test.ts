@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { compareConfigs } from '../../../../src/cli/debug/replay/config-change.js'
 import { applyPatch } from '../../../../src/contract/hotpocket/patch.js'
-import { GENESIS } from '../../engine/ledger/chain.js'
+import { GENESIS } from '../../storage/ledger/chain.js'
 
 const before = { ...GENESIS.config, interface: 'hotpocket' as const }
 const slow = { consensus: { roundtime: 54_321 } }

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { StateStore } from '../../../../src/engine/state/store.js'
+import { StateStore } from '../../../../src/storage/state/store.js'
 import { makeTempDir, onCleanup } from '../../../helpers/cluster.js'
-import { log } from '../../engine/ledger/chain.js'
+import { log } from '../../storage/ledger/chain.js'
 
 export type Files = Record<string, string | Uint8Array>
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { compareResults, describeComparison } from '../../../../src/engine/compare/compare.js'
-import { LocalResult } from '../../../../src/engine/compare/result.js'
 import { answerRequest, remoteResult } from '../../../../src/engine/replication/differences/wire.js'
+import { compareResults, describeComparison } from '../../../../src/storage/compare/compare.js'
+import { LocalResult } from '../../../../src/storage/compare/result.js'
 import { openState } from './helpers.js'
 
 async function makeResult(content: string, sqliteVersion?: string): Promise<LocalResult> {

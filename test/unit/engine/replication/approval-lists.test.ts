@@ -17,7 +17,7 @@ import { Consensus } from '../../../../src/consensus/consensus.js'
 import { GossipIntake } from '../../../../src/engine/replication/driver/gossip-intake.js'
 import { openProposal } from '../../../../src/engine/replication/driver/proposal-parts.js'
 import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { GENESIS, log, SIGNERS, ZERO } from '../ledger/chain.js'
+import { GENESIS, log, SIGNERS, ZERO } from '../../storage/ledger/chain.js'
 
 const { config } = GENESIS
 const { networkId } = ZERO.header

@@ -5,7 +5,7 @@ import type { Ledger } from '../../../../src/base/model/index.js'
 import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.js'
 import { CatchUp, type CatchUpOptions } from '../../../../src/engine/replication/history/catch-up.js'
 import { makeConfig, makeProposal, TIP } from '../../consensus/helpers.js'
-import { GENESIS, makeChain, ZERO } from '../ledger/chain.js'
+import { GENESIS, makeChain, ZERO } from '../../storage/ledger/chain.js'
 
 function makeCatchUp(options: Partial<CatchUpOptions>) {
   const unused = (): never => {

@@ -21,7 +21,7 @@ import { addVote, type OwnVote, restoreJournaled } from '../../../../src/engine/
 import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
 import { IDLE_PARTNERS } from '../../../helpers/driver-parts.js'
 import { MemoryFile } from '../../../helpers/memory-file.js'
-import { makeConfig, SIGNERS } from '../ledger/chain.js'
+import { makeConfig, SIGNERS } from '../../storage/ledger/chain.js'
 
 const log = pino({ level: 'silent' })
 const config = makeConfig(SIGNERS.slice(0, 4))

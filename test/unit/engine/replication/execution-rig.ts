@@ -5,8 +5,8 @@ import { ClassicLevel } from 'classic-level'
 import { onTestFinished } from 'vitest'
 import { outputsRootOf } from '../../../../src/base/codec/index.js'
 import type { AgreedResult, Ledger, UserOutput } from '../../../../src/base/model/index.js'
-import { LedgerStore } from '../../../../src/engine/ledger/store.js'
-import { certify, GENESIS, input, log, makeLedger, ZERO } from '../ledger/chain.js'
+import { LedgerStore } from '../../../../src/storage/ledger/store.js'
+import { certify, GENESIS, input, log, makeLedger, ZERO } from '../../storage/ledger/chain.js'
 
 export const USER = 'ab'.repeat(32)
 export const AFTER = '02'.repeat(32)

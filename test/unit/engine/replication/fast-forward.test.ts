@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { LedgerStoreError } from '../../../../src/engine/ledger/index.js'
 import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.js'
-import { log } from '../ledger/chain.js'
+import { LedgerStoreError } from '../../../../src/storage/ledger/index.js'
+import { log } from '../../storage/ledger/chain.js'
 import { openStore, outputsOf, resultOf } from './execution-rig.js'
 
 const DAMAGE = new LedgerStoreError('damaged', 'a bit of it flipped')

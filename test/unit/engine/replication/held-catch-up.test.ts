@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { encodeLedgerRecord } from '../../../../src/base/codec/index.js'
 import { CatchUp } from '../../../../src/engine/replication/history/catch-up.js'
 import { SlowSources, type Source } from '../../../helpers/slow-sources.js'
-import { GENESIS, makeChain, ZERO } from '../ledger/chain.js'
+import { GENESIS, makeChain, ZERO } from '../../storage/ledger/chain.js'
 
 const RECORDS = makeChain(1).map(({ ledger, certificate }) =>
   encodeLedgerRecord(ledger, certificate, GENESIS.config.unl)

@@ -2,9 +2,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { KEYS } from '../../../../src/engine/ledger/keys.js'
 import { Journal, openJournalFile } from '../../../../src/engine/replication/driver/journal.js'
 import { restoreResultFromFile } from '../../../../src/engine/replication/driver/journaled-result.js'
+import { KEYS } from '../../../../src/storage/ledger/keys.js'
 import { openStore, outputsOf, resultOf, textsOf, USER } from './execution-rig.js'
 
 const ATTESTATION = { attestation: Buffer.from('signs the result') }

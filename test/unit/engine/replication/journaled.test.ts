@@ -17,7 +17,7 @@ import { Journal, JournalError } from '../../../../src/engine/replication/driver
 import { addLock, addProposal, addVote, restoreJournaled } from '../../../../src/engine/replication/driver/journaled.js'
 import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
 import { MemoryFile } from '../../../helpers/memory-file.js'
-import { certify, GENESIS, makeConfig, SIGNERS, ZERO } from '../ledger/chain.js'
+import { certify, GENESIS, makeConfig, SIGNERS, ZERO } from '../../storage/ledger/chain.js'
 import { signForward, TestUser } from './forwarding/helpers.js'
 
 const log = pino({ level: 'silent' })

@@ -15,7 +15,7 @@ import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.js'
 import { encodeExecution } from '../../../../src/contract/resident/frames.js'
 import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
 import { executionOf } from '../../../../src/engine/run/run.js'
-import { GENESIS } from '../ledger/chain.js'
+import { GENESIS } from '../../storage/ledger/chain.js'
 
 const validator = createKeyPair()
 const config = { ...GENESIS.config, unl: [validator.publicKey], wireVersion: WIRE.newest }

@@ -3,7 +3,7 @@ import path from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT } from '../../../../src/base/codec/index.js'
 import { findUncommittedRun } from '../../../../src/engine/replication/execution/resume.js'
-import { listTree, Sandbox } from '../state/helpers.js'
+import { listTree, Sandbox } from '../../storage/state/helpers.js'
 import { openStore } from './execution-rig.js'
 
 afterEach(() => void vi.useRealTimers())

@@ -3,9 +3,8 @@ import type { ExecutionResult, Ledger, LedgerInput } from '../../../../src/base/
 import { CLOCK_KEY } from '../../../../src/base/model/jobs.js'
 import { runningGroupOf, workOf } from '../../../../src/base/model/retry.js'
 import { WIRE } from '../../../../src/base/model/wire.js'
+import type { NodeConfig } from '../../../../src/config/index.js'
 import { closeLedger, nextTip } from '../../../../src/consensus/close-ledger.js'
-import type { NodeConfig } from '../../../../src/engine/config/index.js'
-import { ConfigDates } from '../../../../src/engine/ledger/config-dates.js'
 import { ForwardBook } from '../../../../src/engine/replication/driver/forward-book.js'
 import { UserProofs } from '../../../../src/engine/replication/driver/user-proofs.js'
 import { ForwardInbox } from '../../../../src/engine/replication/forwarding/inbox.js'
@@ -15,6 +14,7 @@ import {
   type ProposalSourceOptions
 } from '../../../../src/engine/replication/inputs/proposal-source.js'
 import { UserInputs } from '../../../../src/engine/replication/inputs/user-inputs.js'
+import { ConfigDates } from '../../../../src/storage/ledger/config-dates.js'
 import { makeConfig, makeProposal, RESULT } from '../../consensus/helpers.js'
 import { log, makeSigner, makeTip, NETWORK, signInputs, TestUser } from './forwarding/helpers.js'
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT } from '../../../../src/base/codec/index.js'
 import type { LedgerHeader } from '../../../../src/base/model/index.js'
-import { LedgerStoreError } from '../../../../src/engine/ledger/index.js'
 import { findFirstToExecute } from '../../../../src/engine/replication/execution/resume.js'
+import { LedgerStoreError } from '../../../../src/storage/ledger/index.js'
 
 const ROOT = 'aa'.repeat(32)
 const OTHER = 'bb'.repeat(32)

@@ -8,12 +8,12 @@ import {
   proposalHashOf
 } from '../../../../src/base/codec/index.js'
 import { LedgersRequest } from '../../../../src/base/codec/pb/sync.js'
-import type { LedgerStore } from '../../../../src/engine/ledger/index.js'
 import { type OwnProposal, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
 import { fetchOutputs } from '../../../../src/engine/replication/fetch/outputs.js'
 import { ProposalFetcher } from '../../../../src/engine/replication/fetch/proposal-fetcher.js'
 import { serve } from '../../../../src/engine/replication/fetch/services.js'
 import type { Network, RequestHandler, RequestOptions } from '../../../../src/network/index.js'
+import type { LedgerStore } from '../../../../src/storage/ledger/index.js'
 import { makeSigner } from './forwarding/helpers.js'
 
 const log = pino({ level: 'silent' })

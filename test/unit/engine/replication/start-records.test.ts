@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../../../src/engine/ledger/index.js'
-import { LedgerStore } from '../../../../src/engine/ledger/store.js'
 import { fetchStartRecords, wantedFor } from '../../../../src/engine/peers/start-records.js'
 import { serveStart } from '../../../../src/governance/join/join-services.js'
 import type { Network } from '../../../../src/network/index.js'
+import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../../../src/storage/ledger/index.js'
+import { LedgerStore } from '../../../../src/storage/ledger/store.js'
 import { turnOf } from '../../../helpers/slow-sources.js'
-import { certify, GENESIS, log, makeDir, makeLedger } from '../ledger/chain.js'
+import { certify, GENESIS, log, makeDir, makeLedger } from '../../storage/ledger/chain.js'
 
 it('a peer that does not end with its records does not fill the memory', async () => {
   const record = new Uint8Array(LINK_RECORD_BYTES)

@@ -1,10 +1,10 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import type { ConsensusConfig, Ledger } from '../../../../src/base/model/index.js'
+import type { NodeConfig } from '../../../../src/config/index.js'
 import type { UserLayer } from '../../../../src/engine/api/engine.js'
-import type { NodeConfig } from '../../../../src/engine/config/index.js'
-import { ConfigDates } from '../../../../src/engine/ledger/config-dates.js'
 import { UserInputs } from '../../../../src/engine/replication/inputs/user-inputs.js'
+import { ConfigDates } from '../../../../src/storage/ledger/config-dates.js'
 import type { UserNotice } from '../../../../src/users/index.js'
 
 const SELF = 'aa'.repeat(32)

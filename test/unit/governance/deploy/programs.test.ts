@@ -26,8 +26,8 @@ import { ProgramFetcher, servePrograms } from '../../../../src/governance/deploy
 import { manifestHash } from '../../../../src/governance/programs/manifest.js'
 import type { Network, RequestHandler } from '../../../../src/network/index.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
-import { GENESIS, log } from '../../engine/ledger/chain.js'
 import { openStore } from '../../engine/replication/execution-rig.js'
+import { GENESIS, log } from '../../storage/ledger/chain.js'
 
 const HOUR_MS = 3_600_000
 

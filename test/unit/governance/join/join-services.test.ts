@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { LIMITS } from '../../../../src/base/codec/index.js'
-import { KEPT_FOR_OTHERS } from '../../../../src/engine/ledger/index.js'
 import { chooseBase } from '../../../../src/governance/join/join-services.js'
+import { KEPT_FOR_OTHERS } from '../../../../src/storage/ledger/index.js'
 
 const WINDOW = LIMITS.forwardLedgers
 

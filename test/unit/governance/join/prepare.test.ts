@@ -8,7 +8,7 @@ import { blake3Hex } from '../../../../src/base/crypto/index.js'
 import { FileFetch } from '../../../../src/governance/join/fetch-files.js'
 import { readInvitation } from '../../../../src/governance/join/prepare.js'
 import type { Network } from '../../../../src/network/index.js'
-import { GENESIS } from '../../engine/ledger/chain.js'
+import { GENESIS } from '../../storage/ledger/chain.js'
 
 it('joins no network that began with a validator that nobody can be', () => {
   const invite = (unl: string[]) => {

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
 import { Holdings } from '../../../../src/base/codec/pb/sync.js'
-import type { LedgerStore } from '../../../../src/engine/ledger/index.js'
 import { askForOlder } from '../../../../src/engine/peers/holdings.js'
 import { allowQuickStart, SHORT_HISTORY } from '../../../../src/governance/join/quick-start.js'
 import { type Network, RequestError } from '../../../../src/network/index.js'
+import type { LedgerStore } from '../../../../src/storage/ledger/index.js'
 
 /** Each validator is named after its release. */
 const network = {

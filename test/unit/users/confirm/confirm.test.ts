@@ -10,7 +10,7 @@ import { Gathering } from '../../../../src/users/confirm/service/gathering.js'
 import { Shares } from '../../../../src/users/confirm/shares.js'
 import { ReadError } from '../../../../src/users/index.js'
 import { connect, silence } from '../../client/paper-nodes.js'
-import { SIGNERS } from '../../engine/ledger/chain.js'
+import { SIGNERS } from '../../storage/ledger/chain.js'
 import { configOf } from '../requests/rig.js'
 import { type Cheat, Site, type Validator } from './rig.js'
 

@@ -3,12 +3,12 @@ import { expect, it, onTestFinished } from 'vitest'
 import { outputsRootOf } from '../../../../src/base/codec/index.js'
 import type { Ledger, UserOutput } from '../../../../src/base/model/index.js'
 import { EVENTS_KEY } from '../../../../src/base/model/reserved-keys.js'
-import type { NodeConfig } from '../../../../src/engine/config/index.js'
-import { LedgerStore } from '../../../../src/engine/ledger/store.js'
+import type { NodeConfig } from '../../../../src/config/index.js'
+import { LedgerStore } from '../../../../src/storage/ledger/store.js'
 import { StoredEvents } from '../../../../src/users/events/service/archive.js'
 import { Events } from '../../../../src/users/events/service/events.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
-import { certify, GENESIS, log, makeLedger } from '../../engine/ledger/chain.js'
+import { certify, GENESIS, log, makeLedger } from '../../storage/ledger/chain.js'
 
 const outputsOf = (lines: string): UserOutput[] => [{ user: EVENTS_KEY, content: Buffer.from(lines) }]
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parseContractJson } from '../../../../src/cli/project/contract-json.js'
-import { toSettings } from '../../../../src/engine/config/index.js'
+import { toSettings } from '../../../../src/config/index.js'
 import { withoutFramesSetting } from '../../../../src/governance/programs/manifest.js'
 import { ProgramInForce, type ProgramParts } from '../../../../src/users/http/service/program-in-force.js'
 import { ReadError } from '../../../../src/users/index.js'

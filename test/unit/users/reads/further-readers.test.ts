@@ -2,16 +2,16 @@
 
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import type { Execution } from '../../../../src/contract/index.js'
-import { StateError } from '../../../../src/engine/state/disk/errors.js'
+import { StateError } from '../../../../src/storage/state/disk/errors.js'
 import { ContractReads, type ContractReadsOptions } from '../../../../src/users/reads/service/contract-reads.js'
 import { ReadError } from '../../../../src/users/reads/types.js'
-import { log } from '../../engine/state/helpers.js'
+import { log } from '../../storage/state/helpers.js'
 
 const { create, version } = vi.hoisted(() => ({ create: vi.fn(), version: { seq: 1, timeMs: 0, configHash: '' } }))
 vi.mock('../../../../src/engine/run/runner.js', () => ({
   contractLimits: () => ({ execTimeoutMs: 10_000 })
 }))
-vi.mock('../../../../src/engine/ledger/read-chain.js', () => ({ readConfig: async () => ({}) }))
+vi.mock('../../../../src/storage/ledger/read-chain.js', () => ({ readConfig: async () => ({}) }))
 vi.mock('../../../../src/users/reads/service/first-ledger.js', () => ({
   FirstLedgers: class {
     find = async () => 'done'

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { StateVersion } from '../../../../src/engine/api/data.js'
 import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.js'
-import { BLOCK_BYTES, type DirNode, Replica } from '../../../../src/engine/state/index.js'
-import { BlockSource } from '../../../../src/engine/state/snapshot/source.js'
-import { listTree, log, makeBytes, Sandbox } from '../../engine/state/helpers.js'
+import { BLOCK_BYTES, type DirNode, Replica } from '../../../../src/storage/state/index.js'
+import { BlockSource } from '../../../../src/storage/state/snapshot/source.js'
+import { listTree, log, makeBytes, Sandbox } from '../../storage/state/helpers.js'
 
 const { signal } = new AbortController()
 

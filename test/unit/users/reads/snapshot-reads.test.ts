@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { StateVersion } from '../../../../src/engine/api/data.js'
 import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.js'
-import { log, Sandbox } from '../../engine/state/helpers.js'
+import { log, Sandbox } from '../../storage/state/helpers.js'
 
 const { signal } = new AbortController()
 

@@ -5,10 +5,10 @@ import { parseNetworkId } from '../../../../src/base/model/network-id.js'
 import { readNetworkId } from '../../../../src/cli/options.js'
 import { hideSecrets } from '../../../../src/cli/terminal/pasted.js'
 import { ReceiptError, verifyReceipt } from '../../../../src/client/receipts/verify.js'
-import { ConfigDates } from '../../../../src/engine/ledger/config-dates.js'
-import { type LedgerStore, LedgerStoreError } from '../../../../src/engine/ledger/index.js'
 import { checkNamedValidators } from '../../../../src/governance/join/named-validators.js'
-import { SIGNERS, USERS } from '../../engine/ledger/chain.js'
+import { ConfigDates } from '../../../../src/storage/ledger/config-dates.js'
+import { type LedgerStore, LedgerStoreError } from '../../../../src/storage/ledger/index.js'
+import { SIGNERS, USERS } from '../../storage/ledger/chain.js'
 import { configOf, PaperNetwork } from './rig.js'
 
 const [ALICE] = USERS as [string]

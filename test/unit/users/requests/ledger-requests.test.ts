@@ -13,12 +13,12 @@ import { AnswersRecord } from '../../../../src/base/codec/receipts/answers-recor
 import type { Ledger, UserOutput } from '../../../../src/base/model/index.js'
 import { BEHIND_JOBS } from '../../../../src/base/model/jobs.js'
 import { ANSWERS_KEY, EVENTS_KEY } from '../../../../src/base/model/reserved-keys.js'
-import { compareResults } from '../../../../src/engine/compare/compare.js'
-import { LocalResult } from '../../../../src/engine/compare/result.js'
 import { recordAnswers, usersOf } from '../../../../src/engine/run/ledger-requests.js'
 import { RequestFrames } from '../../../../src/engine/run/request-frames.js'
-import { EMPTY_DIR } from '../../../../src/engine/state/tree/tree.js'
-import { input, SIGNERS, USERS } from '../../engine/ledger/chain.js'
+import { compareResults } from '../../../../src/storage/compare/compare.js'
+import { LocalResult } from '../../../../src/storage/compare/result.js'
+import { EMPTY_DIR } from '../../../../src/storage/state/tree/tree.js'
+import { input, SIGNERS, USERS } from '../../storage/ledger/chain.js'
 import { configOf, PaperNetwork, type Ran, shout, utf8 } from './rig.js'
 
 const [ALICE, BOB] = USERS as [string, string]

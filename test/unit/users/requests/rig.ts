@@ -23,11 +23,11 @@ import type {
   UserOutput
 } from '../../../../src/base/model/index.js'
 import { quorumOf } from '../../../../src/consensus/quorum.js'
-import { buildRecovery, encodeLinkRecord } from '../../../../src/engine/ledger/index.js'
 import { RecordedAnswers, recordAnswers, usersOf } from '../../../../src/engine/run/ledger-requests.js'
+import { buildRecovery, encodeLinkRecord } from '../../../../src/storage/ledger/index.js'
 import { LedgerProofs, type ProofLedgers } from '../../../../src/users/requests/service/ledger-proofs.js'
 import { pathsOf } from '../../../../src/users/requests/service/request-service.js'
-import { type Content, certify, GENESIS, makeConfig, makeLedger, SIGNERS } from '../../engine/ledger/chain.js'
+import { type Content, certify, GENESIS, makeConfig, makeLedger, SIGNERS } from '../../storage/ledger/chain.js'
 
 export const utf8 = (text: string | Uint8Array): Uint8Array => new Uint8Array(Buffer.from(text as string))
 

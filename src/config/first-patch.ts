@@ -1,0 +1,63 @@
+/**
+ * A contract that was written for HotPocket reads and changes the network's settings through a file, patch.cfg. This
+ * builds the first content of that file for the genesis, from the keys `binary`, `binargs` and `patch` of hp.cfg.
+ */
+
+import type { ConsensusConfig } from '../base/model/index.js'
+import { applyPatch, DEFAULT_SETTINGS, PatchError } from '../contract/hotpocket/patch.js'
+import type { ConfigKey, RawConfig } from './keys.js'
+import { nearestWord } from './nearest.js'
+import { isJsonObject, showValue } from './specs.js'
+
+/** These fields of patch.cfg have keys of their own in hp.cfg. */
+const OWN_KEYS = new Map<string, ConfigKey>([
+  ['unl', 'unl'],
+  ['bin_path', 'binary'],
+  ['bin_args', 'binargs'],
+  ['consensus.roundtime', 'roundtime'],
+  ['consensus.threshold', 'threshold'],
+  ['round_limits.user_output_bytes', 'useroutputbytes'],
+  ['round_limits.npl_output_bytes', 'nplbytes'],
+  ['round_limits.exec_timeout', 'exectimeout']
+])
+
+/** Adds the first patch to the other agreed keys. A mistake is reported, and leaves the config without a patch. */
+export function withFirstPatch(
+  config: ConsensusConfig,
+  raw: RawConfig,
+  report: (key: ConfigKey, text: string) => void
+): ConsensusConfig {
+  if (raw.interface !== 'hotpocket') {
+    if (Object.keys(raw.patch).length > 0)
+      report('patch', 'patch needs "interface": "hotpocket": set that, or remove it')
+    return config
+  }
+  if (raw.binargs.some((word) => word === '' || word.includes(' ')))
+    report('binargs', 'binargs has an empty argument or one with a space, which patch.cfg cannot state: change it')
+  try {
+    const applied = applyPatch(config, { ...raw.patch, bin_path: raw.binary, bin_args: raw.binargs.join(' ') })
+    checkNames(raw.patch)
+    return applied.config
+  } catch (error) {
+    if (!(error instanceof PatchError)) throw error
+    report('patch', `binary, binargs and patch do not form a valid patch.cfg: ${error.message}`)
+    return config
+  }
+}
+
+function checkNames(patch: object): void {
+  const known = listFields(DEFAULT_SETTINGS)
+  for (const name of listFields(patch)) {
+    if (OWN_KEYS.has(name)) throw new PatchError(`${name} does not belong in patch: set "${OWN_KEYS.get(name)}"`)
+    if (known.includes(name)) continue
+    const near = nearestWord(name, known)
+    throw new PatchError(`unknown field ${showValue(name)}: ${near === null ? 'remove it' : `did you mean "${near}"?`}`)
+  }
+}
+
+function listFields(patch: object): string[] {
+  return Object.entries(patch).flatMap(([name, value]) => {
+    const isSection = name !== 'environment' && isJsonObject(value)
+    return isSection ? [name, ...Object.keys(value).map((field) => `${name}.${field}`)] : [name]
+  })
+}

@@ -1,0 +1,30 @@
+/** Reads and writes the key `recoveries` of hp.cfg, for commands that must work while other keys are wrong. */
+import type { Hash } from '../base/model/index.js'
+import { writeConfig } from './create.js'
+import { ConfigError, configError } from './errors.js'
+import { CONFIG_KEYS } from './keys.js'
+import { parseConfigText, readConfigText } from './read.js'
+import { applyVariables, readSetting } from './settings.js'
+import { WrongValue } from './specs.js'
+import { findVariables } from './variables.js'
+
+/** A directory without hp.cfg names no recovery. @throws ConfigError if the list cannot be read */
+export async function readRecoveries(dir: string): Promise<Hash[]> {
+  try {
+    return CONFIG_KEYS.recoveries.read((await readSetting(dir, 'recoveries')) ?? [])
+  } catch (error) {
+    if (error instanceof WrongValue)
+      throw configError('wrong-value', 'recoveries', `hp.cfg: recoveries ${error.message}`)
+    if (error instanceof ConfigError && error.code === 'file-missing') return []
+    throw error
+  }
+}
+
+/** Replaces the list atomically. Hashes that only the environment gives stay out of the file. @throws ConfigError */
+export async function writeRecoveries(dir: string, recoveries: readonly Hash[]): Promise<void> {
+  const value = parseConfigText((await readConfigText(dir)).text)
+  const { read } = CONFIG_KEYS.recoveries
+  const given = read(applyVariables({}, await findVariables(dir)).recoveries ?? [])
+  const isOwn = (hash: Hash) => !given.includes(hash) || read(value.recoveries ?? []).includes(hash)
+  await writeConfig(dir, { ...value, recoveries: [...new Set(recoveries)].filter(isOwn) })
+}

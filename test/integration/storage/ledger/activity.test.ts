@@ -1,0 +1,94 @@
+import { join } from 'node:path'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import type { RequestsFound } from '../../../../src/operator/admin-api/request-list.js'
+import { exportLedgers, importLedgers } from '../../../../src/operator/backup/ledger-file.js'
+import { examineStoredOutputs } from '../../../../src/operator/diagnosis/history.js'
+import { searchRequests } from '../../../../src/operator/requests/search.js'
+import { verifyKept } from '../../../../src/storage/ledger/index.js'
+import { KEYS } from '../../../../src/storage/ledger/keys.js'
+import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.js'
+import { sparseChain } from './sparse-store.js'
+
+const BUSY = [1, 500, 1023, 1024, 1030]
+const BLOCK = KEYS.activity(1023).toString()
+const INDEX = { gt: '/activity/', lt: '/activity0' }
+const open = sparseChain(1040, BUSY)
+
+/** Expects every request, and returns the number of reads that the search took. */
+async function search({ ledgers, dir }: Awaited<ReturnType<typeof open>>): Promise<number> {
+  const get = vi.spyOn(LedgerDb.prototype, 'get').mockClear()
+  onTestFinished(() => get.mockRestore())
+  const found: number[] = []
+  for (let from: RequestsFound['next'] | undefined; from !== null; ) {
+    const { requests, next } = await searchRequests(ledgers, dir, { text: 'ask', from })
+    found.push(...requests.map(({ ledger }) => ledger))
+    from = next
+  }
+  expect(found.reverse()).toEqual(BUSY)
+  return get.mock.calls.length
+}
+
+it('a search reads no idle ledger, also once a node has indexed the store of an older release', async () => {
+  const rig = await open()
+  await rig.restart()
+  expect(await search(rig)).toBeLessThan(100)
+  await rig.restart((level) => level.clear(INDEX))
+  await search(rig)
+  // A command that only reads stores nothing.
+  await rig.restart(async (level) => expect(await level.keys(INDEX).all()).toEqual([]))
+  await rig.ledgers.markFormat()
+  expect(await rig.ledgers.activity.findHoles({ first: 1, last: 1039 })).toEqual([])
+  await rig.restart()
+  expect(await search(rig)).toBeLessThan(100)
+})
+
+it('a search says that older ledgers are still to come, but not that some are pruned', async () => {
+  const { ledgers, dir } = await sparseChain(100, [10])()
+  await ledgers.prune(20)
+  expect(await searchRequests(ledgers, dir, {})).toEqual({ requests: [], next: null })
+  await ledgers.older.expect('full')
+  expect(await searchRequests(ledgers, dir, {})).toEqual({ requests: [], next: null, awaitedBefore: 20 })
+})
+
+it('an index that is damaged, or is of another chain, hides no request', async () => {
+  const [rig, other] = [await open(), await sparseChain(1100, [])()]
+  await rig.restart(async (level) => level.put(BLOCK, ((await level.get(BLOCK)) as Buffer).fill(1, 100)))
+  await search(rig)
+  await other.restart((theirs) => rig.restart(async (own) => own.put(BLOCK, (await theirs.get(BLOCK)) as Buffer)))
+  await search(rig)
+  await other.ledgers.prune(1030)
+  await other.restart(async (level) => expect(await level.keys(INDEX).all()).toEqual([]))
+})
+
+it('a ledger whose header is lost never counts as idle', async () => {
+  const rig = await sparseChain(100, [10])([])
+  await rig.restart((level) => level.del(KEYS.ledger(11).toString()))
+  expect(await rig.ledgers.activity.skipWithoutOutputs(1, 99)).toBe(10)
+  expect(await rig.ledgers.activity.findHoles({ first: 1, last: 99 })).toEqual([{ first: 10, last: 10, count: 1 }])
+})
+
+it('verify and doctor name the missing outputs, and an import fills them in', async () => {
+  const openShort = sparseChain(20, [2, 5, 9, 19])
+  const [whole, { ledgers, dir }] = [await openShort(), await openShort([9])]
+  expect(await verifyKept(ledgers)).toMatchObject({ ok: true, incomplete: { first: 2, last: 19, count: 3 } })
+  expect((await examineStoredOutputs(ledgers))[0]?.found).toContain('of 3 ledgers between 2 and 19 are missing')
+  await exportLedgers(whole.ledgers, join(dir, 'export'))
+  // These are not the agreed outputs, as after damage.
+  await ledgers.putOutputs(9, [])
+  expect(await importLedgers(ledgers, join(dir, 'export'))).toMatchObject({ added: 0, filled: 4 })
+  expect(await ledgers.getOutputs(9)).toHaveLength(1)
+  expect(await verifyKept(ledgers)).not.toHaveProperty('incomplete')
+  expect(await examineStoredOutputs(ledgers)).toEqual([])
+})
+
+it('an import also fills in the outputs that verify misses before a gap', async () => {
+  const whole = await sparseChain(30, [2, 9, 10, 15])()
+  const { ledgers, dir } = await sparseChain(10, [2, 9, 10])([])
+  await ledgers.skipTo({ milestones: [], base: (await whole.ledgers.linkRecord(20)) as Uint8Array })
+  expect(await verifyKept(ledgers)).toMatchObject({ ok: true, incomplete: { first: 2, last: 9, count: 2 } })
+  expect((await examineStoredOutputs(ledgers))[0]?.found).toContain('of 2 ledgers between 2 and 9 are missing')
+  await exportLedgers(whole.ledgers, join(dir, 'export'))
+  await importLedgers(ledgers, join(dir, 'export'))
+  const { ok, incomplete } = await verifyKept(ledgers)
+  expect([ok, incomplete]).toEqual([true, undefined])
+})
