@@ -64,7 +64,8 @@ const layers = {
       'reach',
       'admission self-info',
       'protocols',
-      'optional-services create-node assemble maintenance peer-rows network index'
+      'optional-services create-node assemble maintenance peer-rows network index',
+      'fetch'
     ],
     jobs: {
       addresses: 'Multiaddrs, peer ids and the address book',
@@ -76,7 +77,8 @@ const layers = {
       dialing: 'Dial order, retries and liveness',
       requests: 'Requests and their answers',
       reach: 'Reachability, relays and port mapping',
-      protocols: 'Hello, status, peer exchange, and the genesis for a joining node'
+      protocols: 'Hello, status, peer exchange, and the genesis for a joining node',
+      fetch: 'Chooses the source of everything that is fetched, and names the services that peers offer'
     }
   },
   'src/contract': {
@@ -115,7 +117,7 @@ const layers = {
     jobs: {
       mempool: 'The inputs that wait for a ledger, and how they share its space and time',
       run: "Turns a ledger into the contract's input, and its output into a result. `replay` and `check` use it too.",
-      peers: 'Requests to peers that `join` needs too; `Fetch`, which chooses the source of everything that is fetched',
+      peers: 'Requests to peers that `join` needs too',
       lifecycle: 'Stops the parts of a node in order, on request or after a fatal error',
       api: 'The interface by which higher layers know a running engine',
       replication: 'Keeps the chain and the state in sync with the peers: inputs, consensus, execution and catch-up'

@@ -16,7 +16,7 @@
 import * as v from 'valibot'
 import type { ConfigApproval, Hash, Ledger, PublicKey } from '../base/model/index.js'
 import type { AgreedChain, LedgerListener } from '../engine/api/engine.js'
-import { JOIN_SERVICES } from '../engine/peers/service-names.js'
+import { JOIN_SERVICES } from '../network/fetch/service-names.js'
 import { type Network, RequestError } from '../network/index.js'
 import { type MetaStore, readStored, writeStored } from '../storage/ledger/stored-json.js'
 import type { ApprovalSource } from './approvals.js'

@@ -1,8 +1,8 @@
 import { EventEmitter, once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
+import { inputIdOf } from '../../src/base/codec/input-id.js'
 import { createKeyPair, type KeyPair } from '../../src/base/crypto/index.js'
 import { HotPocketClient, type Notice } from '../../src/client/node.js'
-import { inputIdOf } from '../../src/engine/mempool/input-id.js'
 import type { UserPlan } from './manifest.js'
 
 /** What a user sent, and what became of it as far as the user was told. */

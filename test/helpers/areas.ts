@@ -96,6 +96,7 @@ export const AREAS: Area[] = [
     PARSED,
     'step:core step:search'
   ),
+  area('src/network/fetch/', 'network/ netns/ slow-link malicious-peer', REPLICATED, GOVERNED, SERVED),
   area(
     'src/network/',
     'network/ netns/ alone/delay governance/ closed-network floods accidents examples containers/ step:topologies',

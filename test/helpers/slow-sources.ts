@@ -1,6 +1,6 @@
 /** Peers with a given speed behind one shared link, in virtual time. */
 import { onTestFinished, vi } from 'vitest'
-import type { Turn } from '../../src/engine/peers/race.js'
+import type { Turn } from '../../src/network/fetch/race.js'
 import { type Network, RequestError, type RequestOptions } from '../../src/network/index.js'
 
 const STEP_MS = 50

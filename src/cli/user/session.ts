@@ -5,6 +5,7 @@
  */
 
 import { decodeText, type Frame, isFrame, NO_ID, splitFrames, tryDecodeText } from '../../base/codec/frames.js'
+import { inputIdOf } from '../../base/codec/input-id.js'
 import { Changes, Emitter } from '../../base/util/collections/index.js'
 import { formatCount } from '../../base/util/format.js'
 import { TokenBucket } from '../../base/util/rates/token-bucket.js'
@@ -15,7 +16,6 @@ import type { Message } from '../../client/index.js'
 import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Output } from '../../client/node.js'
 import { NOT_TAKEN, RawOutputs } from '../../client/signed/raw-inputs.js'
 import { Terms } from '../../client/signed/terms.js'
-import { inputIdOf } from '../../engine/mempool/input-id.js'
 import { isWellFormed, toJson } from '../../sdk/node/exact-json.js'
 import { CliError } from '../errors.js'
 

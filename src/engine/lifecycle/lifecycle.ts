@@ -9,8 +9,8 @@ import type { Logger } from 'pino'
 import { NodeError } from '../../base/util/node-error.js'
 import { isDiskFull, toError } from '../../base/util/thrown.js'
 import { LedgerStoreError } from '../../storage/ledger/index.js'
+import { diskFullError } from '../../storage/state/disk-full.js'
 import { DirectoryWatch } from './directory-watch.js'
-import { diskFullError } from './disk-full.js'
 
 export class Lifecycle {
   /** Resolves with null after `stop`. Resolves with an error when the node must end; the owner then calls `stop`. */

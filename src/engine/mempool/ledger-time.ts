@@ -12,7 +12,7 @@
  */
 import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
 import type { ConsensusConfig, PublicKey } from '../../base/model/index.js'
-import { COST_LIMITS, type CostBook, type Spent } from './cost-book.js'
+import { COST_LIMITS, type CostBook, type Spent } from '../../base/util/rates/cost-book.js'
 import { type Clocks, OwnTime } from './own-time.js'
 
 /** The time that the requests of a ledger should take under load, if consensus is quick, and at most. */

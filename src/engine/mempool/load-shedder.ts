@@ -14,8 +14,8 @@
 
 import type { Input, PublicKey } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
+import type { CostBook, Pool } from '../../base/util/rates/cost-book.js'
 import { OriginShares } from '../../base/util/rates/origin-shares.js'
-import type { CostBook, Pool } from './cost-book.js'
 import type { LedgerTime } from './ledger-time.js'
 
 /** An address may hold this many times what is still free. Alone, it reaches that bound at four fifths of a queue. */

@@ -25,11 +25,12 @@
  * Example: A has queued a1, a2 and a3, and B has queued b1. A proposal with room for three inputs gets a1, b1 and a2.
  * If the ledger includes another validator's proposal instead, all four stay queued and are offered again.
  */
+
+import { inputIdOf } from '../../base/codec/input-id.js'
 import type { Hash, ProposalUser, PublicKey } from '../../base/model/index.js'
 import { hasSession, requestsIn, rulesOf } from '../../base/model/inputs/index.js'
-import { CostBook } from './cost-book.js'
+import { CostBook } from '../../base/util/rates/cost-book.js'
 import { createShareFilter, FAIR_SHARE, type FairShare } from './fair-share.js'
-import { inputIdOf } from './input-id.js'
 import { type InputOutcome, InputWatchers } from './input-outcomes.js'
 import { LedgerTime } from './ledger-time.js'
 import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'

@@ -13,11 +13,11 @@ import type { History } from '../../base/model/history.js'
 import type { ConsensusConfig } from '../../base/model/index.js'
 import { durationMs } from '../../base/util/duration.js'
 import { NodeError } from '../../base/util/node-error.js'
+import { optionsOf } from '../../network/fetch/fetch.js'
+import type { Turn } from '../../network/fetch/race.js'
+import { JOIN_SERVICES, SERVICES } from '../../network/fetch/service-names.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../storage/ledger/index.js'
-import { optionsOf } from './fetch.js'
-import type { Turn } from './race.js'
-import { JOIN_SERVICES, SERVICES } from './service-names.js'
 
 /** The limit is far above the number of config changes in any real network. */
 const START_RECORDS_MAX = 100_000

@@ -18,6 +18,7 @@ import { inputMessageOf, splitOutput } from '../../base/codec/index.js'
 import { formOf, NO_PAYLOAD, RAW_MARK } from '../../base/codec/receipts/answer-hashes.js'
 import { AnswersRecord, answerHashes } from '../../base/codec/receipts/answers-record.js'
 import { decodeRequestBatch } from '../../base/codec/request-batch.js'
+import { type AnswerFrame, RequestFrames, readAnswer } from '../../base/codec/request-frames.js'
 import { taggedHash } from '../../base/crypto/index.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, RequestAnswer, UserOutput } from '../../base/model/index.js'
 import { isBatch } from '../../base/model/inputs/index.js'
@@ -26,7 +27,6 @@ import { runningGroupOf, STOP_REASONS, saysBehindJobs, saysNotRun, workOf } from
 import { WIRE, wireOf } from '../../base/model/wire.js'
 import { loggedIdOf } from '../../consensus/dedup-log.js'
 import type { ExecutionUser, StoppedRequests } from '../../contract/index.js'
-import { type AnswerFrame, RequestFrames, readAnswer } from './request-frames.js'
 
 type Interface = Pick<ConsensusConfig, 'interface'>
 

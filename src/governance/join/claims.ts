@@ -9,8 +9,8 @@ import { decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } f
 import * as pb from '../../base/codec/pb/join.js'
 import { createKeyPair, Signer, verifySignature } from '../../base/crypto/index.js'
 import type { Hash, PublicKey } from '../../base/model/index.js'
-import { readRequest } from '../../engine/peers/read-request.js'
-import { JOIN_SERVICES } from '../../engine/peers/service-names.js'
+import { readRequest } from '../../network/fetch/read-request.js'
+import { JOIN_SERVICES } from '../../network/fetch/service-names.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { type MetaStore, readStored, writeStored } from '../../storage/ledger/stored-json.js'
 

@@ -9,7 +9,7 @@ import type { PublicKey } from '../../base/model/index.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { SETTINGS_MAX } from '../../config/index.js'
-import { JOIN_SERVICES } from '../../engine/peers/service-names.js'
+import { JOIN_SERVICES } from '../../network/fetch/service-names.js'
 import type { Network } from '../../network/index.js'
 import { checkSettings } from '../programs/manifest.js'
 

@@ -6,9 +6,9 @@
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../base/model/index.js'
 import { NodeError } from '../../base/util/node-error.js'
-import { Fetch } from '../../engine/peers/fetch.js'
-import type { Turn } from '../../engine/peers/race.js'
 import { type FetchedStart, fetchStart, type Wanted } from '../../engine/peers/start-records.js'
+import { Fetch } from '../../network/fetch/fetch.js'
+import type { Turn } from '../../network/fetch/race.js'
 import type { Network } from '../../network/index.js'
 import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../storage/ledger/index.js'
 

@@ -6,7 +6,7 @@
  * which keeps all that is unchanged together. Their times decide only the order, so a wrong one costs only space.
  */
 import { lstatSync } from 'node:fs'
-import { Pacer } from '../../storage/state/disk/pacer.js'
+import { Pacer } from '../../base/util/pacer.js'
 import type { DirNode, FileNode, PinnedState } from '../../storage/state/index.js'
 import type { ArchiveWriter } from './archive.js'
 import { PIECE_BYTES_MAX, writeEntry, writeFileEntry } from './entries.js'

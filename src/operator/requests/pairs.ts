@@ -7,11 +7,11 @@
 import { isFrame, NO_ID, splitFrames } from '../../base/codec/frames.js'
 import { inputMessageOf, splitOutput } from '../../base/codec/index.js'
 import { decodeRequestBatch } from '../../base/codec/request-batch.js'
+import { RequestFrames } from '../../base/codec/request-frames.js'
 import type { ConsensusConfig, Ledger, LedgerInput, PublicKey, UserOutput } from '../../base/model/index.js'
 import { isBatch, isSigned } from '../../base/model/inputs/index.js'
 import { CLOCK_KEY } from '../../base/model/jobs.js'
 import { workOf } from '../../base/model/retry.js'
-import { RequestFrames } from '../../engine/run/request-frames.js'
 
 export type Interface = Pick<ConsensusConfig, 'interface'>
 

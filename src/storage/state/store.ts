@@ -20,6 +20,7 @@ import type { WrittenFile } from '../../base/system/file-writes.js'
 import type { FileLoss } from '../../base/system/watched-file.js'
 import { LOG_EVENT } from '../../base/util/log-events.js'
 import { Mutex } from '../../base/util/mutex.js'
+import { removeTree } from '../../base/util/remove-tree.js'
 import { messageOf } from '../../base/util/thrown.js'
 import {
   INTERFERENCE,
@@ -31,7 +32,6 @@ import {
   toStateError
 } from './disk/errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
-import { removeTree } from './disk/files.js'
 import { DEFAULT_LIMITS, type StateLimits } from './disk/limits.js'
 import { prepareDirs } from './disk/places.js'
 import { WriteLease } from './disk/write-lease.js'

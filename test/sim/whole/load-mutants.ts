@@ -48,7 +48,7 @@ export const LOAD_MUTANTS: WholeMutant[] = [
     name: 'load: the quickest of three executions decides what is refused',
     replacements: [
       {
-        file: 'engine/mempool/cost-book.ts',
+        file: 'base/util/rates/cost-book.ts',
         from: 'Math.max(lowestMs, meanMs)',
         to: 'lowestMs'
       }

@@ -1,7 +1,7 @@
+import { inputIdOf } from '../../../src/base/codec/input-id.js'
 import { challengeOf } from '../../../src/base/codec/user-proof.js'
 import type { Signer } from '../../../src/base/crypto/index.js'
 import type { Hash, ProposalUser, PublicKey, UserProof } from '../../../src/base/model/index.js'
-import { inputIdOf } from '../../../src/engine/mempool/input-id.js'
 import type { InputSource } from '../../../src/engine/mempool/types.js'
 import type { UserNotice, UserServerOptions, UserServerStatus } from '../../../src/users/index.js'
 import type { UserServer } from '../../../src/users/server/user-server.js'

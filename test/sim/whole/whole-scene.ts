@@ -17,6 +17,7 @@ import {
   signPayload,
   voteBytes
 } from '../../../src/base/codec/index.js'
+import { inputIdOf } from '../../../src/base/codec/input-id.js'
 import { challengeOf } from '../../../src/base/codec/user-proof.js'
 import type { Signer } from '../../../src/base/crypto/index.js'
 import type {
@@ -32,7 +33,6 @@ import type {
 } from '../../../src/base/model/index.js'
 import { closeLedger, type LedgerTip, tipOf } from '../../../src/consensus/close-ledger.js'
 import { advanceDedupLog, type DedupLog, dedupLogAt } from '../../../src/consensus/dedup-log.js'
-import { inputIdOf } from '../../../src/engine/mempool/input-id.js'
 import type { Message } from '../messages.js'
 import type { Scene } from '../scene.js'
 import { keyPairOf, SimSigner } from './quick-keys.js'

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { encodeFrame, isFrame, splitFrames } from '../../../src/base/codec/frames.js'
+import { inputIdOf } from '../../../src/base/codec/input-id.js'
 import { type ClientOptions, HotPocketClient, type SubscribeOptions, webKeyTools } from '../../../src/client/node.js'
 import { unsignedBytesOf } from '../../../src/client/requests.js'
-import { inputIdOf } from '../../../src/engine/mempool/input-id.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { connect, PaperNodes, silence } from './paper-nodes.js'
 

@@ -8,6 +8,7 @@ import { adaptedOf } from '../../../adapters/arguments.js'
 import { type AdaptedCommand, MIRROR_FOLDER } from '../../../adapters/options.js'
 import type { ConsensusConfig, PublicKey } from '../../../base/model/index.js'
 import { WIRE } from '../../../base/model/wire.js'
+import { removeTree } from '../../../base/util/remove-tree.js'
 import {
   type CreateOptions,
   contractPaths,
@@ -17,7 +18,6 @@ import {
 } from '../../../config/index.js'
 import type { Execution, SandboxFact } from '../../../contract/index.js'
 import { listOwnFiles } from '../../../contract/run/own-files.js'
-import { removeTree } from '../../../storage/state/disk/files.js'
 import { ScratchNode, type ScratchRun } from '../scratch-node.js'
 import { Browser } from './browser.js'
 import { Progress } from './progress.js'

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { MIRROR_FOLDER } from '../../../adapters/options.js'
 import { ifThere } from '../../../base/util/files.js'
-import { removeTree } from '../../../storage/state/disk/files.js'
+import { removeTree } from '../../../base/util/remove-tree.js'
 import type { Subject } from './lab.js'
 
 /** A program whose bin/ can be installed apart from its initial state. */

@@ -4,11 +4,11 @@
  */
 import { join } from 'node:path'
 import { makeDirs } from '../../../base/util/files.js'
+import { removeTree } from '../../../base/util/remove-tree.js'
 import { contractPaths } from '../../../config/index.js'
 import { executionOf } from '../../../engine/run/run.js'
 import type { FoundProgram } from '../../../governance/deploy/store.js'
 import { compareResults } from '../../../storage/compare/compare.js'
-import { removeTree } from '../../../storage/state/disk/files.js'
 import type { StateStore } from '../../../storage/state/index.js'
 import { findLeaks } from '../check/attribute.js'
 import { describeLeak } from '../check/describe-leak.js'

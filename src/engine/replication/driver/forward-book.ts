@@ -24,11 +24,11 @@ import {
   SIGNING_DOMAINS,
   type Signed
 } from '../../../base/codec/index.js'
+import { inputIdOf } from '../../../base/codec/input-id.js'
 import { challengeOf } from '../../../base/codec/user-proof.js'
 import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../../base/model/index.js'
 import { hasSession, signatureOf } from '../../../base/model/inputs/index.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
-import { inputIdOf } from '../../mempool/input-id.js'
 import type { PendingInput, Selection } from '../../mempool/types.js'
 import type { UserProofs } from './user-proofs.js'
 

@@ -7,7 +7,7 @@ import type { Ledger, LedgerHeader, PublicKey } from '../../../base/model/index.
 import { requestsIn } from '../../../base/model/inputs/index.js'
 import { standsForJobs } from '../../../base/model/jobs.js'
 import { runningGroupOf, workOf } from '../../../base/model/retry.js'
-import { COST_LIMITS, type Spent } from '../../mempool/cost-book.js'
+import { COST_LIMITS, type Spent } from '../../../base/util/rates/cost-book.js'
 import type { Run } from '../../run/run.js'
 
 type Timed = Pick<Run, 'ledger' | 'result' | 'costs'>

@@ -2,12 +2,12 @@
 
 import { decodeCanonical, encodeOutputList, LIMITS } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
+import { optionsOf } from '../../../network/fetch/fetch.js'
+import type { Turn } from '../../../network/fetch/race.js'
+import { readRequest } from '../../../network/fetch/read-request.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import { type KeptLedgers, type LedgerStore, orNull } from '../../../storage/ledger/index.js'
 import { RUN } from '../../../storage/ledger/runs.js'
-import { optionsOf } from '../../peers/fetch.js'
-import type { Turn } from '../../peers/race.js'
-import { readRequest } from '../../peers/read-request.js'
 
 const SERVICE = 'history'
 const REQUEST_BYTES = 64

@@ -7,10 +7,10 @@ import type { Logger } from 'pino'
 import { CodecError, decodeOutputList, LIMITS, outputsRootOf } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { Hash, PublicKey, UserOutput } from '../../../base/model/index.js'
+import { type Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
+import type { Turn } from '../../../network/fetch/race.js'
+import { SERVICES } from '../../../network/fetch/service-names.js'
 import type { Network } from '../../../network/index.js'
-import { type Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
-import type { Turn } from '../../peers/race.js'
-import { SERVICES } from '../../peers/service-names.js'
 
 const TIMEOUTS = { firstByteMs: 3000 }
 

@@ -5,9 +5,9 @@
 
 import type { Logger } from 'pino'
 import type { Hash, Ledger, PublicKey, UserOutput } from '../../../base/model/index.js'
+import { Demotions } from '../../../network/fetch/fetch.js'
 import type { Network } from '../../../network/index.js'
 import type { LedgerListener } from '../../api/engine.js'
-import { Demotions } from '../../peers/fetch.js'
 import type { Chain } from '../driver/chain.js'
 import { fetchOutputs } from './outputs.js'
 

@@ -17,10 +17,10 @@ import {
 } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
+import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
+import type { Turn } from '../../../network/fetch/race.js'
+import { SERVICES } from '../../../network/fetch/service-names.js'
 import type { Network } from '../../../network/index.js'
-import { Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
-import type { Turn } from '../../peers/race.js'
-import { SERVICES } from '../../peers/service-names.js'
 import { openProposal, partNamesOf } from '../driver/proposal-parts.js'
 import type { IsWanted } from '../driver/proposal-pool.js'
 

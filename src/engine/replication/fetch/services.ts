@@ -13,11 +13,11 @@ import {
   PROPOSAL_LIMITS
 } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
+import { readRequest } from '../../../network/fetch/read-request.js'
+import { SERVICES } from '../../../network/fetch/service-names.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import type { LedgerStore } from '../../../storage/ledger/index.js'
 import { FEW_TO_SCAN } from '../../../storage/ledger/reader.js'
-import { readRequest } from '../../peers/read-request.js'
-import { SERVICES } from '../../peers/service-names.js'
 import type { ProposalPool } from '../driver/proposal-pool.js'
 import { serveHistory } from './history-runs.js'
 

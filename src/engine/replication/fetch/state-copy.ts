@@ -9,6 +9,7 @@ import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES } from '../../../ba
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
 import { travelMsOf } from '../../../base/util/rates/pace.js'
+import { ANSWER_MS_MAX } from '../../../network/fetch/fetch.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import {
   type ChunkWant,
@@ -23,7 +24,6 @@ import {
   type SyncProgress,
   syncState
 } from '../../../storage/state/index.js'
-import { ANSWER_MS_MAX } from '../../peers/fetch.js'
 import { ANSWER_BYTES, askStateRoot, STATE_SERVICE, StateSources } from './state-sources.js'
 
 /** Allows for a path, a hash and a few numbers for each requested chunk. */

@@ -12,6 +12,8 @@ import * as pb from '../../../base/codec/pb/sync.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
 import { pause } from '../../../base/util/pause.js'
 import { messageOf } from '../../../base/util/thrown.js'
+import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
+import type { Ask, Turn } from '../../../network/fetch/race.js'
 import { type Network, RequestError, type RequestOptions } from '../../../network/index.js'
 import {
   BLOCK_BYTES,
@@ -22,8 +24,6 @@ import {
   rootOfChunk,
   rootWant
 } from '../../../storage/state/index.js'
-import { Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
-import type { Ask, Turn } from '../../peers/race.js'
 
 export const STATE_SERVICE = 'state'
 export const ANSWER_BYTES = REQUEST_CHUNKS_MAX * (BLOCK_BYTES + 64)

@@ -16,9 +16,9 @@ import { LIMITS } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { pause } from '../../../base/util/pause.js'
+import { ANSWER_MS_MAX, Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
+import type { Turn } from '../../../network/fetch/race.js'
 import { RequestError, type RequestOptions } from '../../../network/index.js'
-import { ANSWER_MS_MAX, Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
-import type { Turn } from '../../peers/race.js'
 import { LEDGERS_PER_REQUEST } from '../fetch/services.js'
 import {
   BadLedger,

@@ -19,13 +19,13 @@ import {
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { DedupRecord, Ledger, PublicKey } from '../../../base/model/index.js'
 import { findMissing, firstSeqOf, isLinkedBy, knowsLiveBatches, recordsOf } from '../../../consensus/dedup-log.js'
+import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
+import type { Turn } from '../../../network/fetch/race.js'
+import { readRequest } from '../../../network/fetch/read-request.js'
 import type { Network } from '../../../network/index.js'
 import type { LedgerStore } from '../../../storage/ledger/index.js'
 import type { LedgerListener } from '../../api/engine.js'
 import type { Lifecycle } from '../../lifecycle/lifecycle.js'
-import { Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
-import type { Turn } from '../../peers/race.js'
-import { readRequest } from '../../peers/read-request.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
 
 /** The name of the request protocol; protocols/requests.md specifies it. */

@@ -2,11 +2,11 @@
 
 import type { Logger } from 'pino'
 import type { NodeConfig } from '../../../config/index.js'
+import { SERVICES } from '../../../network/fetch/service-names.js'
 import type { Network } from '../../../network/index.js'
 import type { LedgerStore } from '../../../storage/ledger/index.js'
 import { readConfig, readTip } from '../../../storage/ledger/read-chain.js'
 import type { Lifecycle } from '../../lifecycle/lifecycle.js'
-import { SERVICES } from '../../peers/service-names.js'
 import type { Chain } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import type { Backlog } from '../execution/backlog.js'

@@ -6,6 +6,9 @@ import type { Logger } from 'pino'
 import { CodecError, configHashOf, EMPTY_OUTPUTS_ROOT, LIMITS, parseLedgerRecord } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { Certificate, ConsensusConfig, Hash, Ledger, PublicKey } from '../../../base/model/index.js'
+import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
+import type { Turn } from '../../../network/fetch/race.js'
+import { SERVICES } from '../../../network/fetch/service-names.js'
 import type { Network } from '../../../network/index.js'
 import {
   checkClosedLedger,
@@ -16,9 +19,6 @@ import {
   orNull,
   type TrustChain
 } from '../../../storage/ledger/index.js'
-import { Demotions, Fetch, optionsOf } from '../../peers/fetch.js'
-import type { Turn } from '../../peers/race.js'
-import { SERVICES } from '../../peers/service-names.js'
 import { fetchStartRecords } from '../../peers/start-records.js'
 import { fetchOutputs } from '../fetch/outputs.js'
 

@@ -8,6 +8,7 @@
 
 import { CodecError, type ParsedRecord, parseLedgerRecord } from '../../../base/codec/index.js'
 import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../../base/model/index.js'
+import type { Turn } from '../../../network/fetch/race.js'
 import {
   type AcceptedRecoveries,
   type ClosedLedger,
@@ -15,7 +16,6 @@ import {
   type LedgerLink
 } from '../../../storage/ledger/index.js'
 import { inRuns, type PreparedRun, verifyAhead, votesOf } from '../../../storage/ledger/runs.js'
-import type { Turn } from '../../peers/race.js'
 
 /** A request brings several such runs, so that receiving, verifying and storing overlap. */
 const RUN_LEDGERS = 64

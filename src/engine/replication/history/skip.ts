@@ -10,6 +10,8 @@ import type { Logger } from 'pino'
 import type { History } from '../../../base/model/history.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { messageOf } from '../../../base/util/thrown.js'
+import { Fetch } from '../../../network/fetch/fetch.js'
+import type { Turn } from '../../../network/fetch/race.js'
 import type { Network } from '../../../network/index.js'
 import {
   decodeLinkRecord,
@@ -18,9 +20,7 @@ import {
   type LedgerStore,
   LedgerStoreError
 } from '../../../storage/ledger/index.js'
-import { Fetch } from '../../peers/fetch.js'
 import { askForOlder } from '../../peers/holdings.js'
-import type { Turn } from '../../peers/race.js'
 import { type FetchedStart, fetchStart, wantedFor } from '../../peers/start-records.js'
 import type { Chain } from '../driver/chain.js'
 

@@ -4,9 +4,9 @@
  */
 
 import type { Hash } from '../../../base/model/index.js'
+import { Pacer } from '../../../base/util/pacer.js'
 import type { StateError } from '../disk/errors.js'
 import { DEFAULT_LIMITS, type StateLimits } from '../disk/limits.js'
-import { Pacer } from '../disk/pacer.js'
 import { type DirNode, type FileNode, rootOf, sameNode, type TreeNode } from '../tree/tree.js'
 import { type FetchChunks, fetchAll } from './fetcher.js'
 import { fetchTree } from './target-tree.js'

@@ -4,8 +4,8 @@
  */
 
 import fs from 'node:fs'
+import { Pacer } from '../../../base/util/pacer.js'
 import { StateError } from '../disk/errors.js'
-import { Pacer } from '../disk/pacer.js'
 import type { Update } from '../tree/name-map.js'
 import { type DirNode, sameNode } from '../tree/tree.js'
 import { asDir, NOTHING_TRACKED, type Tracked, type TrackedDir, trackFile, updateTracked } from './tracked.js'

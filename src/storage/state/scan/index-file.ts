@@ -6,7 +6,7 @@
 import { readFile } from 'node:fs/promises'
 import { blake3 } from '../../../base/crypto/index.js'
 import { replaceFile } from '../../../base/util/durable-file.js'
-import { Pacer } from '../disk/pacer.js'
+import { Pacer } from '../../../base/util/pacer.js'
 import { blockCount, type DirNode, type FileNode, HASH_BYTES, makeFile, sameNode, type TreeNode } from '../tree/tree.js'
 import {
   isTrackedDir,

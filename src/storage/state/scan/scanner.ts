@@ -14,6 +14,8 @@
 
 import fs, { type BigIntStats } from 'node:fs'
 import path from 'node:path'
+import { Pacer } from '../../../base/util/pacer.js'
+import { removeTree } from '../../../base/util/remove-tree.js'
 import { errorCodeOf } from '../../../base/util/thrown.js'
 import { copyFile } from '../disk/copy-file.js'
 import {
@@ -25,9 +27,8 @@ import {
   StateError,
   toStateError
 } from '../disk/errors.js'
-import { DIR_MODE, EXECUTABLE_MODE, FILE_MODE, removeTree } from '../disk/files.js'
+import { DIR_MODE, EXECUTABLE_MODE, FILE_MODE } from '../disk/files.js'
 import { DEPTH_MAX, PATH_BYTES_MAX, type StateLimits } from '../disk/limits.js'
-import { Pacer } from '../disk/pacer.js'
 import { LINKED_STATE } from '../disk/places.js'
 import { changedBlocks } from '../tree/changes.js'
 import type { Update } from '../tree/name-map.js'

@@ -7,7 +7,7 @@
  */
 
 import type { BigIntStats } from 'node:fs'
-import { Pacer } from '../disk/pacer.js'
+import { Pacer } from '../../../base/util/pacer.js'
 import { updateDir } from '../tree/directory.js'
 import { NameMap, type Update } from '../tree/name-map.js'
 import { type DirNode, EMPTY_DIR, type FileNode, type LinkNode, sameNode, type TreeNode } from '../tree/tree.js'

@@ -6,9 +6,9 @@
 
 import type { Part } from '../../../base/system/file-writes.js'
 import { findDifferingRanges } from '../../../base/util/differing-ranges.js'
+import { Pacer } from '../../../base/util/pacer.js'
 import { toStateError } from '../disk/errors.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
-import { Pacer } from '../disk/pacer.js'
 import type { KnownChange } from '../scan/own-writes.js'
 import { type BlockReader, type Change, type FileChange, type Operation, operationsOf } from '../tree/changes.js'
 import { sameNode } from '../tree/tree.js'

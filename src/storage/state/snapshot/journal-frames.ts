@@ -10,9 +10,9 @@ import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { blake3, CHECKSUM_BYTES, checksumOf } from '../../../base/crypto/index.js'
 import type { Hash } from '../../../base/model/index.js'
+import { Pacer } from '../../../base/util/pacer.js'
 import { readAtSync } from '../disk/file-io.js'
 import { BLOCK_BYTES, LINK_BYTES_MAX, PATH_BYTES_MAX } from '../disk/limits.js'
-import { Pacer } from '../disk/pacer.js'
 import type { Operation } from '../tree/changes.js'
 
 const MAGIC = Buffer.from('hp-p2p state journal 1\n')

@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import type { Hash } from '../../../base/model/index.js'
+import { Pacer } from '../../../base/util/pacer.js'
 import { readAt, writeAt } from '../disk/file-io.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
-import { Pacer } from '../disk/pacer.js'
 import { type ChunkWant, isChunk } from '../tree/chunks.js'
 
 /** A record begins with the chunk's hash and length. */

@@ -6,8 +6,8 @@
  * newest scan. Nothing may write to the directory during a slice.
  */
 import fs from 'node:fs'
+import { Pacer } from '../../../base/util/pacer.js'
 import { isNotAFile } from '../disk/errors.js'
-import { Pacer } from '../disk/pacer.js'
 import { findTracked, hasSameSnapshotStat, hasSameStat, type TrackedDir, type TrackedFile } from '../scan/tracked.js'
 import { blockCount, type DirNode } from '../tree/tree.js'
 import { BlockSource } from './source.js'

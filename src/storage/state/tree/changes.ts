@@ -5,8 +5,8 @@
  */
 
 import { blake3Hex } from '../../../base/crypto/index.js'
+import { Pacer } from '../../../base/util/pacer.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
-import { Pacer } from '../disk/pacer.js'
 import { blockCount, blockHash, blockLength, type DirNode, EMPTY_DIR, type FileNode, sameNode } from './tree.js'
 
 /** One step from one tree to another. Steps are idempotent, so a journal can replay them. */

@@ -5,8 +5,8 @@
  */
 
 import { blake3Hex } from '../../../base/crypto/index.js'
+import { Pacer } from '../../../base/util/pacer.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
-import { Pacer } from '../disk/pacer.js'
 import type { HashRun } from './block-hashes.js'
 import { entriesOf, findLast, type NameMap, type Page, type Update } from './name-map.js'
 import { blockCount, blockLength, type DirNode, EMPTY_DIR, encodeListing, keepBlocks, type TreeNode } from './tree.js'

@@ -8,7 +8,7 @@
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../../base/model/index.js'
 import type { AgreedChain } from '../../../engine/api/engine.js'
-import { readRequest } from '../../../engine/peers/read-request.js'
+import { readRequest } from '../../../network/fetch/read-request.js'
 import { type Network, RequestError } from '../../../network/index.js'
 import { SignatureFeed } from './signature-feed.js'
 import {

@@ -8,11 +8,11 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { createKeyPair } from '../../../base/crypto/index.js'
+import { Pacer } from '../../../base/util/pacer.js'
 import { listBelow, readPart } from '../../../governance/programs/files.js'
 import { PIECE_BYTES } from '../../../governance/programs/manifest.js'
 import { PAGE_FOLDER } from '../../../governance/programs/page.js'
 import { withDeadline } from '../../../network/index.js'
-import { Pacer } from '../../../storage/state/disk/pacer.js'
 import { ReadError, type Reads } from '../../index.js'
 
 /** protocols/messages.md gives every library this error. The text survives compilers, bundlers and minifiers. */

@@ -29,7 +29,6 @@ import type { Lease, Position, StateReaders, StateVersion } from '../../../engin
 import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
 import { contractLimits, type createRunner, type RunnerPlace } from '../../../engine/run/runner.js'
 import type { Programs } from '../../../governance/deploy/programs.js'
-import { describeStaleRead } from '../../../storage/compare/stale-read.js'
 import { orNull, type SharedLedgers } from '../../../storage/ledger/index.js'
 import { readConfig } from '../../../storage/ledger/read-chain.js'
 import { isStateError } from '../../../storage/state/disk/errors.js'
@@ -42,6 +41,7 @@ import { FirstLedgers } from './first-ledger.js'
 import { GROUP_LIMITS, GroupSize } from './group-size.js'
 import { QUEUE_LIMITS, ReadQueue, type Turn } from './read-queue.js'
 import { RUNNER_LIMITS, RunnerPool } from './runner-pool.js'
+import { describeStaleRead } from './stale-read.js'
 
 /** Reads alternate between replicas while the state changes, and find their runners again. */
 export const RUNNERS_PER_READ = 2

@@ -14,7 +14,7 @@ import { setMaxListeners } from 'node:events'
 import type { PublicKey } from '../../../base/model/index.js'
 import { setActiveTimeout } from '../../../base/util/active-clock.js'
 import { restAfter } from '../../../base/util/pause.js'
-import { COST_LIMITS, CostBook } from '../../../engine/mempool/cost-book.js'
+import { COST_LIMITS, CostBook } from '../../../base/util/rates/cost-book.js'
 import { READS_PER_USER, ReadError } from '../../index.js'
 import { Offenders } from './offenders.js'
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { inputIdOf } from '../../../../src/base/codec/input-id.js'
 import type { ProposalUser } from '../../../../src/base/model/index.js'
-import { inputIdOf } from '../../../../src/engine/mempool/input-id.js'
 import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
 import type { InputSource, PendingInput } from '../../../../src/engine/mempool/types.js'
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { Pacer } from '../../../../src/storage/state/disk/pacer.js'
+import { Pacer } from '../../../../src/base/util/pacer.js'
 import { updateDir } from '../../../../src/storage/state/tree/directory.js'
 import { EMPTY_DIR, encodeListing, type TreeNode } from '../../../../src/storage/state/tree/tree.js'
 import { hashContent } from '../../../unit/storage/state/naive-root.js'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { CostBook } from '../../../../src/engine/mempool/cost-book.js'
+import { CostBook } from '../../../../src/base/util/rates/cost-book.js'
 import { LedgerTime } from '../../../../src/engine/mempool/ledger-time.js'
 
 /** Returns how much work may wait after full ledgers, each of which has taken `extraMs` beside its requests. */

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { Input } from '../../../../src/base/model/index.js'
-import { CostBook } from '../../../../src/engine/mempool/cost-book.js'
+import { CostBook } from '../../../../src/base/util/rates/cost-book.js'
 import { type Charge, LoadShedder } from '../../../../src/engine/mempool/load-shedder.js'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))

@@ -33,7 +33,7 @@ const { StagingArea } = await import('../../../../src/storage/state/snapshot/sta
 const { ChunkPack } = await import('../../../../src/storage/state/snapshot/pack.js')
 const { hashFile } = await import('../../../../src/storage/state/scan/hash-file.js')
 const { SnapshotJournal } = await import('../../../../src/storage/state/snapshot/journal.js')
-const { Pacer } = await import('../../../../src/storage/state/disk/pacer.js')
+const { Pacer } = await import('../../../../src/base/util/pacer.js')
 const { makeBytes, Sandbox } = await import('./helpers.js')
 
 /** The system drops what it could not write, says so once, and then takes the files for written. */

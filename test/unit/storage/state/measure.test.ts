@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { Pacer } from '../../../../src/storage/state/disk/pacer.js'
+import { Pacer } from '../../../../src/base/util/pacer.js'
 import { measureTree } from '../../../../src/storage/state/tree/measure.js'
 import { NameMap } from '../../../../src/storage/state/tree/name-map.js'
 import type { DirNode, TreeNode } from '../../../../src/storage/state/tree/tree.js'

@@ -16,7 +16,7 @@ vi.mock('../../../../src/storage/state/disk/files.js', async (original) => {
 })
 const { StagingArea } = await import('../../../../src/storage/state/snapshot/staging.js')
 const { hashFile } = await import('../../../../src/storage/state/scan/hash-file.js')
-const { Pacer } = await import('../../../../src/storage/state/disk/pacer.js')
+const { Pacer } = await import('../../../../src/base/util/pacer.js')
 
 test('a staged file that lacks a block is never committed', async () => {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holes-'))

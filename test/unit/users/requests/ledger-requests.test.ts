@@ -10,11 +10,11 @@ import {
   plainOutputsRootOf
 } from '../../../../src/base/codec/index.js'
 import { AnswersRecord } from '../../../../src/base/codec/receipts/answers-record.js'
+import { RequestFrames } from '../../../../src/base/codec/request-frames.js'
 import type { Ledger, UserOutput } from '../../../../src/base/model/index.js'
 import { BEHIND_JOBS } from '../../../../src/base/model/jobs.js'
 import { ANSWERS_KEY, EVENTS_KEY } from '../../../../src/base/model/reserved-keys.js'
 import { recordAnswers, usersOf } from '../../../../src/engine/run/ledger-requests.js'
-import { RequestFrames } from '../../../../src/engine/run/request-frames.js'
 import { compareResults } from '../../../../src/storage/compare/compare.js'
 import { LocalResult } from '../../../../src/storage/compare/result.js'
 import { EMPTY_DIR } from '../../../../src/storage/state/tree/tree.js'

@@ -16,7 +16,7 @@ import { CodecError } from '../../base/codec/index.js'
 import type { PublicKey } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import { messageOf } from '../../base/util/thrown.js'
-import type { RequestOptions } from '../../network/index.js'
+import type { RequestOptions } from '../index.js'
 import { type Ask, LAP_MS, Race, type Turn } from './race.js'
 
 /** After this long, an answer goes on only while it arrives at an honest link's pace. */

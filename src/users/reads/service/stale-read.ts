@@ -1,5 +1,5 @@
-import { CAUSES } from './causes.js'
-import { type Difference, describeComparison } from './compare.js'
+import { CAUSES } from '../../../storage/compare/causes.js'
+import { type Difference, describeComparison } from '../../../storage/compare/compare.js'
 
 /**
  * Formats the report of a stale read: a resident program has answered from an in-memory cache that a later ledger has

@@ -1,5 +1,5 @@
 import { CodecError } from '../../base/codec/index.js'
-import { RequestError } from '../../network/index.js'
+import { RequestError } from '../index.js'
 
 /** Decodes a peer's request. A malformed request is refused with the decoder's reason. */
 export function readRequest<T>(read: () => T): T {

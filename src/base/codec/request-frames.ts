@@ -7,7 +7,7 @@
  * The code works on single bytes, because it runs for every request of every ledger.
  */
 
-import type { Hash, RequestAnswer } from '../../base/model/index.js'
+import type { Hash, RequestAnswer } from '../model/index.js'
 
 const START = 0x1e
 const END = 0x0a

@@ -1,6 +1,6 @@
 import { NodeError } from '../../base/util/node-error.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { explainNoRoom } from '../../storage/state/index.js'
+import { explainNoRoom } from './snapshot/disk-space.js'
 
 export function diskFullError(dir: string, error: unknown): NodeError {
   const reason = messageOf(error).split('\n')[0]
