@@ -29,6 +29,14 @@ const ruleOfUnlisted = (folder, names) => ({
   to: { path: `^${folder}/[^/]+/`, pathNot: names.map((name) => `^${folder}/${name}/`) }
 })
 
+const ruleOfEntries = (folder, entries) => ({
+  name: `${folder}-entries`,
+  comment: 'import this folder through the entry files that its README names',
+  severity: 'error',
+  from: { pathNot: inSources([folder]) },
+  to: { path: inSources([folder]), pathNot: inSources(namesOf(entries).map((entry) => `${folder}/${entry}`)) }
+})
+
 function rulesOfLimit(name, { only, nothingBut, never }) {
   const inner = Object.keys(limits).filter((other) => other.startsWith(`${name}/`))
   const forbid = (to) => ({
@@ -62,6 +70,8 @@ module.exports = {
       from: { pathNot: '^src/engine/' },
       to: { path: '^src/engine/replication/', pathNot: '^src/engine/replication/(open|stopped)\\.ts$' }
     },
+    ruleOfEntries('config', 'index user-limits names specs'),
+    ruleOfEntries('storage', '*/index */store ledger/leveldb/db ledger/views'),
     {
       name: 'only-the-engine-opens-stores',
       comment: 'open a store through stopped.ts, and take its type from index.ts',

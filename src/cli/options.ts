@@ -10,8 +10,15 @@ import { findNodeProcess } from '../base/system/directory-lock.js'
 import { asOwnerOf, closedError } from '../base/system/directory-owner.js'
 import { shellWord } from '../base/util/shell-word.js'
 import { errorCodeOf } from '../base/util/thrown.js'
-import { contractPaths, isContractDir, peerToMultiaddr, refuseHalfMoved } from '../config/index.js'
-import { adviseOnNoNode, explainProject, refuseLostConfig } from '../config/read.js'
+import {
+  adviseOnNoNode,
+  contractPaths,
+  explainProject,
+  isContractDir,
+  peerToMultiaddr,
+  refuseHalfMoved,
+  refuseLostConfig
+} from '../config/index.js'
 import { CliError, EXIT, usageError } from './errors.js'
 import { DEV_NETWORK } from './project/build.js'
 import { isServiceDir, listServiceDirs } from './service/places.js'

@@ -13,7 +13,9 @@ export {
 } from './create.js'
 export { findOriginalRoot, isDeployed } from './deployed.js'
 export { ConfigError, type ConfigErrorCode, type ConfigProblem, variableOf } from './errors.js'
+export { findJsonProblem } from './json.js'
 export { createConfigSchema } from './json-schema.js'
+export { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from './key-groups.js'
 export {
   CONFIG_KEY_NAMES,
   CONFIG_KEYS,
@@ -42,10 +44,34 @@ export {
   SETTINGS_MAX,
   toSettings
 } from './program-settings.js'
-export { parseConfigText, readConfigText, refuseHalfMoved } from './read.js'
+export { nameOfVariable, variablesKey } from './program-variables.js'
+export {
+  adviseOnNoNode,
+  explainProject,
+  parseConfigText,
+  readConfigText,
+  refuseHalfMoved,
+  refuseLostConfig
+} from './read.js'
 export { readRecoveries, writeRecoveries } from './recoveries.js'
 export { expireLocalBackups, isScratchPath, newScratchPath, removeAbandonedScratch } from './scratch-files.js'
-export { keyFieldsOf, readGivenKey, readNodeNames, readSetting, readSettings } from './settings.js'
+export { parseSecretKey } from './secret-key.js'
+export {
+  applyVariables,
+  keyFieldsOf,
+  keyFileOf,
+  readGivenKey,
+  readNodeNames,
+  readSetting,
+  readSettings
+} from './settings.js'
 export { HISTORY_MIN, isJsonObject, peerToMultiaddr } from './specs.js'
 export type { LogLevel, NodeConfig } from './types.js'
-export { noteVariables, ownVariables, readNotedVariables, takeVariables, useVariables } from './variables.js'
+export {
+  findVariables,
+  noteVariables,
+  ownVariables,
+  readNotedVariables,
+  takeVariables,
+  useVariables
+} from './variables.js'

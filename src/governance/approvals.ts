@@ -20,7 +20,7 @@ import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PublicKey } from '.
 import { Mutex } from '../base/util/mutex.js'
 import { applyApprovals, compareApprovals, isFulfilled } from '../consensus/approvals.js'
 import { isOnTrial } from '../consensus/trial.js'
-import type { MetaStore } from '../storage/ledger/stored-json.js'
+import type { MetaStore } from '../storage/ledger/index.js'
 
 /** A change of the config that at least one node approves, and that is not in force yet. */
 export interface PendingChange {

@@ -18,7 +18,7 @@ import type { ConfigApproval, Hash, Ledger, PublicKey } from '../base/model/inde
 import type { AgreedChain, LedgerListener } from '../engine/api/engine.js'
 import { JOIN_SERVICES } from '../network/fetch/service-names.js'
 import { type Network, RequestError } from '../network/index.js'
-import { type MetaStore, readStored, writeStored } from '../storage/ledger/stored-json.js'
+import { type MetaStore, readStored, writeStored } from '../storage/ledger/index.js'
 import type { ApprovalSource } from './approvals.js'
 import { CLAIM_BYTES, openClaim, renewExpiry } from './join/claims.js'
 import type { Guest, GuestLists } from './join/guest-lists.js'

@@ -25,8 +25,8 @@ import type { RequestSearch, RequestsFound } from '../operator/admin-api/request
 import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.js'
 import { searchRequests } from '../operator/requests/search.js'
 import { findStateRoot } from '../operator/state-diff.js'
-import { fullNetworkIdOf } from '../storage/ledger/config-dates.js'
 import {
+  fullNetworkIdOf,
   type LedgerStore,
   type LedgerSummary,
   type LedgerView,

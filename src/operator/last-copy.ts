@@ -10,8 +10,7 @@
 import type { PublicKey } from '../base/model/index.js'
 import { abbreviate } from '../base/util/format.js'
 import { fetchHoldings, type Holdings, holds } from '../engine/peers/holdings.js'
-import { KEPT_MIN } from '../storage/ledger/index.js'
-import { type KeptRange, subtractRanges } from '../storage/ledger/ranges.js'
+import { KEPT_MIN, type KeptRange, subtractRanges } from '../storage/ledger/index.js'
 import { LAST_COPY, STILL_FETCHING } from './admin-api/history-words.js'
 import type { NodeView } from './node-view.js'
 

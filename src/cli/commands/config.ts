@@ -11,17 +11,18 @@ import { formatCount } from '../../base/util/format.js'
 import {
   AGREED_KEYS,
   AGREED_NUMBERS,
+  applyVariables,
+  COMPATIBILITY_KEYS,
   CONFIG_KEY_NAMES,
   CONFIG_KEYS,
   type ConfigKey,
+  EVERYDAY_KEYS,
   parseConfigText,
   readConfigText,
   readNotedVariables,
   variableOf
 } from '../../config/index.js'
-import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../config/key-groups.js'
 import type { NodeNames } from '../../config/names.js'
-import { applyVariables } from '../../config/settings.js'
 import { adminRequest, type ConfigView } from '../../operator/admin-api/index.js'
 import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'

@@ -21,11 +21,8 @@ import { executeUndoing } from '../../contract/run/undo.js'
 import { openStateStore } from '../../engine/replication/stopped.js'
 import { recordAnswers } from '../../engine/run/ledger-requests.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../../engine/run/runner.js'
-import { LocalResult } from '../../storage/compare/result.js'
-import { isStateError } from '../../storage/state/disk/errors.js'
-import { OPEN_READ } from '../../storage/state/disk/files.js'
-import type { StateStore } from '../../storage/state/index.js'
-import { rootOf } from '../../storage/state/tree/tree.js'
+import { LocalResult } from '../../storage/compare/index.js'
+import { isStateError, OPEN_READ, rootOf, type StateStore } from '../../storage/state/index.js'
 
 const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
 const PRINTED_BYTES_MAX = 8192

@@ -7,12 +7,17 @@ import { InvalidArgumentError, Option } from 'commander'
 import type { PublicKey } from '../../base/model/index.js'
 import { abbreviate } from '../../base/util/format.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { writeConfig } from '../../config/create.js'
-import { ConfigError, readNodeNames, variableOf } from '../../config/index.js'
+import {
+  ConfigError,
+  findVariables,
+  parseConfigText,
+  readConfigText,
+  readNodeNames,
+  variableOf,
+  writeConfig
+} from '../../config/index.js'
 import { type NodeNames, nameKey, namesKey } from '../../config/names.js'
-import { parseConfigText, readConfigText } from '../../config/read.js'
 import { WrongValue } from '../../config/specs.js'
-import { findVariables } from '../../config/variables.js'
 import { listClaims } from '../../operator/admin-api/claimed-names.js'
 import { adminRequest, type PeerRow } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'

@@ -8,11 +8,11 @@ import {
   ConfigError,
   type ConfigErrorCode,
   type ConfigProblem,
+  findJsonProblem,
   isJsonObject,
   nearestWord,
   SETTING_KEYS
 } from '../../config/index.js'
-import { findJsonProblem } from '../../config/json.js'
 import { showValue, WrongValue } from '../../config/specs.js'
 import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
 import { readDataPaths } from './adapters/data.js'

@@ -6,7 +6,7 @@ import { cp, readdir, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { takeOverCopy } from '../../base/util/files.js'
 import { findOmission } from '../../governance/programs/left-out.js'
-import { checkLinkTarget } from '../../storage/state/tree/tree.js'
+import { checkLinkTarget } from '../../storage/state/index.js'
 import { CliError } from '../errors.js'
 
 export interface InitialState {

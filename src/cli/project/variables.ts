@@ -1,6 +1,5 @@
 /** Reads `env` of contract.json. Our own variables win on a node, so naming one is an error here. */
-import { isJsonObject } from '../../config/index.js'
-import { nameOfVariable, variablesKey } from '../../config/program-variables.js'
+import { isJsonObject, nameOfVariable, variablesKey } from '../../config/index.js'
 import { showValue, WrongValue } from '../../config/specs.js'
 import { CliError } from '../errors.js'
 

@@ -2,7 +2,7 @@
 
 import type { Hash, Ledger, ProposalUser, PublicKey, UserOutput } from '../../base/model/index.js'
 import type { UserNotice } from '../../base/model/user-notice.js'
-import type { DirNode } from '../../storage/state/tree/tree.js'
+import type { DirNode } from '../../storage/state/index.js'
 import type { InputSource } from '../mempool/types.js'
 
 // Inputs

@@ -9,7 +9,7 @@ import type { Logger } from 'pino'
 import { NodeError } from '../../base/util/node-error.js'
 import { isDiskFull, toError } from '../../base/util/thrown.js'
 import { LedgerStoreError } from '../../storage/ledger/index.js'
-import { diskFullError } from '../../storage/state/disk-full.js'
+import { diskFullError } from '../../storage/state/index.js'
 import { DirectoryWatch } from './directory-watch.js'
 
 export class Lifecycle {

@@ -12,7 +12,7 @@ import type { Hash, PublicKey } from '../../base/model/index.js'
 import { readRequest } from '../../network/fetch/read-request.js'
 import { JOIN_SERVICES } from '../../network/fetch/service-names.js'
 import { type Network, RequestError } from '../../network/index.js'
-import { type MetaStore, readStored, writeStored } from '../../storage/ledger/stored-json.js'
+import { type MetaStore, readStored, writeStored } from '../../storage/ledger/index.js'
 
 export const CLAIM_BYTES = 128
 export const INTRODUCTION_BYTES = CLAIM_BYTES + 64

@@ -12,7 +12,7 @@ import * as v from 'valibot'
 import type { Ledger, PublicKey } from '../../base/model/index.js'
 import { prefixOf } from '../../base/model/network-id.js'
 import type { AgreedChain, LedgerListener } from '../../engine/api/engine.js'
-import { type MetaStore, readStored, writeStored } from '../../storage/ledger/stored-json.js'
+import { type MetaStore, readStored, writeStored } from '../../storage/ledger/index.js'
 
 /** The most observers that one validator may host. It equals a node's limit on connected observers. */
 export const OBSERVERS_MAX = 128

@@ -10,8 +10,7 @@ import * as v from 'valibot'
 import { parseNetworkId, prefixOf } from '../../base/model/network-id.js'
 import { NodeError } from '../../base/util/node-error.js'
 import type { LedgerListener } from '../../engine/api/engine.js'
-import type { SharedLedgers } from '../../storage/ledger/index.js'
-import { type MetaStore, readStored, writeStored } from '../../storage/ledger/stored-json.js'
+import { type MetaStore, readStored, type SharedLedgers, writeStored } from '../../storage/ledger/index.js'
 
 /** The full id that a node has joined with, until its ledgers have reached the validators in it. */
 const META = 'unchecked-id'

@@ -11,8 +11,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { createHasher } from '../../base/crypto/index.js'
 import { ifThere, readRange, takeOverCopy, withOpen } from '../../base/util/files.js'
 import { Pacer } from '../../base/util/pacer.js'
-import { readAtSync } from '../../storage/state/disk/file-io.js'
-import { OPEN_READ } from '../../storage/state/disk/files.js'
+import { OPEN_READ, readAtSync } from '../../storage/state/index.js'
 import { byPath, type ContractFile, linkEntry, PIECE_BYTES, targetOf } from './manifest.js'
 
 /** Thousands of small files would otherwise wait for the thread pool one call at a time. */

@@ -14,11 +14,15 @@ import { dirname, join } from 'node:path'
 import { CodecError, decodeOutputList, outputsRootOf } from '../../base/codec/index.js'
 import type { History } from '../../base/model/history.js'
 import { requireSpare } from '../../base/system/disk-reserve.js'
-import { outputsAgreedBy } from '../../storage/ledger/activity.js'
-import { covers } from '../../storage/ledger/history-window.js'
-import { describeRanges, type KeptRange, type LedgerStore } from '../../storage/ledger/index.js'
-import { proveRun } from '../../storage/ledger/prepend.js'
-import { subtractRanges } from '../../storage/ledger/ranges.js'
+import {
+  covers,
+  describeRanges,
+  type KeptRange,
+  type LedgerStore,
+  outputsAgreedBy,
+  proveRun,
+  subtractRanges
+} from '../../storage/ledger/index.js'
 import type { Frame } from './archive.js'
 import { ArchiveError } from './errors.js'
 import type { LedgerProgress } from './ledger-frames.js'

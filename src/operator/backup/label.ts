@@ -2,7 +2,7 @@
  * A backup's label says which ledgers it has, as in `1to500`, or with a gap `1to20_340to500`. It stands unencrypted in
  * the file's first bytes, because a node cannot decrypt its backups, and operators' scripts rely on their names.
  */
-import type { KeptRange } from '../../storage/ledger/ranges.js'
+import type { KeptRange } from '../../storage/ledger/index.js'
 
 /** The label, and whether the keys follow, are within so many bytes. */
 export const HEAD_BYTES = 1024

@@ -10,12 +10,12 @@ import { withOpen } from '../../base/util/files.js'
 import {
   type AcceptedRecoveries,
   describeRanges,
+  inRuns,
   type LedgerStore,
   orNull,
   type Recovery,
   type SharedLedgers
 } from '../../storage/ledger/index.js'
-import { inRuns } from '../../storage/ledger/runs.js'
 import {
   ArchiveReader,
   type ArchiveSource,

@@ -21,11 +21,13 @@ import {
 } from '../../base/codec/index.js'
 import type { Verify } from '../../base/crypto/keys.js'
 import type { Certificate, ConsensusConfig, Genesis, Ledger, LedgerHeader, UserOutput } from '../../base/model/index.js'
-import { ConfigDates } from '../../storage/ledger/config-dates.js'
 import {
   type AcceptedRecoveries,
+  ConfigDates,
   checkClosedLedger,
   decodeLinkRecord,
+  followVotes,
+  inRuns,
   isDamage,
   type KeptLedgers,
   type LedgerEntry,
@@ -33,9 +35,9 @@ import {
   LINK_RECORD_BYTES,
   type Recovery,
   TrustChain,
+  verifyAhead,
   verifyChain
 } from '../../storage/ledger/index.js'
-import { followVotes, inRuns, verifyAhead } from '../../storage/ledger/runs.js'
 import type { ArchiveReader, ArchiveWriter, Frame } from './archive.js'
 import { ArchiveError } from './errors.js'
 

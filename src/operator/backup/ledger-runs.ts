@@ -7,8 +7,7 @@
 
 import { CodecError, decodeGenesis, networkIdOf } from '../../base/codec/index.js'
 import type { HistoryRun } from '../../base/codec/pb/sync.js'
-import { decodeLinkRecord, type KeptRange } from '../../storage/ledger/index.js'
-import { RUN } from '../../storage/ledger/runs.js'
+import { decodeLinkRecord, type KeptRange, RUN } from '../../storage/ledger/index.js'
 import type { Frame } from './archive.js'
 import { LEDGER_FRAMES } from './ledger-frames.js'
 

@@ -27,10 +27,14 @@ import {
   settleRestoredKey
 } from '../../config/index.js'
 import { withLedgerStore, withStateStore } from '../../engine/replication/stopped.js'
-import { fullNetworkIdOf } from '../../storage/ledger/config-dates.js'
-import { type LedgerStore, RECENT_LEDGERS, verifyChain } from '../../storage/ledger/index.js'
-import { PENDING } from '../../storage/ledger/older-record.js'
-import { RESTORED_META } from '../../storage/ledger/restored.js'
+import {
+  fullNetworkIdOf,
+  type LedgerStore,
+  PENDING,
+  RECENT_LEDGERS,
+  RESTORED_META,
+  verifyChain
+} from '../../storage/ledger/index.js'
 import { StateError } from '../../storage/state/index.js'
 import { describeAwaited } from '../admin-api/history-words.js'
 import { ArchiveReader, type ArchiveSource } from './archive.js'

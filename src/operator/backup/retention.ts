@@ -9,7 +9,7 @@
  * Ledgers that the node has pruned on purpose are not lacking. Ledgers are compared by the backups' labels, and
  * a whole backup is read only if the decision rests on it, which on an ordinary night it does not.
  */
-import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../storage/ledger/ranges.js'
+import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../storage/ledger/index.js'
 import type { BackupResult, SavedLedgers } from '../admin-api/operations.js'
 import { formatLabel, parseLabel } from './label.js'
 import { readMark } from './names.js'

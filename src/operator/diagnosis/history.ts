@@ -3,9 +3,15 @@
 import { describeSpan } from '../../base/util/duration.js'
 import { formatCount } from '../../base/util/format.js'
 import type { HistoryStatus } from '../../engine/api/status.js'
-import { blockEndOf, type Hole, spanOf } from '../../storage/ledger/activity.js'
-import { describeRanges, type SharedLedgers } from '../../storage/ledger/index.js'
-import { countLedgers, subtractRanges } from '../../storage/ledger/ranges.js'
+import {
+  blockEndOf,
+  countLedgers,
+  describeRanges,
+  type Hole,
+  type SharedLedgers,
+  spanOf,
+  subtractRanges
+} from '../../storage/ledger/index.js'
 import { describeAwaited, describeMissingOutputs, MISSING_OUTPUTS_ADVICE } from '../admin-api/history-words.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { raise } from './check.js'

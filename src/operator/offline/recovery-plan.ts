@@ -15,9 +15,10 @@ import {
   buildRecovery,
   type LedgerLink,
   type LedgerStore,
-  type RecoveredResult
+  type RecoveredResult,
+  readConfig,
+  readToExecute
 } from '../../storage/ledger/index.js'
-import { readConfig, readToExecute } from '../../storage/ledger/read-chain.js'
 
 /** The recovery that a survivor can make from its last ledger. */
 export interface Plan {

@@ -8,7 +8,9 @@ import { LIMITS } from '../../base/codec/index.js'
 import type { ConsensusConfig, Hash, Ledger } from '../../base/model/index.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { type LedgerTip, tipOf } from '../../consensus/close-ledger.js'
-import { isDamage, type LedgerLink, type LedgerStore } from './index.js'
+import type { LedgerLink } from './check.js'
+import { isDamage } from './errors.js'
+import type { LedgerStore } from './store.js'
 
 /** Header and hash of the last ledger. */
 async function readTipLink(ledgers: LedgerStore): Promise<LedgerLink> {

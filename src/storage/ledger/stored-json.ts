@@ -4,7 +4,7 @@
  */
 
 import * as v from 'valibot'
-import type { LedgerStore } from './index.js'
+import type { LedgerStore } from './store.js'
 
 export type MetaStore = Pick<LedgerStore, 'getMeta' | 'putMeta'> & Partial<Pick<LedgerStore, 'setAsideMeta'>>
 

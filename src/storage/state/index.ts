@@ -9,6 +9,7 @@
  * - `replica.ts` makes disposable copies on which reads run, and `disk` has the file system helpers.
  */
 
+export { type Checkpoint, checkpointAt, checkpointsDir, listCheckpoints } from './checkpoint-files.js'
 export {
   type Difference,
   type DifferenceKind,
@@ -19,10 +20,13 @@ export {
 } from './copy/diff.js'
 export { type ChunkAnswer, type FetchChunks, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './copy/fetcher.js'
 export { dropFetched, type SyncOptions, type SyncProgress, syncState } from './copy/sync.js'
-export { StateError, type StateErrorCode } from './disk/errors.js'
+export { INTERFERENCE, isInterference, isStateError, StateError, type StateErrorCode } from './disk/errors.js'
+export { readAtSync } from './disk/file-io.js'
 export { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
-export { BLOCK_BYTES, DEFAULT_LIMITS, type StateLimits } from './disk/limits.js'
+export { EXECUTABLE_MODE, FILE_MODE, OPEN_READ, syncPaths } from './disk/files.js'
+export { BLOCK_BYTES, DEFAULT_LIMITS, PATH_BYTES_MAX, type StateLimits } from './disk/limits.js'
 export { LINKED_STATE } from './disk/places.js'
+export { diskFullError } from './disk-full.js'
 export {
   costOfCopy,
   listChangedBlocks,
@@ -36,12 +40,18 @@ export {
 export { type HashedState, hashState } from './scan/hash-state.js'
 export type { PinnedState } from './serve/pinned-state.js'
 export type { SnapshotReader } from './serve/reader.js'
-export { explainNoRoom } from './snapshot/disk-space.js'
+export { explainNoRoom, findFullPlace, pathOf } from './snapshot/disk-space.js'
 export { listFiles, type StateCopy, type Verifier } from './snapshot/verifier.js'
+export { TreeWriter } from './snapshot/writer.js'
 export type { ScanResult, SharedState, StateStore, StateStoreOptions } from './store.js'
 export { type ChunkWant, isChunk, ROOT_LEVEL, rootWant } from './tree/chunks.js'
 export { findLargestFile, measureTree } from './tree/measure.js'
 export {
+  blockCount,
+  blockHash,
+  blockLength,
+  checkLinkTarget,
+  checkName,
   type DirNode,
   EMPTY_ROOT,
   type FileNode,

@@ -6,8 +6,7 @@
  * with one property changed. If the result changes too, that property is a cause. A control trial changes nothing, and
  * so reveals the differences that come from races, which must not be blamed on a property.
  */
-import type { Cause } from '../../../storage/compare/causes.js'
-import { type Comparison, compareResults, type Difference } from '../../../storage/compare/compare.js'
+import { type Cause, type Comparison, compareResults, type Difference } from '../../../storage/compare/index.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { isWebServer, type Lab } from './lab.js'
 import type { Step } from './scenario.js'

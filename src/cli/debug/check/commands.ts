@@ -1,6 +1,6 @@
 /** What `hp-p2p check` finds out about a command-line program: its need of arguments or files. */
 import type { AdaptedCommand } from '../../../adapters/options.js'
-import { escapeText } from '../../../storage/compare/compare.js'
+import { escapeText } from '../../../storage/compare/index.js'
 import { needOf } from './needs.js'
 import type { Profiled } from './profile.js'
 

@@ -7,7 +7,7 @@ import { isFrame, splitFrames } from '../../../base/codec/frames.js'
 import type { UserOutput } from '../../../base/model/index.js'
 import { isReservedKey } from '../../../base/model/reserved-keys.js'
 import { formatCount } from '../../../base/util/format.js'
-import { escapeText } from '../../../storage/compare/compare.js'
+import { escapeText } from '../../../storage/compare/index.js'
 import { responseOf } from './browser.js'
 import type { JobsReport } from './jobs.js'
 

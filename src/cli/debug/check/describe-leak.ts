@@ -1,6 +1,5 @@
 /** Formats the causes of a difference, for `hp-p2p check` and `hp-p2p replay`. */
-import { CAUSES, type Cause, USUAL_CAUSES } from '../../../storage/compare/causes.js'
-import { describeComparison } from '../../../storage/compare/compare.js'
+import { CAUSES, type Cause, describeComparison, USUAL_CAUSES } from '../../../storage/compare/index.js'
 import type { Leak } from './attribute.js'
 
 /** @param remedyOf may replace the usual remedy */

@@ -14,7 +14,7 @@ import { encodeFrame, isFrame, splitFrames } from '../../../base/codec/frames.js
 import { TIMES_FILE } from '../../../base/model/times-file.js'
 import { ifThere } from '../../../base/util/files.js'
 import { PACKAGE_DIR } from '../../../base/util/package.js'
-import { ITEMS } from '../../../storage/compare/result.js'
+import { ITEMS } from '../../../storage/compare/index.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { responseOf } from './browser.js'
 import { Lab, type Subject } from './lab.js'

@@ -1,5 +1,5 @@
 /** What `hp-p2p check` has found. `--json` prints it. */
-import type { Difference } from '../../../storage/compare/compare.js'
+import type { Difference } from '../../../storage/compare/index.js'
 import type { Leak } from './attribute.js'
 import type { Answers } from './coverage.js'
 import type { JobsReport } from './jobs.js'

@@ -10,7 +10,7 @@
 import { headerOf } from '../../../adapters/http/headers.js'
 import type { HttpResponse } from '../../../adapters/http/message.js'
 import { isMeantToRead } from '../../../adapters/http/writing-paths.js'
-import { compareBytes, type Difference } from '../../../storage/compare/compare.js'
+import { compareBytes, type Difference } from '../../../storage/compare/index.js'
 import type { Leak } from './attribute.js'
 import { type Answer, bagOf, type Gap, type Visits } from './visits.js'
 

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ANNOUNCEMENT } from '../../../adapters/options.js'
 import { LOG_FILES } from '../../../base/logs/index.js'
-import { OPEN_READ } from '../../../storage/state/disk/files.js'
+import { OPEN_READ } from '../../../storage/state/index.js'
 import type { ScratchNode } from '../scratch-node.js'
 import type { Progress } from './progress.js'
 

@@ -16,7 +16,7 @@ import { type ReadMarks, readMarks } from '../../../adapters/http/read-verdict.j
 import { isMeantToRead } from '../../../adapters/http/writing-paths.js'
 import type { AdapterOptions } from '../../../adapters/options.js'
 import { TIMES_FILE } from '../../../base/model/times-file.js'
-import { ITEMS } from '../../../storage/compare/result.js'
+import { ITEMS } from '../../../storage/compare/index.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { failureOf, requestOf, responsesOf } from './browser.js'
 import { adaptedCommandOf, type Lab } from './lab.js'

@@ -6,7 +6,7 @@
 
 import type { ConsensusConfig } from '../../../base/model/index.js'
 import { patchOf, settingsOf } from '../../../contract/hotpocket/patch.js'
-import { escapeText } from '../../../storage/compare/compare.js'
+import { escapeText } from '../../../storage/compare/index.js'
 
 const SHOWN_MAX = 8
 

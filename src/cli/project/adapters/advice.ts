@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { basename } from 'node:path'
 import { ADAPTER_NAMES, type AdapterName } from '../../../adapters/options.js'
 import type { Notice } from '../../../client/node.js'
-import type { Cause } from '../../../storage/compare/causes.js'
+import type { Cause } from '../../../storage/compare/index.js'
 
 export const ADAPTER_HINT =
   'note: the program has answered nothing; if it was not written for Hot Pocket, add `--adapter stdio` for a program that reads standard input, or `--adapter http` for a web server (docs/adapters.md)'

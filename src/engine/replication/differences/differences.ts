@@ -24,10 +24,17 @@ import type { NodeConfig } from '../../../config/index.js'
 import { Fetch, optionsOf } from '../../../network/fetch/fetch.js'
 import type { Turn } from '../../../network/fetch/race.js'
 import { type Network, RequestError } from '../../../network/index.js'
-import { describeAgainstAgreed, listChanges } from '../../../storage/compare/agreed.js'
-import { USUAL_CAUSES } from '../../../storage/compare/causes.js'
-import { compareResults, describeComparison } from '../../../storage/compare/compare.js'
-import { ITEMS, LocalResult, type Result, type ResultParts } from '../../../storage/compare/result.js'
+import {
+  compareResults,
+  describeAgainstAgreed,
+  describeComparison,
+  ITEMS,
+  LocalResult,
+  listChanges,
+  type Result,
+  type ResultParts,
+  USUAL_CAUSES
+} from '../../../storage/compare/index.js'
 import type { LedgerStore } from '../../../storage/ledger/index.js'
 import type { StateStore } from '../../../storage/state/index.js'
 import { isConfirmed, isSame, type Run } from '../../run/run.js'

@@ -6,7 +6,7 @@
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/result.js'
 import { readRequest } from '../../../network/fetch/read-request.js'
-import { BLOCKS_MAX, CHANGES_MAX, ITEM_KINDS, type Result } from '../../../storage/compare/result.js'
+import { BLOCKS_MAX, CHANGES_MAX, ITEM_KINDS, type Result } from '../../../storage/compare/index.js'
 import { BLOCK_BYTES } from '../../../storage/state/index.js'
 
 export const REQUEST_BYTES = 4096

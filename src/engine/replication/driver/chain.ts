@@ -7,8 +7,7 @@
 import type { Logger } from 'pino'
 import type { ConsensusConfig, PublicKey } from '../../../base/model/index.js'
 import { formatCount } from '../../../base/util/format.js'
-import type { ConfigDates } from '../../../storage/ledger/config-dates.js'
-import type { ClosedLedger, LedgerStore } from '../../../storage/ledger/index.js'
+import type { ClosedLedger, ConfigDates, LedgerStore } from '../../../storage/ledger/index.js'
 import { type AgreedChain, LEDGER_STAGES, type LedgerListener, type LedgerStage } from '../../api/engine.js'
 
 /** Names the fields that differ, with the new value of each number. */

@@ -14,10 +14,8 @@
 
 import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
 import type { ExecutionResult, Hash } from '../../../base/model/index.js'
-import { type LedgerStore, orNull } from '../../../storage/ledger/index.js'
-import { readToExecute } from '../../../storage/ledger/read-chain.js'
-import { isStateError } from '../../../storage/state/disk/errors.js'
-import type { StateStore } from '../../../storage/state/index.js'
+import { type LedgerStore, orNull, readToExecute } from '../../../storage/ledger/index.js'
+import { isStateError, type StateStore } from '../../../storage/state/index.js'
 import { isSame, mayCommit, type Run } from '../../run/run.js'
 
 type Ledgers = Pick<LedgerStore, 'tip' | 'first' | 'header' | 'getOutputs'>

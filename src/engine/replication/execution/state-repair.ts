@@ -11,10 +11,16 @@ import type { Hash, Ledger } from '../../../base/model/index.js'
 import { pause, restAfter } from '../../../base/util/pause.js'
 import { isDiskFull, messageOf } from '../../../base/util/thrown.js'
 import type { Network } from '../../../network/index.js'
-import { type LedgerStore, orNull } from '../../../storage/ledger/index.js'
-import { readToExecute } from '../../../storage/ledger/read-chain.js'
-import { INTERFERENCE, isInterference, isStateError } from '../../../storage/state/disk/errors.js'
-import { dropFetched, type StateStore, type SyncProgress, type Verifier } from '../../../storage/state/index.js'
+import { type LedgerStore, orNull, readToExecute } from '../../../storage/ledger/index.js'
+import {
+  dropFetched,
+  INTERFERENCE,
+  isInterference,
+  isStateError,
+  type StateStore,
+  type SyncProgress,
+  type Verifier
+} from '../../../storage/state/index.js'
 import { USUAL_BACKLOG } from '../../api/status.js'
 import { copyState } from '../fetch/state-copy.js'
 import { findRoots } from '../fetch/state-sources.js'

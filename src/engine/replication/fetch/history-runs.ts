@@ -6,8 +6,7 @@ import { optionsOf } from '../../../network/fetch/fetch.js'
 import type { Turn } from '../../../network/fetch/race.js'
 import { readRequest } from '../../../network/fetch/read-request.js'
 import { type Network, RequestError } from '../../../network/index.js'
-import { type KeptLedgers, type LedgerStore, orNull } from '../../../storage/ledger/index.js'
-import { RUN } from '../../../storage/ledger/runs.js'
+import { type KeptLedgers, type LedgerStore, orNull, RUN } from '../../../storage/ledger/index.js'
 
 const SERVICE = 'history'
 const REQUEST_BYTES = 64

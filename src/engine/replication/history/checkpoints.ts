@@ -21,14 +21,21 @@ import type { ContractRunner } from '../../../contract/index.js'
 import { lifetimeOf, periodOf } from '../../../contract/resident/lifetime.js'
 import { KEPT_FOR_OTHERS, type LedgerStore } from '../../../storage/ledger/index.js'
 import {
+  blockCount,
+  blockHash,
+  blockLength,
   type Checkpoint,
   checkpointAt,
   checkpointsDir,
-  listCheckpoints
-} from '../../../storage/state/checkpoint-files.js'
-import { EXECUTABLE_MODE, FILE_MODE, syncPaths } from '../../../storage/state/disk/files.js'
-import { type DirNode, EMPTY_ROOT, type FileNode, type StateStore } from '../../../storage/state/index.js'
-import { blockCount, blockHash, blockLength } from '../../../storage/state/tree/tree.js'
+  type DirNode,
+  EMPTY_ROOT,
+  EXECUTABLE_MODE,
+  FILE_MODE,
+  type FileNode,
+  listCheckpoints,
+  type StateStore,
+  syncPaths
+} from '../../../storage/state/index.js'
 
 const INTERVAL_MAX = 1000
 /** A short history gets this many checkpoints, so that most of its ledgers have one before them. */

@@ -18,10 +18,15 @@ import { BoundedMap } from '../../../base/util/collections/index.js'
 import { quorumOf } from '../../../consensus/quorum.js'
 import { SERVICES } from '../../../network/fetch/service-names.js'
 import type { Network } from '../../../network/index.js'
-import { checkBody, checkClosing } from '../../../storage/ledger/check.js'
-import { orNull } from '../../../storage/ledger/errors.js'
-import type { LedgerStore } from '../../../storage/ledger/index.js'
-import { type MetaStore, readStored, writeStored } from '../../../storage/ledger/stored-json.js'
+import {
+  checkBody,
+  checkClosing,
+  type LedgerStore,
+  type MetaStore,
+  orNull,
+  readStored,
+  writeStored
+} from '../../../storage/ledger/index.js'
 import type { LedgerListener } from '../../api/engine.js'
 import type { Lifecycle } from '../../lifecycle/lifecycle.js'
 import type { Chain } from '../driver/chain.js'

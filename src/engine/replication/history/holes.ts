@@ -10,9 +10,16 @@
 import type { Logger } from 'pino'
 import { BackgroundTask } from '../../../base/util/background-task.js'
 import { pause, restAfter } from '../../../base/util/pause.js'
-import { BLOCK_LEDGERS, blockEndOf, blockOf, type Hole } from '../../../storage/ledger/activity.js'
-import { KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../../storage/ledger/index.js'
-import { countLedgers } from '../../../storage/ledger/ranges.js'
+import {
+  BLOCK_LEDGERS,
+  blockEndOf,
+  blockOf,
+  countLedgers,
+  type Hole,
+  KEPT_MIN,
+  type LedgerStore,
+  LedgerStoreError
+} from '../../../storage/ledger/index.js'
 
 const POLL_MS = 1000
 const AFTER_FAULT_MS = 60_000

@@ -14,10 +14,14 @@ import { durationMs } from '../../../base/util/duration.js'
 import { Demotions, Fetch } from '../../../network/fetch/fetch.js'
 import type { Turn } from '../../../network/fetch/race.js'
 import type { Network } from '../../../network/index.js'
-import { type LedgerStore, LedgerStoreError } from '../../../storage/ledger/index.js'
-import { proveRun } from '../../../storage/ledger/prepend.js'
-import { countLedgers, subtractRanges } from '../../../storage/ledger/ranges.js'
-import { RUN } from '../../../storage/ledger/runs.js'
+import {
+  countLedgers,
+  type LedgerStore,
+  LedgerStoreError,
+  proveRun,
+  RUN,
+  subtractRanges
+} from '../../../storage/ledger/index.js'
 import type { LedgerBackfillStatus } from '../../api/status.js'
 import { fetchHoldings, holds } from '../../peers/holdings.js'
 import { bytesOfRun, fetchRun } from '../fetch/history-runs.js'

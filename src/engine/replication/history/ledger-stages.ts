@@ -13,9 +13,12 @@ import {
   type AcceptedRecoveries,
   type ClosedLedger,
   checkClosedLedger,
-  type LedgerLink
+  inRuns,
+  type LedgerLink,
+  type PreparedRun,
+  verifyAhead,
+  votesOf
 } from '../../../storage/ledger/index.js'
-import { inRuns, type PreparedRun, verifyAhead, votesOf } from '../../../storage/ledger/runs.js'
 
 /** A request brings several such runs, so that receiving, verifying and storing overlap. */
 const RUN_LEDGERS = 64

@@ -14,8 +14,14 @@ import { BackgroundTask } from '../../../base/util/background-task.js'
 import { DAY_MS } from '../../../base/util/duration.js'
 import { backoffAfter, pause, restAfter } from '../../../base/util/pause.js'
 import type { Network } from '../../../network/index.js'
-import { type LedgerProblem, type LedgerStore, TrustChain, verifyChain } from '../../../storage/ledger/index.js'
-import { readStored, writeStored } from '../../../storage/ledger/stored-json.js'
+import {
+  type LedgerProblem,
+  type LedgerStore,
+  readStored,
+  TrustChain,
+  verifyChain,
+  writeStored
+} from '../../../storage/ledger/index.js'
 import { LedgerRepair } from './ledger-repair.js'
 
 /** The scrub waits until a starting node has found its peers. */

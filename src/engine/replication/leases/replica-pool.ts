@@ -11,8 +11,15 @@
 import type { Logger } from 'pino'
 import { pause } from '../../../base/util/pause.js'
 import { messageOf } from '../../../base/util/thrown.js'
-import { isStateError, StateError } from '../../../storage/state/disk/errors.js'
-import { costOfCopy, Replica, removeReplicas, roomForReplicas, type StateStore } from '../../../storage/state/index.js'
+import {
+  costOfCopy,
+  isStateError,
+  Replica,
+  removeReplicas,
+  roomForReplicas,
+  StateError,
+  type StateStore
+} from '../../../storage/state/index.js'
 import type { Lease, Position, StateReaders, StateVersion } from '../../api/data.js'
 import type { AgreedState } from '../execution/agreed-state.js'
 import { SnapshotLender } from './snapshot-lender.js'

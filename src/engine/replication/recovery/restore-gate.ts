@@ -14,9 +14,13 @@ import type { Logger } from 'pino'
 import * as v from 'valibot'
 import type { PublicKey } from '../../../base/model/index.js'
 import type { Network } from '../../../network/index.js'
-import type { LedgerStore } from '../../../storage/ledger/index.js'
-import { RESTORED_META } from '../../../storage/ledger/restored.js'
-import { type MetaStore, readStored, writeStored } from '../../../storage/ledger/stored-json.js'
+import {
+  type LedgerStore,
+  type MetaStore,
+  RESTORED_META,
+  readStored,
+  writeStored
+} from '../../../storage/ledger/index.js'
 import type { Lifecycle } from '../../lifecycle/lifecycle.js'
 import type { Chain } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'

@@ -8,7 +8,7 @@
 
 import type { Hash } from '../../../base/model/index.js'
 import type { ContractLimits, ContractRunner, Execution, ExecutionOutcome } from '../../../contract/index.js'
-import { compareBytes, type Difference } from '../../../storage/compare/compare.js'
+import { compareBytes, type Difference } from '../../../storage/compare/index.js'
 
 /** What reads need of a runner. */
 export type Reader = Pick<ContractRunner, 'start' | 'stop' | 'setLimits' | 'kill' | 'execute'>

@@ -1,5 +1,4 @@
-import { CAUSES } from '../../../storage/compare/causes.js'
-import { type Difference, describeComparison } from '../../../storage/compare/compare.js'
+import { CAUSES, type Difference, describeComparison } from '../../../storage/compare/index.js'
 
 /**
  * Formats the report of a stale read: a resident program has answered from an in-memory cache that a later ledger has

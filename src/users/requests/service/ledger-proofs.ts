@@ -20,8 +20,7 @@ import type { ConsensusConfig, LedgerProof, ReceiptLink, ReceiptMilestone } from
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import { quorumOf } from '../../../consensus/quorum.js'
 import type { RecordedAnswers } from '../../../engine/run/ledger-requests.js'
-import { quorumRuleOf } from '../../../storage/ledger/config-dates.js'
-import { decodeLinkRecord, type LedgerEntry, type SharedLedgers } from '../../../storage/ledger/index.js'
+import { decodeLinkRecord, type LedgerEntry, quorumRuleOf, type SharedLedgers } from '../../../storage/ledger/index.js'
 
 export type ProofLedgers = Pick<SharedLedgers, 'getGenesis' | 'getConfig' | 'linkRecord' | 'milestones'>
 

@@ -9,8 +9,7 @@
 import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { WebhookStart } from '../../../base/model/webhook.js'
 import type { Network } from '../../../network/index.js'
-import { orNull } from '../../../storage/ledger/errors.js'
-import type { SharedLedgers } from '../../../storage/ledger/index.js'
+import { orNull, type SharedLedgers } from '../../../storage/ledger/index.js'
 import type { Sender, WebhookIntegration } from '../sender.js'
 import type { Progress } from '../types.js'
 

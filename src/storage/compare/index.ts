@@ -1,0 +1,13 @@
+/** Describes how two results differ. */
+
+export { type AgreedContent, describeAgainstAgreed, listChanges } from './agreed.js'
+export { CAUSES, type Cause, USUAL_CAUSES } from './causes.js'
+export {
+  type Comparison,
+  compareBytes,
+  compareResults,
+  type Difference,
+  describeComparison,
+  escapeText
+} from './compare.js'
+export { BLOCKS_MAX, CHANGES_MAX, ITEM_KINDS, ITEMS, LocalResult, type Result, type ResultParts } from './result.js'
