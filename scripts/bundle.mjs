@@ -121,9 +121,9 @@ await bundleForNode({
   external: OUTSIDE
 })
 
-// `check` puts this beside the adapter for its profiling run (src/cli/debug/check/profile.ts).
+// `check` puts this beside the adapter for its profiling run (src/cli/debug/check/adapters/profile.ts).
 await bundleForNode({
-  entryPoints: ['src/cli/debug/check/visitor/visitor.ts'],
+  entryPoints: ['src/cli/debug/check/adapters/visitor/visitor.ts'],
   outfile: `${OUT}/hp-visitor.mjs`
 })
 

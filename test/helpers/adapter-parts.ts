@@ -1,8 +1,8 @@
 import { tmpdir } from 'node:os'
 import type { AdapterOptions } from '../../src/adapters/options.js'
-import type { AdapterParts } from '../../src/users/http/service/adapter-messages.js'
-import { SpooledResponses } from '../../src/users/http/service/spooled-responses.js'
-import { WritingReads } from '../../src/users/http/service/writing-reads.js'
+import type { AdapterParts } from '../../src/users/http/service/adapters/messages.js'
+import { SpooledResponses } from '../../src/users/http/service/adapters/spooled-responses.js'
+import { WritingReads } from '../../src/users/http/service/adapters/writing-reads.js'
 
 const DISK = { folder: tmpdir(), spareBytes: () => Number.POSITIVE_INFINITY }
 

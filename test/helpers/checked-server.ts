@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import type { SettingsReport } from '../../src/cli/debug/check/find-settings.js'
+import type { SettingsReport } from '../../src/cli/debug/check/adapters/find-settings.js'
 import { prepareAdapted } from './adapted.js'
 import { callCli } from './call-cli.js'
 import { Cluster } from './cluster.js'

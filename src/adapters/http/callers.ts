@@ -2,7 +2,7 @@
  * Tells the server who calls, as a reverse proxy does, so that it can limit or block one caller without all others.
  *
  * A ledger must not hold the caller's address. The node that takes the request puts a pseudonym, or stand-in, into the
- * message instead (src/users/http/service/stand-ins.ts). But users can also write whole messages, and would then choose a
+ * message instead (src/users/http/service/adapters/stand-ins.ts). But users can also write whole messages, and would then choose a
  * new address for each guess of a password. So a stand-in counts only with the signature of a validator. No user gets
  * to see one.
  */

@@ -10,13 +10,13 @@ import type { Command } from 'commander'
 import { formatCount } from '../../base/util/format.js'
 import { ConfigError } from '../../config/index.js'
 import { describeStaleRead } from '../../users/reads/service/stale-read.js'
+import { nameEntropy } from '../debug/check/adapters/entropy.js'
+import type { SettingsReport } from '../debug/check/adapters/find-settings.js'
+import type { Need, Settings } from '../debug/check/adapters/needs.js'
 import { describeCoverage, describeFailedInputs, isAllRefused } from '../debug/check/coverage.js'
 import { describeLeak } from '../debug/check/describe-leak.js'
-import { nameEntropy } from '../debug/check/entropy.js'
 import { describeMissingHomeFile, hasNeverStarted, withoutLogAdvice } from '../debug/check/failures.js'
-import type { SettingsReport } from '../debug/check/find-settings.js'
 import type { Subject } from '../debug/check/lab.js'
-import type { Need, Settings } from '../debug/check/needs.js'
 import type { CheckReport } from '../debug/check/report.js'
 import { SpareCopies } from '../debug/check/spare-copies.js'
 import { type Contract, prepareContract } from '../devnet/contract.js'
@@ -164,7 +164,7 @@ async function checkAdapted(
   inputs: Uint8Array[],
   { senders, copies, workDir, signal, options, shown }: AdaptedRun
 ): Promise<SettingsReport> {
-  const { SettingsSearch } = await import('../debug/check/find-settings.js')
+  const { SettingsSearch } = await import('../debug/check/adapters/find-settings.js')
   const { adaptedCommandOf, settingsOf } = await import('../debug/check/lab.js')
   const { root } = seed
   const amend = async (changes: Settings): Promise<Subject | string> => {

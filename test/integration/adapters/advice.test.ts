@@ -1,7 +1,7 @@
 import { realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { describeUnchecked } from '../../../src/cli/debug/check/web-notes.js'
+import { describeUnchecked } from '../../../src/cli/debug/check/adapters/web-notes.js'
 import { describeChanges } from '../../../src/cli/deploy/changes.js'
 import { describeHttp } from '../../../src/cli/devnet/http-lines.js'
 import { type PrepareOptions, prepareProgram } from '../../../src/cli/project/prepare.js'

@@ -3,7 +3,7 @@ import { closeSync, constants, openSync, readFileSync, readSync, writeFileSync }
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { parseRequest } from '../../../src/adapters/http/message.js'
-import { varyRequest } from '../../../src/cli/debug/check/vary-request.js'
+import { varyRequest } from '../../../src/cli/debug/check/adapters/vary-request.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { check, makeProject, NO_WAIT, serverOf, startNetwork } from '../../helpers/checked-server.js'
 import { makeTempDir } from '../../helpers/cluster.js'

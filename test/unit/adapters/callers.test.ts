@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { callerHeaders } from '../../../src/adapters/http/callers.js'
 import type { Header } from '../../../src/adapters/http/message.js'
 import { createKeyPair, Signer } from '../../../src/base/crypto/index.js'
-import { vouchFor } from '../../../src/users/http/service/stand-ins.js'
+import { vouchFor } from '../../../src/users/http/service/adapters/stand-ins.js'
 
 const validator = new Signer(createKeyPair())
 const other = new Signer(createKeyPair())

@@ -2,14 +2,14 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync }
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
 import type { AdapterOptions } from '../../../src/adapters/options.js'
-import { describeWritten } from '../../../src/cli/debug/check/disposable.js'
-import { isPublic, listGuesses } from '../../../src/cli/debug/check/guesses.js'
-import { type Need, needOf, proposeLocal, settingsFor } from '../../../src/cli/debug/check/needs.js'
-import { judgeProfile, type Profiled } from '../../../src/cli/debug/check/profile.js'
-import { patternOf } from '../../../src/cli/debug/check/server-reads.js'
-import { varyRequest } from '../../../src/cli/debug/check/vary-request.js'
-import { HiddenFields } from '../../../src/cli/debug/check/visitor/hidden-fields.js'
-import { Visitor } from '../../../src/cli/debug/check/visitor/visitor.js'
+import { describeWritten } from '../../../src/cli/debug/check/adapters/disposable.js'
+import { isPublic, listGuesses } from '../../../src/cli/debug/check/adapters/guesses.js'
+import { type Need, needOf, proposeLocal, settingsFor } from '../../../src/cli/debug/check/adapters/needs.js'
+import { judgeProfile, type Profiled } from '../../../src/cli/debug/check/adapters/profile.js'
+import { patternOf } from '../../../src/cli/debug/check/adapters/server-reads.js'
+import { varyRequest } from '../../../src/cli/debug/check/adapters/vary-request.js'
+import { HiddenFields } from '../../../src/cli/debug/check/adapters/visitor/hidden-fields.js'
+import { Visitor } from '../../../src/cli/debug/check/adapters/visitor/visitor.js'
 
 const valuesOf = (needs: Need[]) => Object.fromEntries(needs.map(({ key, value }) => [key, value]))
 

@@ -8,7 +8,7 @@ import type { UserOutput } from '../../../base/model/index.js'
 import { isReservedKey } from '../../../base/model/reserved-keys.js'
 import { formatCount } from '../../../base/util/format.js'
 import { escapeText } from '../../../storage/compare/index.js'
-import { responseOf } from './browser.js'
+import { responseOf } from './adapters/browser.js'
 import type { JobsReport } from './jobs.js'
 
 const LISTED_MAX = 8

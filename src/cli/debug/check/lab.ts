@@ -19,10 +19,10 @@ import {
 import type { Execution, SandboxFact } from '../../../contract/index.js'
 import { listOwnFiles } from '../../../contract/run/own-files.js'
 import { ScratchNode, type ScratchRun } from '../scratch-node.js'
-import { Browser } from './browser.js'
+import { Browser } from './adapters/browser.js'
+import { announcingStarts, takePrinted } from './adapters/server-starts.js'
 import { Progress } from './progress.js'
 import { keysOf, type Step } from './scenario.js'
-import { announcingStarts, takePrinted } from './server-starts.js'
 import { startInWorld } from './start-in-world.js'
 import { SEEDS, type World } from './world.js'
 

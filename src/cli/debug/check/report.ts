@@ -1,9 +1,9 @@
 /** What `hp-p2p check` has found. `--json` prints it. */
 import type { Difference } from '../../../storage/compare/index.js'
+import type { Need } from './adapters/needs.js'
 import type { Leak } from './attribute.js'
 import type { Answers } from './coverage.js'
 import type { JobsReport } from './jobs.js'
-import type { Need } from './needs.js'
 
 export interface CheckReport {
   ok: boolean

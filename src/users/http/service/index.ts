@@ -31,13 +31,13 @@ import { createApiRoutes } from '../api/routes.js'
 import type { ApiNode } from '../api/types.js'
 import { createPageFallbacks } from '../pages.js'
 import type { HttpFallback, HttpRoute, HttpService } from '../types.js'
+import { SpooledResponses } from './adapters/spooled-responses.js'
+import { vouchFor } from './adapters/stand-ins.js'
+import { createAdapterFallback } from './adapters/web-adapter.js'
+import { WritingReads } from './adapters/writing-reads.js'
 import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
-import { SpooledResponses } from './spooled-responses.js'
-import { vouchFor } from './stand-ins.js'
 import { UNDATED_KEYS, UndatedKeys } from './undated-keys.js'
-import { createAdapterFallback } from './web-adapter.js'
-import { WritingReads } from './writing-reads.js'
 
 const STAND_INS_MAX = 4096
 

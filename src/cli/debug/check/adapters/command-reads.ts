@@ -1,0 +1,120 @@
+/**
+ * The part of `hp-p2p check` that sends a command's inputs as reads. Many commands write an index or a log even for a query,
+ * and are then refused. `check` cannot know which inputs are meant as queries, so it proposes `disposable` only where:
+ *
+ * - all that the read writes is named like a log or a cache (disposable.ts), and the input does not name it,
+ * - and every answer stays the same if those inputs never take a ledger.
+ */
+import { basename } from 'node:path'
+import { hasScratchRules, READ_WRITES, STILL_COPYING } from '../../../../adapters/options.js'
+import { answerOfRead } from '../../../../base/codec/frames.js'
+import { encodeLine } from '../../../../client/frames.js'
+import { listNames } from '../coverage.js'
+import { adaptedCommandOf, type Lab } from '../lab.js'
+import { planScenario, type Step, toRequest } from '../scenario.js'
+import { FIRST_WORLD } from '../world.js'
+import { proposeDisposable } from './disposable.js'
+import type { Need } from './needs.js'
+import { VisitReader } from './visit-reader.js'
+
+/** Each read copies a further part of a large state. */
+const READS_FOR_A_COPY = 64
+
+interface WritingRead {
+  input: number
+  written: string[]
+  /** It has run again on the read-only state, and has succeeded there. */
+  isAnswered: boolean
+}
+
+function parseWritten(printed: string): string[] {
+  const line = printed.split('\n').findLast((each) => each.startsWith(READ_WRITES))
+  try {
+    const list: unknown = JSON.parse(line?.slice(READ_WRITES.length) ?? '[]')
+    return Array.isArray(list) ? list.map(String) : []
+  } catch {
+    // The program can print anything.
+    return []
+  }
+}
+
+/** Sends each input as a read, just before the ledger that has it. */
+function findWritingReads(lab: Lab, inputs: readonly Uint8Array[], steps: Step[]): Promise<WritingRead[]> {
+  return lab.withNode(FIRST_WORLD, async (bench) => {
+    const reader = new VisitReader(bench, lab)
+    const found: WritingRead[] = []
+    try {
+      for (const [input, message] of inputs.entries()) {
+        const step = steps[input] as Step
+        const asRead = { ...step, users: step.users.map(({ key }) => ({ key, inputs: [encodeLine(message)] })) }
+        let read = await reader.run(asRead)
+        for (let count = 1; read.text === STILL_COPYING && count < READS_FOR_A_COPY; count++)
+          read = await reader.run(asRead)
+        const written = parseWritten(read.printed)
+        if (written.length > 0) found.push({ input, written, isAnswered: !read.isError })
+        await bench.execute(step, { restarts: false, isKept: true })
+        lab.progress.advance()
+      }
+    } finally {
+      await reader.stop()
+    }
+    return found
+  })
+}
+
+/** Sends the inputs twice, so that each is followed by all others. What the `dropped` ones write is rolled back. */
+function listAnswers(lab: Lab, steps: Step[], dropped: number[]): Promise<string> {
+  return lab.withNode(FIRST_WORLD, async (bench) => {
+    const answers: string[] = []
+    for (const [at, step] of steps.entries()) {
+      const isKept = !dropped.includes(at % (steps.length / 2))
+      const { outcome } = await bench.execute(step, { restarts: true, isKept })
+      const { payload } = answerOfRead(Buffer.concat(outcome.outputs.map(({ content }) => content)))
+      answers.push(Buffer.from(payload).toString('base64'))
+    }
+    return answers.join()
+  })
+}
+
+const nameInputs = (reads: WritingRead[]): string =>
+  `${reads.length === 1 ? 'input' : 'inputs'} ${listNames(reads.map(({ input }) => String(input + 1)))}`
+
+const nameWritten = (reads: WritingRead[]): string => listNames([...new Set(reads.flatMap(({ written }) => written))])
+
+/** @param inputs whole messages */
+export async function tryAsReads(lab: Lab, inputs: readonly Uint8Array[]): Promise<{ needs: Need[]; notes: string[] }> {
+  const { senders = [], kept } = lab.subject
+  const options = adaptedCommandOf(lab.subject)?.options ?? {}
+  // Such a command's reads cannot write at all.
+  if (options.scratch === false) return { needs: [], notes: [] }
+  const requests = inputs.map(toRequest)
+  const steps = planScenario([...requests, ...requests], [...senders, ...senders]).slice(0, 2 * inputs.length)
+  lab.progress.begin('sending the inputs as reads', inputs.length)
+  const reads = await findWritingReads(lab, inputs, steps)
+  const refused = reads.filter(({ isAnswered }) => !isAnswered)
+  const propose = (some: WritingRead[]) => {
+    const written = some.flatMap((read) => read.written)
+    const stored = reads.flatMap((read) => read.written)
+    return proposeDisposable(written, options, `as a read, ${nameInputs(some)} is refused`, stored, kept)
+  }
+  const isNamed = ({ input, written }: WritingRead) =>
+    written.some((path) => Buffer.from(inputs[input] ?? []).includes(stemOf(path)))
+  const likely = refused.filter((read) => !isNamed(read) && propose([read]).length > 0)
+  const dropped = likely.map(({ input }) => input)
+  const isSafe = likely.length > 0 && (await listAnswers(lab, steps, [])) === (await listAnswers(lab, steps, dropped))
+  if (isSafe) return { needs: propose(likely), notes: [] }
+  const answered = reads.filter(({ isAnswered }) => isAnswered)
+  const notes =
+    refused.length === 0
+      ? []
+      : [
+          `a read cannot serve ${nameInputs(refused)}, which would write to ${nameWritten(refused)}. If nobody needs what a query writes, list that in "disposable" in "adapteroptions"`
+        ]
+  if (answered.length > 0 && !hasScratchRules(options))
+    notes.push(
+      `a read answers ${nameInputs(answered)}, although it cannot save ${nameWritten(answered)}. With "scratch": true in "adapteroptions", it is refused`
+    )
+  return { needs: [], notes }
+}
+
+const stemOf = (path: string): string => basename(path).replace(/(?<=.)\.\w+$/, '')

@@ -1,0 +1,111 @@
+/**
+ * Proposes entries of the option `disposable`, for reads whose writes take a ledger at every visit or make nodes differ.
+ * This guesses by names, which the adapter never does. A person reads the proposal, and the check runs again with it.
+ */
+import { isNamedAsDatabaseLog } from '../../../../adapters/database-logs.js'
+import { ANY_LOG, DEFAULT_DISPOSABLE, TABLE } from '../../../../adapters/http/disposable.js'
+import type { ReadMarks } from '../../../../adapters/http/read-verdict.js'
+import type { AdapterOptions } from '../../../../adapters/options.js'
+import { type Need, needOf, READER_TABLE } from './needs.js'
+import type { Answer, Visits } from './visits.js'
+
+const WORD = /(^|[:._-])(logs?|caches?)($|[._-])|^te?mp$/i
+const LASTING = /sess|token/i
+
+/** True if a read's write to this path or table must be kept. @param kept entries that are known to hold data */
+function isData(name: string, { disposable }: Partial<AdapterOptions>, kept: readonly string[]): boolean {
+  // The adapter has seen more than the name if it asks for a ledger in spite of that entry.
+  const isStore = name.endsWith('.log') && (disposable ?? DEFAULT_DISPOSABLE).includes(ANY_LOG)
+  return isStore || LASTING.test(name) || isNamedAsDatabaseLog(name) || kept.some((entry) => name.startsWith(entry))
+}
+
+/** @param name a path that begins with `state/`, or a table */
+function guessEntry(name: string): string | null {
+  if (name.startsWith(TABLE)) return WORD.test(name.replace(/(?<=[a-z])(?=[A-Z])/g, '_')) ? name : null
+  const parts = name.split('/')
+  const length = 1 + parts.findIndex((part) => WORD.test(part) && !/^\d+\.log$/.test(part))
+  return length === 0 ? null : parts.slice(0, length).join('/') + (length < parts.length ? '/' : '')
+}
+
+/**
+ * Proposes nothing unless that would spare the read its ledger. The default's entries are not taken over: as the project's
+ * own, they would also cover the deletion of a user's file.
+ *
+ * @param stored what ledgers have written. A folder that holds sessions, tokens or a database's log is not proposed.
+ */
+export function proposeDisposable(
+  written: string[],
+  options: Partial<AdapterOptions>,
+  trouble: string,
+  stored: string[] = [],
+  kept: readonly string[] = []
+): Need[] {
+  if (written.some((name) => isData(name, options, kept))) return []
+  const lasting = [...kept, ...stored.filter((path) => LASTING.test(path) || isNamedAsDatabaseLog(path))]
+  const holdsLasting = (entry: string) => lasting.some((path) => path.startsWith(entry))
+  const guessed = written.map(guessEntry).map((entry) => (entry !== null && holdsLasting(entry) ? null : entry))
+  const given = options.disposable ?? []
+  const fresh = [...new Set(guessed)].flatMap((entry) => (entry === null || given.includes(entry) ? [] : entry))
+  if (guessed.includes(null) || fresh.length === 0) return []
+  const problem = `${trouble}, and writes only to what is named like a log or a cache: ${fresh.join(', ')}. Make sure that nobody needs what a read writes there`
+  return [needOf('disposable', [...given, ...fresh], problem)]
+}
+
+export function describeWritten(
+  input: number,
+  written: string[],
+  options: Partial<AdapterOptions> = {},
+  kept: readonly string[] = []
+): string {
+  const fact = `input ${input + 1} takes a ledger, because it writes to ${written.slice(0, 3).join(', ')}`
+  if (written.every((name) => READER_TABLE.test(name))) return `${fact}: add it to "local" in "adapteroptions"`
+  const isNeeded = written.some((name) => isData(name, options, kept))
+  return isNeeded ? fact : `${fact}: if nobody needs that, add it to "disposable" in "adapteroptions"`
+}
+
+export const listStored = (answers: Answer[]): string[] =>
+  answers.flatMap(({ written }) => written ?? []).map((path) => `state/${path}`)
+
+/** For each input whose read must have a ledger, what it has written. */
+export function listWritten({ calls }: Visits, answers: Answer[]): Map<number, string[]> {
+  const found = new Map<number, string[]>()
+  for (const [at, { input }] of calls.entries()) {
+    const marks = answers[at]?.marks
+    if (marks && marks.cause !== 'cookie')
+      found.set(input, [...new Set([...(found.get(input) ?? []), ...marks.written])])
+  }
+  return found
+}
+
+/** Looks at the reads that have written each time. A cache that is filled once costs one ledger, and is worth keeping. */
+export function judgeConstantWrites(visits: Visits, answers: Answer[]): { needs: Need[]; notes: string[] } {
+  const { kept = [] } = visits.lab.subject
+  const calls = visits.calls.slice(0, visits.secondPassAt)
+  const constant = [...listWritten(visits, answers)].filter(([input]) =>
+    calls.every((call, at) => call.input !== input || answers[at]?.marks?.written.length)
+  )
+  // The others that have asked for a ledger at a later visit too.
+  const frequent = calls.slice(0, visits.firstLookAt).flatMap((call) => {
+    const all = calls.flatMap((each, at) => (each === call ? [answers[at]?.marks] : []))
+    const asked = all.filter((marks) => marks !== undefined)
+    if (asked.length < 2 || constant.some(([input]) => input === call.input) || visits.voided.has(call.input)) return []
+    const {
+      cause,
+      written: [name]
+    } = asked.at(-1) as ReadMarks
+    const why = name ? `writes to ${name}` : cause === 'state' ? 'leaves the server busy' : 'sets a new cookie'
+    return `input ${call.input + 1} took a ledger in ${asked.length} of ${all.length} visits, because it ${why}`
+  })
+  const isGuessable = (name: string) => !isData(name, visits.options, kept) && guessEntry(name) !== null
+  const guessable = constant.flatMap(([, written]) => (written.every(isGuessable) ? written : []))
+  return {
+    needs: proposeDisposable(
+      guessable,
+      visits.options,
+      'a page takes a ledger at every visit',
+      listStored(answers),
+      kept
+    ),
+    notes: [...constant.map(([input, written]) => describeWritten(input, written, visits.options, kept)), ...frequent]
+  }
+}

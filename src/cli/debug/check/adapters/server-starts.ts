@@ -1,0 +1,19 @@
+/** Counts the starts of a web server. Only its adapter sees them all, so `check` asks it to announce each in the log. */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { ANNOUNCEMENT } from '../../../../adapters/options.js'
+import { LOG_FILES } from '../../../../base/logs/index.js'
+import { OPEN_READ } from '../../../../storage/state/index.js'
+import type { ScratchNode } from '../../scratch-node.js'
+import type { Progress } from '../progress.js'
+
+/** Adds the option to an adapter's arguments, which begin with its file and its name. */
+export const announcingStarts = (binargs: string | string[] | undefined): string[] =>
+  [binargs ?? []].flat().toSpliced(2, 0, 'announce=true')
+
+/** Returns what the contract has printed since the last call, and counts the announcements in place of showing them. */
+export async function takePrinted(node: ScratchNode, logDir: string, progress: Progress): Promise<string> {
+  const log = await readFile(join(logDir, LOG_FILES.stderr), { flag: OPEN_READ }).catch(() => Buffer.alloc(0))
+  for (let at = log.indexOf(ANNOUNCEMENT); at >= 0; at = log.indexOf(ANNOUNCEMENT, at + 1)) progress.starts++
+  return `${await node.takePrinted(logDir)}\n`.replaceAll(`${ANNOUNCEMENT}\n`, '').trimEnd()
+}

@@ -1,0 +1,99 @@
+/** Turns an HTTP request for an adapted server into a message for its adapter. See web-adapter.ts. */
+
+import { isFromCallers } from '../../../../adapters/http/headers.js'
+import {
+  encodeRequest,
+  type Header,
+  HttpMessageError,
+  type HttpRequest,
+  pairUp,
+  parseRequest
+} from '../../../../adapters/http/message.js'
+import type { AdapterOptions } from '../../../../adapters/options.js'
+import type { IntegrationRequests } from '../../../integrations/batches.js'
+import type { SpoolDisk } from '../../../integrations/spool.js'
+import type { HttpCalls } from '../../api/calls.js'
+import type { Credentials } from '../../api/credentials.js'
+import { parseRetryKey, type RetryKey } from '../../api/one-time.js'
+import type { ApiNode } from '../../api/types.js'
+import { isGzip } from '../../body.js'
+import { badRequest } from '../../errors.js'
+import type { Exchange } from '../../exchange.js'
+import type { SpooledResponses } from './spooled-responses.js'
+import type { WritingReads } from './writing-reads.js'
+
+export const NOTHING = Buffer.alloc(0)
+
+export interface AdapterParts {
+  node: ApiNode
+  calls: Pick<HttpCalls, 'request' | 'requestSigned' | 'read'>
+  writing: WritingReads
+  integrations: Pick<IntegrationRequests, 'send'>
+  /** Where a body of unknown length waits. */
+  spool: SpoolDisk
+  spooled: SpooledResponses
+  /** Returns the options of the http adapter in force, or null if the program has none. */
+  findOptions(): Promise<Partial<AdapterOptions> | null>
+  /** Returns the header with the stand-in for an address, if this node can give one. */
+  nameCaller(address: string): Header[]
+}
+
+/** One HTTP request on its way to the adapter. */
+export interface Call {
+  exchange: Exchange
+  options: Partial<AdapterOptions>
+  credentials: Credentials | null
+  /** The headers that say how the request has reached this node. */
+  route: Header[]
+}
+
+export const asBuffer = ({ buffer, byteOffset, length }: Uint8Array): Buffer => Buffer.from(buffer, byteOffset, length)
+
+export const targetOf = ({ path, query }: Exchange): string => (query === '' ? path : `${path}?${query}`)
+
+export function readMessage(bytes: Uint8Array): HttpRequest {
+  try {
+    return parseRequest(asBuffer(bytes))
+  } catch (error) {
+    throw error instanceof HttpMessageError
+      ? badRequest(`the adapter cannot take this request: ${error.message}`)
+      : error
+  }
+}
+
+/** A signature covers the unpacked bytes, as on the API's routes. */
+export const unpacks = ({ options, credentials }: Call): boolean => options.verbatim === false || credentials !== null
+
+export const bodyOf = (call: Call): Promise<Buffer> => call.exchange.body({ isVerbatim: !unpacks(call) })
+
+/** What the adapter would drop stays out of the ledger, such as the caller's address that a proxy has added. */
+export function toRequest(call: Call, method: string, body: Buffer, without = ''): HttpRequest {
+  const { exchange, options } = call
+  const headers = pairUp(exchange.request.rawHeaders)
+    .filter((header) => isFromCallers(header, options.verbatim) && header[0] !== without)
+    .filter(([name]) => name !== 'authorization' || exchange.integration === undefined)
+    .filter(([name, value]) => !unpacks(call) || !isGzip({ [name]: value }))
+  return { method, target: targetOf(exchange), headers, body }
+}
+
+/** @param own the headers that the node adds */
+export function toMessage(request: HttpRequest, own: Header[]): Buffer {
+  const message = encodeRequest({ ...request, headers: [...request.headers, ...own] })
+  readMessage(message)
+  return message
+}
+
+/**
+ * Returns the Idempotency-Key if it has the node's dated format. Any other key belongs to the application, including a
+ * UUID, which applications commonly ask for.
+ */
+export function findRetryKey(exchange: Exchange): RetryKey | undefined {
+  const text = exchange.header('idempotency-key')
+  if (text === undefined) return undefined
+  try {
+    const key = parseRetryKey(text)
+    return key.expiryMs === null ? undefined : key
+  } catch {
+    return undefined
+  }
+}

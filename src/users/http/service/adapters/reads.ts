@@ -1,0 +1,162 @@
+/**
+ * Runs a request for an adapted server as a read, on this node alone. An unsigned one goes on to a ledger if the option
+ * `writes` names its path, or if the read has changed the state (writing-reads.ts).
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { measureOutput, roomForAnswer } from '../../../../adapters/budget.js'
+import { headerOf } from '../../../../adapters/http/headers.js'
+import {
+  AS_HEAD,
+  encodeRequest,
+  encodeResponse,
+  FIRST_PART,
+  findPart,
+  type Header,
+  type HttpRequest,
+  type HttpResponse,
+  PART,
+  SAVES_LATE,
+  STARTING,
+  WRITES
+} from '../../../../adapters/http/message.js'
+import { describeWrites, readMarks, WROTE, withoutNewIds } from '../../../../adapters/http/read-verdict.js'
+import type { RequestAnswer } from '../../../../base/model/index.js'
+import { WIRE } from '../../../../base/model/wire.js'
+import { readAnswerOf } from '../../api/answers.js'
+import { checkSignature, chooseTime, encodeSignedRead, parseReadExpiry } from '../../api/credentials.js'
+import { createRetryKey, parseRetryKey } from '../../api/one-time.js'
+import { HttpError } from '../../errors.js'
+import { type AdapterParts, type Call, findRetryKey, NOTHING, targetOf, toMessage, toRequest } from './messages.js'
+import { request } from './requests.js'
+import { send, sendParts, sendResponse, toResponse } from './responses.js'
+import { BUDGET, chooseCourse } from './writing-reads.js'
+
+/** A read is tried this many times while the adapter's server is starting. Each try waits for some seconds. */
+const READS_FOR_A_START = 8
+const START_PAUSE_MS = 100
+/** Many servers have no handler for HEAD, and answer with these. One that routes by method and path says 404. */
+const WITHOUT_HEAD = [404, 405, 501]
+/** A page that has only set a cookie is served as a read if no ledger closes in this time. */
+const CLOSE_MS = 5000
+/** Ends the keys that the node gives to reads. A repetition skips the read, which would see its first attempt's write. */
+const KEY_END = '-read'
+const REPEATED: HttpResponse = { status: 405, headers: [WRITES, [WROTE, '']], body: NOTHING }
+const SIGNED_WRITE = 'this request changes the state, which a signed read cannot: send a signed request'
+const SIGNED_ONLY =
+  'this request needs a ledger, and the network takes only signed requests, unless a program with "onetimeusers": true is deployed'
+const TOO_MANY = 'pages that write have been asked for too often from this address: wait as long as Retry-After says'
+
+export async function read(parts: AdapterParts, call: Call, body: Buffer): Promise<void> {
+  const { exchange, credentials, route } = call
+  const { node, calls } = parts
+  const method = exchange.method === 'HEAD' ? 'GET' : exchange.method
+  if (credentials !== null) {
+    const line = `${method} ${targetOf(exchange)}`
+    const expiryText = exchange.header('hp-expiry')
+    const expiryMs = parseReadExpiry(expiryText, chooseTime(node, expiryText))
+    const signed = body.length === 0 ? Buffer.from(line) : Buffer.concat([Buffer.from(`${line}\n`), body])
+    const what = `the read "${line}"${body.length === 0 ? '' : ', a line end and the body'}`
+    checkSignature(credentials, encodeSignedRead(node.networkId, expiryMs, signed), what)
+    exchange.shares.countUser(exchange.address, credentials.user)
+  }
+  const given = toRequest(call, method, body)
+  if (findRetryKey(exchange)?.text.endsWith(KEY_END)) return await finishRead(parts, call, given, REPEATED)
+  const takesParts = node.facts().wireVersion >= WIRE.responseParts
+  const readPart = async (cursor: string, own = route): Promise<RequestAnswer | null> => {
+    const message = toMessage(given, takesParts ? [...own, [PART, cursor]] : own)
+    // The library takes one line end off a read.
+    const input = Buffer.concat([message, Buffer.from('\n')])
+    for (let count = 1; ; count++) {
+      const answer = readAnswerOf(Buffer.concat(await calls.read(exchange, input, credentials?.user)), node)
+      if (count === READS_FOR_A_START || !hasHeader(answer, STARTING)) return answer
+      await delay(START_PAUSE_MS)
+    }
+  }
+  const answer = await (exchange.method === 'HEAD' ? readHead(readPart, route) : readPart(FIRST_PART))
+  if (answer?.kind === 'error') return await send(exchange, answer)
+  const first = toResponse(answer)
+  const marks = readMarks(first)
+  parts.writing.reportDropped(marks)
+  const part = findPart(first.headers)
+  if (part !== null) return await sendParts(exchange, first, part, readPart, parts.spooled)
+  if (marks.cause === null) return await sendResponse(exchange, first)
+  await finishRead(parts, call, given, first)
+}
+
+/** If the server has no handler for HEAD, its GET stands in, as monitors need. A GET that writes must not. */
+async function readHead(readPart: (cursor: string, own: Header[]) => Promise<RequestAnswer | null>, route: Header[]) {
+  const head = await readPart(FIRST_PART, [...route, AS_HEAD])
+  if (head?.kind === 'error') return head
+  const response = toResponse(head)
+  if (!WITHOUT_HEAD.includes(response.status) || readMarks(response).cause !== null) return head
+  const page = await readPart(FIRST_PART, route)
+  if (page?.kind === 'error') return head
+  const ofGet = toResponse(page)
+  // A path that takes only HEAD, such as that of a resumable upload, means its 404.
+  if (response.status === 404 && WITHOUT_HEAD.includes(ofGet.status)) return head
+  const { hasAnswer, written, cause } = readMarks(ofGet)
+  return hasAnswer && (cause !== null || written.length === 0) ? page : head
+}
+
+const isVoid = (error: unknown): boolean => error instanceof HttpError && error.code === 'void'
+
+/** Serves a read that asks for a ledger. `first` is what the adapter has answered. */
+async function finishRead(parts: AdapterParts, call: Call, given: HttpRequest, first: HttpResponse): Promise<void> {
+  const { node, writing } = parts
+  const { exchange, credentials, route } = call
+  const { address, method, path } = exchange
+  const [marks, budget] = [readMarks(first), writing.budgetOf(address)]
+  const { action, weight } = chooseCourse({
+    ...marks,
+    method,
+    headers: given.headers,
+    isSigned: credentials !== null,
+    isSignedOnly: node.facts().signedOnly && exchange.integration === undefined && !node.invitesOneTimeUsers(),
+    isLarge: measureOutput(encodeResponse(first)) > roomForAnswer(),
+    leftBytes: budget.left
+  })
+  if (action === 'answer') return await sendResponse(exchange, withoutNewIds(first))
+  const explain = (text: string) => (marks.isUntried ? text : `${text}. ${describeWrites(marks.written)}`)
+  if (action === 'refuse signed') throw new HttpError(405, 'wrong_method', explain(SIGNED_WRITE))
+  if (action === 'refuse unsigned') throw new HttpError(403, 'signed_only', explain(SIGNED_ONLY))
+  if (action === 'refuse many') throw new HttpError(429, 'too_many', TOO_MANY, { retryAfterMs: budget.debtMs + 1000 })
+  // A mere cookie must not take from what is kept for writes, however large its page is.
+  const charge = (bytes: number) =>
+    budget.borrow(Math.min(weight * bytes, action === 'ledger' ? Infinity : Math.max(0, budget.left - BUDGET.reserved)))
+  charge(BUDGET.perRequest + encodeRequest(given).length + first.body.length)
+  const own = headerOf(first.headers, SAVES_LATE[0]) === undefined ? route : [...route, SAVES_LATE]
+  const submit = () => {
+    const key = parseRetryKey(createRetryKey(node.now(), false).text + KEY_END)
+    // Pages must not use up the rate of the address's forms.
+    return request(parts, { ...call, route: own }, given.body, { key, account: `reads of ${address}` })
+  }
+  // A server that has restarted alone may differ once, and then all restart. Browsers do not repeat a void request, so
+  // the node does. A caller's key must go on naming the one attempt.
+  const running = submit().catch((error: unknown) => {
+    if (!isVoid(error) || action !== 'ledger' || findRetryKey(exchange) !== undefined) throw error
+    charge(BUDGET.perVoid)
+    return submit()
+  })
+  running.then(
+    (answer) => charge(Math.max(0, (answer?.payload.length ?? 0) - first.body.length)),
+    (error: unknown) => {
+      if (!isVoid(error)) return
+      writing.reportVoid(path, marks)
+      charge(BUDGET.perVoid)
+    }
+  )
+  if (action === 'ledger') return await send(exchange, await running)
+  const { seq } = node.facts().ledger
+  const halted = delay(CLOSE_MS, null, { ref: false }).then(() => (node.facts().ledger.seq === seq ? null : running))
+  const answer = await Promise.race([running, halted]).catch((error: unknown) => {
+    if (error instanceof HttpError) return null
+    throw error
+  })
+  await (answer === null ? sendResponse(exchange, first) : send(exchange, answer))
+}
+
+function hasHeader(answer: RequestAnswer | null, wanted: Header): boolean {
+  if (answer === null || answer.kind === 'error') return false
+  return toResponse(answer).headers.some(([name, value]) => name === wanted[0] && value === wanted[1])
+}

@@ -1,0 +1,63 @@
+/** Sends a request for an adapted server through a ledger, as one message. */
+
+import { CodecError } from '../../../../base/codec/error.js'
+import { decodeRequestBatch } from '../../../../base/codec/request-batch.js'
+import type { RequestAnswer } from '../../../../base/model/index.js'
+import type { RequestOptions } from '../../api/calls.js'
+import type { Credentials } from '../../api/credentials.js'
+import { badRequest } from '../../errors.js'
+import type { Exchange } from '../../exchange.js'
+import { fingerprintOfRequest } from '../request-fingerprint.js'
+import { type AdapterParts, type Call, findRetryKey, readMessage, targetOf, toMessage, toRequest } from './messages.js'
+
+const OWN_KEY_REMEDY =
+  'the node does not know the format of your Idempotency-Key, so repeat the request only if the application itself honours that key'
+
+export async function request(
+  { calls }: AdapterParts,
+  call: Call,
+  body: Buffer,
+  options: RequestOptions = {}
+): Promise<RequestAnswer | null> {
+  const { exchange, route } = call
+  const key = findRetryKey(exchange)
+  const given = toRequest(call, exchange.method, body, key && 'idempotency-key')
+  const message = toMessage(given, route)
+  // The node's key would take the place of the application's, and so make another request.
+  if (key === undefined && exchange.header('idempotency-key') !== undefined)
+    return (await calls.request(exchange, message, { remedy: OWN_KEY_REMEDY, ...options })).answers[0] ?? null
+  const { answers } = await calls.request(exchange, message, {
+    ...options,
+    ...(key && { key }),
+    fingerprint: fingerprintOfRequest(readMessage(message)),
+    olderMessage: () => toMessage(given, [])
+  })
+  return answers[0] ?? null
+}
+
+/** Only the signed message reaches the server. It must say what the request line says, on which a proxy may have decided. */
+export async function requestSigned(
+  { calls }: AdapterParts,
+  exchange: Exchange,
+  credentials: Credentials,
+  body: Buffer
+) {
+  const { method, target } = readMessage(onlyMessageOf(body))
+  if (method !== exchange.method || target !== targetOf(exchange))
+    throw badRequest(
+      'the signed message has a different method or path from this request: use the ones that you signed'
+    )
+  return (await calls.requestSigned(exchange, credentials, body, false)).answers[0] ?? null
+}
+
+function onlyMessageOf(body: Buffer): Uint8Array {
+  try {
+    const { messages, isRaw } = decodeRequestBatch(body)
+    if (messages[0] !== undefined && messages.length === 1 && !isRaw) return messages[0]
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+  }
+  throw badRequest(
+    'a signed batch for this path must have one message, and must not be raw: send other batches to /v1/request'
+  )
+}
