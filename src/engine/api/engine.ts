@@ -91,7 +91,7 @@ export interface Engine {
     signal: AbortSignal,
     onBytes?: (count: number) => void
   ): Promise<Settlement | 'missing' | null>
-  /** Fetches the outputs with this root from peers. Returns null if nobody has them. */
+  /** Fetches the outputs with this root from peers, and stores them. Returns null if nobody has them. */
   fetchOutputs(seq: number, root: Hash, signal: AbortSignal): Promise<UserOutput[] | null>
 
   // Inspect.

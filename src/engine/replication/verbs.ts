@@ -1,7 +1,6 @@
 /** Implements the engine's interface. Look a verb or a field of the status up here, to find the part that is behind it. */
 
-import type { Engine } from '../api/engine.js'
-import { forPart } from '../api/engine.js'
+import { type Engine, forPart } from '../api/engine.js'
 import type { ContractStatus, EngineFacts, EngineQueries, StateRepairStatus } from '../api/status.js'
 import { holdingsOf } from '../peers/holdings.js'
 import type { Parts } from './assemble.js'
@@ -29,7 +28,11 @@ export function createEngine(parts: Parts): Engine {
 
     findBatch: (id, expiryMs) => users.batches.statusOf(id, expiryMs),
     findSettlement: (seq, signal, onBytes) => learnSettlement(settlements, seq, signal, onBytes),
-    fetchOutputs: (seq, root, signal) => parts.peers.fetchOutputs(seq, root, signal),
+    async fetchOutputs(seq, root, signal) {
+      const outputs = await parts.peers.fetchOutputs(seq, root, signal)
+      if (outputs !== null) await parts.ledgers.putOutputs(seq, outputs)
+      return outputs
+    },
 
     status: Object.assign(createFacts(parts), createQueries(parts)),
     observe(observer) {

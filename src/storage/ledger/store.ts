@@ -576,7 +576,7 @@ export class LedgerStore extends LedgerReader {
  */
 export type SharedLedgers = KeptLedgers &
   Pick<LedgerStore, 'history' | 'earlier' | 'oldest' | 'settledRanges' | 'rangeOf' | 'activity'> &
-  Pick<LedgerStore, 'holdFrom' | 'putMeta' | 'setAsideMeta' | 'putOutputs'> & {
+  Pick<LedgerStore, 'holdFrom' | 'putMeta' | 'setAsideMeta'> & {
     readonly executions: Pick<Executions, 'get' | 'outputs'>
     readonly older: Pick<
       OlderLedgers,

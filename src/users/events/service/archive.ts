@@ -81,9 +81,7 @@ export class StoredEvents implements EventArchive {
       if (next === null) return false
       const root = agreedRootOf(next.result)
       if ((await ledgers.executions.outputs(seq, root)) !== null) return true
-      const outputs = await engine.fetchOutputs(seq, root, signal)
-      if (outputs !== null) await ledgers.putOutputs(seq, outputs)
-      return outputs !== null
+      return (await engine.fetchOutputs(seq, root, signal)) !== null
     })
     return isHere === true
   }

@@ -23,7 +23,8 @@ async function openStore() {
     return ledger
   }
   const status = { isBusy: false, owesAnswers: false, outputsAwaited: 0 }
-  const engine = { status, fetchOutputs: async () => outputsOf('a "agreed"\n') }
+  const agreed = outputsOf('a "agreed"\n')
+  const engine = { status, fetchOutputs: (seq: number) => ledgers.putOutputs(seq, agreed).then(() => agreed) }
   return { ledgers, append, options: { ledgers, engine, signal: new AbortController().signal, log } }
 }
 
