@@ -136,7 +136,7 @@ export function inputsHashOf(inputs: readonly LedgerInput[]): Hash {
       rows.writeBigUInt64BE(BigInt(checkInteger(untilSeq, 0, Number.MAX_SAFE_INTEGER, 'untilSeq')), at + ROW.untilSeq)
     }
     // The first byte of untilSeq is always zero, which leaves room for the kind.
-    rows[at + ROW.untilSeq] = rules.mark
+    rows[at + ROW.untilSeq] = rules.hashTag
     lastUser = user
     at += ROW.bytes
   }

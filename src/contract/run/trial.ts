@@ -11,5 +11,7 @@ export function trialVariables(
   original: { settings?: string[] | undefined }
 ): Record<string, string> {
   const isAdapter = (program ?? original).settings?.some((setting) => setting.startsWith('adapter=')) === true
-  return isAdapter && config?.fallback !== undefined ? { HP_TRIAL: '1' } : {}
+  // Only during a trial does the config name a program to fall back to.
+  const isOnTrial = config?.fallback !== undefined
+  return isAdapter && isOnTrial ? { HP_TRIAL: '1' } : {}
 }

@@ -22,7 +22,7 @@ export interface BatchInput extends InputBase {
 }
 
 export const BATCH_RULES: InputRules<BatchInput> = {
-  mark: 2,
+  hashTag: 2,
   hasSession: false,
   isBoundToSession: false,
   expiresSoon: false,

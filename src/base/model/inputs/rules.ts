@@ -10,7 +10,7 @@ export interface InputBase {
 /** The properties in which the kinds of inputs differ. Rules that depend on earlier ledgers are in src/consensus. */
 export interface InputRules<Input> {
   /** Stands for the kind in the hash of a ledger's inputs, so that no peer can strip a signature. */
-  readonly mark: number
+  readonly hashTag: number
   /** Its sender has logged in. A proposal must prove that, and the sender hears of the input by notices. */
   readonly hasSession: boolean
   /** Its id depends on the login, so only the proof of that very session can go with it. */

@@ -15,7 +15,7 @@ export interface SignedInput extends InputBase {
 }
 
 export const SIGNED_RULES: InputRules<SignedInput> = {
-  mark: 1,
+  hashTag: 1,
   hasSession: true,
   isBoundToSession: false,
   expiresSoon: true,

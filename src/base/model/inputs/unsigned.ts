@@ -6,7 +6,7 @@ export interface UnsignedInput extends InputBase {
 }
 
 export const UNSIGNED_RULES: InputRules<UnsignedInput> = {
-  mark: 0,
+  hashTag: 0,
   hasSession: true,
   isBoundToSession: true,
   expiresSoon: false,

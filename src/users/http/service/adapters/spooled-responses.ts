@@ -20,9 +20,9 @@ export class SpooledResponses {
   /** @param disk its folder holds those of all readers */
   constructor(private readonly disk: SpoolDisk) {}
 
-  /** Runs `send` with the file that a cursor names. Returns false if there is none, or no room to keep it. */
-  async use(cursor: string, address: string, send: (body: FileBody) => Promise<void>): Promise<boolean> {
-    const name = SPOOL_NAME.exec(cursor)?.[1]
+  /** Runs `send` with the file whose name ends the reference to a response's next part. Returns false if there is none, or no room to keep it. */
+  async use(nextPart: string, address: string, send: (body: FileBody) => Promise<void>): Promise<boolean> {
+    const name = SPOOL_NAME.exec(nextPart)?.[1]
     const file = name === undefined ? null : await this.#take(name)
     if (file === null) return false
     try {
