@@ -4,8 +4,7 @@ import type { NodeStatus } from '../../../dist/operator/admin-api/index.js'
 import { waitUntil } from '../../../test/helpers/wait.js'
 import { startCpuClock } from '../processes.js'
 import { startChildrenClock } from './meter.js'
-import type { Row } from './rows.js'
-import { PATIENCE_MS, type Scene, whenSynced } from './scene.js'
+import { PATIENCE_MS, type Row, type Scene, whenSynced } from './scene.js'
 
 const NAME = 'invited'
 /** The warm-up keeps the first period from paying for the compiler. */

@@ -14,24 +14,11 @@ import { bytesIn, usageOf } from '../processes.js'
 import { RARE } from './history.js'
 import { INVITED_ROWS } from './invited.js'
 import { type Cost, measure } from './meter.js'
-import { PATIENCE_MS, type Scene, whenSynced } from './scene.js'
+import { PATIENCE_MS, type Row, type Scene, whenSynced } from './scene.js'
 
 const BACKUP = 'backup.hpb'
 const UPLOADS = { count: 200, bytes: 300_000, users: 10, readers: 8 }
 const SIGNATURES_TIMED = 5000
-
-export interface Row {
-  /** Is not measured. By default it starts the node. */
-  prepare?(scene: Scene): Promise<unknown>
-  /** May return a note for the table. @param seconds how long a row with a duration lasts */
-  run(scene: Scene, seconds?: number): Promise<string | undefined>
-  /** Undoes the row, and is not measured. */
-  finish?(scene: Scene): Promise<void>
-  /** The number of signatures that the row cannot avoid verifying. */
-  signatures?(scene: Scene): number
-  /** Is removed afterwards. */
-  leaves?: string
-}
 
 export type Outcome = Cost & { note: string }
 

@@ -126,3 +126,17 @@ export async function whenSynced(node: NodeProcess, seq = 0): Promise<NodeStatus
   }
   return await waitUntil('the node is in sync', check, { timeoutMs: PATIENCE_MS, everyMs: 500 })
 }
+
+/** One measurement in a scene. */
+export interface Row {
+  /** Is not measured. By default it starts the node. */
+  prepare?(scene: Scene): Promise<unknown>
+  /** May return a note for the table. @param seconds how long a row with a duration lasts */
+  run(scene: Scene, seconds?: number): Promise<string | undefined>
+  /** Undoes the row, and is not measured. */
+  finish?(scene: Scene): Promise<void>
+  /** The number of signatures that the row cannot avoid verifying. */
+  signatures?(scene: Scene): number
+  /** Is removed afterwards. */
+  leaves?: string
+}
