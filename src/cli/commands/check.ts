@@ -15,7 +15,12 @@ import type { SettingsReport } from '../debug/check/adapters/find-settings.js'
 import type { Need, Settings } from '../debug/check/adapters/needs.js'
 import { describeCoverage, describeFailedInputs, isAllRefused } from '../debug/check/coverage.js'
 import { describeLeak } from '../debug/check/describe-leak.js'
-import { describeMissingHomeFile, hasNeverStarted, withoutLogAdvice } from '../debug/check/failures.js'
+import {
+  describeHiddenErrors,
+  describeMissingHomeFile,
+  hasNeverStarted,
+  withoutLogAdvice
+} from '../debug/check/failures.js'
 import type { Subject } from '../debug/check/lab.js'
 import type { CheckReport } from '../debug/check/report.js'
 import { SpareCopies } from '../debug/check/spare-copies.js'
@@ -206,6 +211,7 @@ async function checkAdapted(
   if (!args.includes('-n')) report.notes.push(...describeHiddenSettings(program, settingsOf(search.subject)))
   if (root !== undefined) report.notes.push(...(await describeEmptyFolders(root, [...data, ...local])))
   report.notes.push(...describeMissingHomeFile(report.ledgers))
+  if (command !== null) report.notes.push(...describeHiddenErrors(command, report.ledgers))
   return report
 }
 

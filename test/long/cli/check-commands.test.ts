@@ -26,6 +26,12 @@ describe('a check of a command', skipFor(findTracingLack()), () => {
     expect((await check(await projectOf(script, ['version', 'list']))).ok).toBe(true)
   })
 
+  it.each([false, true])('points to the option "stderr" unless it is set: %s', async (stderr) => {
+    const script = '[ $1 = version ] && echo 1.0 && exit; echo "no such command" >&2; exit 1'
+    const { notes } = await check(await projectOf(script, ['version', 'list'], { input: 'arguments', stderr }))
+    expect(notes).toEqual(stderr ? [] : [expect.stringContaining('"stderr": true')])
+  })
+
   it('proposes "disposable" for the cache of a query, and passes with it', async () => {
     const script =
       'set -e; case $1 in add) echo $2 >> items;; list) mkdir -p cache; sort -u items | tee cache/sorted;; esac'
@@ -38,7 +44,8 @@ describe('a check of a command', skipFor(findTracingLack()), () => {
     ['another input shows', 'case $1 in add) echo $2 >> hours.log;; *) cat hours.log;; esac', ['add 8', 'show']]
   ])('does not propose it for a file that %s', async (_, script, sample) => {
     const { ok, notes } = await check(await projectOf(script, sample))
-    expect([ok, notes]).toEqual([true, [expect.stringContaining('a read cannot serve input 1')]])
+    expect([ok, notes]).toEqual([true, [expect.stringContaining('only a request, and no read, can run input 1')]])
+    expect(notes.join()).not.toContain('disposable')
   })
 
   it('says which reads are answered although they cannot save', async () => {

@@ -1,4 +1,5 @@
 /** What `hp-p2p check` says about ledgers in which the program has failed, besides the program's own last lines. */
+import type { AdaptedCommand } from '../../../adapters/options.js'
 import type { CheckedLedger } from './report.js'
 
 /** On a node, the adapter points to the log. A check keeps none, and prints those lines itself. */
@@ -13,6 +14,15 @@ export const withoutLogAdvice = (text: string): string => text.replace(SEE_LOGS,
 /** True if no input has reached the server, so that other inputs would be no help. */
 export function hasNeverStarted(ledgers: CheckedLedger[]): boolean {
   return ledgers.length > 0 && ledgers.every(({ failure }) => FAILED_START.test(failure?.reason ?? ''))
+}
+
+/** Returns a note if a command has failed, and its users would not learn why. */
+export function describeHiddenErrors({ name, options }: AdaptedCommand, ledgers: CheckedLedger[]): string[] {
+  const hasFailed = ledgers.some(({ answers }) => answers?.reason?.startsWith('the program exited with'))
+  if (name !== 'stdio' || options.stderr || !hasFailed) return []
+  return [
+    'users get only the exit code of a command that fails. With "stderr": true in "adapteroptions", they get its message too'
+  ]
 }
 
 /** Returns a note if the program has missed a file that its author is likely to have in the home folder. */

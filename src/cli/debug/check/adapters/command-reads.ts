@@ -104,12 +104,11 @@ export async function tryAsReads(lab: Lab, inputs: readonly Uint8Array[]): Promi
   const isSafe = likely.length > 0 && (await listAnswers(lab, steps, [])) === (await listAnswers(lab, steps, dropped))
   if (isSafe) return { needs: propose(likely), notes: [] }
   const answered = reads.filter(({ isAnswered }) => isAnswered)
+  // These files may be the program's data, so `disposable` is not mentioned: reads would then drop writes in silence.
   const notes =
     refused.length === 0
       ? []
-      : [
-          `a read cannot serve ${nameInputs(refused)}, which would write to ${nameWritten(refused)}. If nobody needs what a query writes, list that in "disposable" in "adapteroptions"`
-        ]
+      : [`only a request, and no read, can run ${nameInputs(refused)}, because of writes to ${nameWritten(refused)}`]
   if (answered.length > 0 && !hasScratchRules(options))
     notes.push(
       `a read answers ${nameInputs(answered)}, although it cannot save ${nameWritten(answered)}. With "scratch": true in "adapteroptions", it is refused`
