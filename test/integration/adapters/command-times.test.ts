@@ -44,7 +44,12 @@ describe("a command's files", skipFor(findTracingLack()), () => {
     const inLedger = seen.replace(/^.*\.hp-times.*\n/gm, sandbox === 'on' ? 'the record is listed' : '')
     expect(inLedger).toContain('set 1000000000.500000000')
     expect(await read(LIST)).toBe(inLedger)
-    for (const script of ['stat -c %.9Y a', 'find d -name "g*" -printf %T@', 'date -r d/moved +%s.%N'])
+    for (const script of [
+      'stat -c %.9Y a',
+      'find d -name "g*" -printf %T@',
+      'date -r d/moved +%s.%N',
+      'stat -c %.9Y $HOME/a'
+    ])
       expect([await read(script)], script).toEqual((await send([script])).answers)
   })
 
