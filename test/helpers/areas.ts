@@ -45,7 +45,7 @@ const CHECK = 'cli/check cli/replay cli/debug/ advice'
 const ADAPTER = `adapters adapted- old-adapters old-programs writing-reads differential oracle spinning-thread cli/debug/
   advice new-programs long-budget failed-deploy step:differential step:drawn-servers step:histories-web`
 const ADAPTED = `${ADAPTER} ${CHECK}`
-const REPLICATED = `engine/ sim/ chaos crashes histories attempts never-back-in-time cut-off soak ${UPGRADES}
+const REPLICATED = `engine/ storage/ sim/ chaos crashes histories attempts never-back-in-time cut-off soak ${UPGRADES}
   step:histories step:chaos step:whole-nodes step:properties`
 const PARSED = 'fuzz/ step:fuzz port-fuzzer'
 const CLIENTS = `client old-client events reads receipt outcomes signed- cut-off overload slowest-link files market web-

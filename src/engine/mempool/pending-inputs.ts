@@ -7,7 +7,7 @@
  * - its connection's message size and rate (src/config/user-limits.ts);
  * - the waiters of its address (src/users/requests/service/request-service.ts);
  * - its address's share of the queue's batches and bytes (src/engine/replication/inputs/batch-intake.ts);
- * - the time that the queued work will take (src/engine/mempool/load-shedder.ts, by cost-book.ts and own-time.ts);
+ * - the time that the queued work will take (load-shedder.ts, by own-time.ts and src/base/util/rates/cost-book.ts);
  * - the inputs and bytes that may wait, for its user and in all (limits.ts);
  * - on its way into a proposal: the throttle on pipelining (pipelining-throttle.ts), its user's fair share
  *   (fair-share.ts), and the ledger's time (ledger-time.ts).

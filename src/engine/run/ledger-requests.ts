@@ -1,7 +1,7 @@
 /**
  * Connects a ledger's signed requests to the contract, which only reads and writes one byte stream per user.
  *
- * Before the execution, `usersOf` numbers the requests and wraps each in a frame with an id (`request-frames.ts`).
+ * Before the execution, `usersOf` numbers the requests and wraps each in a frame with an id (src/base/codec/request-frames.ts).
  * Afterwards, `recordAnswers` finds the frame that answers each id, and adds an answers record to the outputs. The
  * record has one row per request, with a Merkle leaf and the position of the answer. It is agreed and stored with the
  * other outputs, so any node can later read answers from it (`RecordedAnswers`) and build receipts.

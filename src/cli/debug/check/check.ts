@@ -4,7 +4,7 @@
  * It executes the same ledgers (scenario.ts) in two simulated environments, called worlds (world.ts), and compares the
  * results (compare-worlds.ts). If they differ, something in the environment has leaked into the result, and attribute.ts
  * isolates it. If they agree, it also looks for data that a resident program keeps only in memory (stale-reads.ts). A web
- * server has a check of its own (check-server.ts).
+ * server has a check of its own (adapters/check-server.ts).
  */
 
 import { isFrame, splitFrames } from '../../../base/codec/frames.js'

@@ -55,7 +55,7 @@ export class SpareCopies {
         const spare = join(this.folder, `spare-${this.#count++}`)
         await mkdir(spare)
         await move(dir, spare)
-        // The profiling run (profile.ts) adds a file.
+        // The profiling run (adapters/profile.ts) adds a file.
         const added = (await readdir(join(spare, 'bin'))).filter((name) => !names.has(name))
         for (const name of added) await removeTree(join(spare, 'bin', name), this.folder)
         this.#spare.push(spare)

@@ -7,8 +7,8 @@ import type { RequestOptions } from '../../api/calls.js'
 import type { Credentials } from '../../api/credentials.js'
 import { badRequest } from '../../errors.js'
 import type { Exchange } from '../../exchange.js'
-import { fingerprintOfRequest } from '../request-fingerprint.js'
 import { type AdapterParts, type Call, findRetryKey, readMessage, targetOf, toMessage, toRequest } from './messages.js'
+import { fingerprintOfRequest } from './request-fingerprint.js'
 
 const OWN_KEY_REMEDY =
   'the node does not know the format of your Idempotency-Key, so repeat the request only if the application itself honours that key'

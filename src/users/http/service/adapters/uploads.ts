@@ -18,7 +18,6 @@ import type { AnsweredBatch, RequestOptions } from '../../api/calls.js'
 import { createRetryKey, type RetryKey } from '../../api/one-time.js'
 import { hasBody } from '../../body.js'
 import { HttpError } from '../../errors.js'
-import { fingerprintOfRequest } from '../request-fingerprint.js'
 import {
   type AdapterParts,
   bodyOf,
@@ -30,6 +29,7 @@ import {
   toRequest,
   unpacks
 } from './messages.js'
+import { fingerprintOfRequest } from './request-fingerprint.js'
 import { send } from './responses.js'
 
 const SETTING = '"maxbody" in "adapteroptions" of contract.json'
