@@ -71,7 +71,10 @@ module.exports = {
       to: { path: '^src/engine/replication/', pathNot: '^src/engine/replication/(open|stopped)\\.ts$' }
     },
     ruleOfEntries('config', 'index user-limits names specs'),
-    ruleOfEntries('storage', '*/index */store ledger/leveldb/db ledger/views'),
+    ruleOfEntries(
+      'storage',
+      '*/index */store ledger/leveldb/db ledger/views ledger/config-dates state/snapshot/disk-space'
+    ),
     {
       name: 'only-the-engine-opens-stores',
       comment: 'open a store through stopped.ts, and take its type from index.ts',

@@ -4,7 +4,7 @@ import { exists } from '../../base/util/files.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import { createGenesis } from '../../engine/peers/genesis.js'
 import { adminRequest } from '../../operator/admin-api/index.js'
-import { ConfigDates } from '../../storage/ledger/index.js'
+import { ConfigDates } from '../../storage/ledger/config-dates.js'
 import { orOffline, withLedgers, withLedgersIfAny } from './node-api.js'
 
 /** Returns the full network id of a running or stopped node that has ledgers. It is `bare` if they do not tell. */

@@ -571,8 +571,8 @@ export class LedgerStore extends LedgerReader {
 }
 
 /**
- * What higher layers get of a running node's store. They may read it, delay its pruning, keep small values of their
- * own, and add outputs that they have fetched. They cannot change the chain.
+ * What higher layers get of a running node's store. They may read it, delay its pruning, and keep small values of
+ * their own. They cannot write history.
  */
 export type SharedLedgers = KeptLedgers &
   Pick<LedgerStore, 'history' | 'earlier' | 'oldest' | 'settledRanges' | 'rangeOf' | 'activity'> &

@@ -40,7 +40,7 @@ export {
 export { type HashedState, hashState } from './scan/hash-state.js'
 export type { PinnedState } from './serve/pinned-state.js'
 export type { SnapshotReader } from './serve/reader.js'
-export { explainNoRoom, findFullPlace, pathOf } from './snapshot/disk-space.js'
+export { explainNoRoom } from './snapshot/disk-space.js'
 export { listFiles, type StateCopy, type Verifier } from './snapshot/verifier.js'
 export { TreeWriter } from './snapshot/writer.js'
 export type { ScanResult, SharedState, StateStore, StateStoreOptions } from './store.js'
