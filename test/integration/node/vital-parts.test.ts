@@ -114,6 +114,7 @@ const BACKGROUND_WORK: Record<string, string[]> = {
   'engine/replication/driver/gossip-intake.ts': ['`take` does not reject, and `push` reports to `fail`'],
   'engine/replication/driver/user-proofs.ts': ['only yields', 'only yields'],
   'storage/state/copy/fetcher.ts': ['only aborts a request'],
+  'storage/state/disk/write-lease.ts': ['ignores its errors; an outdated time only makes a start keep more files'],
   'storage/state/snapshot/write-back-timer.ts': ['logs its error; the next commit writes again, and fails']
 }
 
