@@ -41,7 +41,7 @@ export class Lag {
   readonly #network: NetworkProgress
   readonly #queue: { readonly size: number; readonly newest: number }
   /** `provenMs` is when it will have kept up for long enough. It is null until the backlog has been empty. */
-  #behind: { sinceMs: number; provenMs: number | null } | null = null
+  #behind: { sinceMs: number; provenMs: number | null; copies: number } | null = null
   #hasLedger = false
   /** From a restart to the end of its first execution, which may have to start the program. */
   #isRestarting = false
@@ -78,13 +78,15 @@ export class Lag {
   get gain(): number | null {
     const now = { atMs: performance.now(), lagMs: this.ms }
     const [first, newest] = [this.#samples[0], this.#samples.at(-1)]
-    if (first === undefined || newest === undefined) return null
+    // Each copy begins the trend anew, and only a node that loses ground needs one after another.
+    const unknown = (this.#behind?.copies ?? 0) > 1 ? 0 : null
+    if (first === undefined || newest === undefined) return unknown
     // The lag grows during each execution, so only their beginnings are compared, unless one does not end.
     const last = now.atMs - newest.atMs > TREND_MS ? now : newest
     const spanMs = last.atMs - first.atMs
     const gain = (first.lagMs - last.lagMs) / spanMs
     if (spanMs >= GAIN_AFTER_MS && gain >= GAIN_MIN) return gain
-    return spanMs >= TREND_MS ? 0 : null
+    return spanMs >= TREND_MS ? 0 : unknown
   }
 
   startAt(oldestTimeMs: number, newestTimeMs: number): void {
@@ -128,6 +130,7 @@ export class Lag {
   skipped(timeMs: number): void {
     this.#oldestTimeMs = timeMs
     this.#samples = []
+    if (this.#behind !== null) this.#behind.copies++
   }
 
   #review(): void {
@@ -144,7 +147,7 @@ export class Lag {
   }
 
   #fallBehind(): void {
-    this.#behind = { sinceMs: this.#behind?.sinceMs ?? performance.now(), provenMs: null }
+    this.#behind = { sinceMs: performance.now(), copies: 0, ...this.#behind, provenMs: null }
   }
 
   /** News of the next ledger often overtakes the last votes on it, so a single ledger is not missing yet. */

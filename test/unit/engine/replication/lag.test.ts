@@ -50,6 +50,16 @@ it('a restarted node that has missed nothing is behind while its program takes l
   expect(lag()).not.toBeNull()
 })
 
+it('a node that needs one copy after another does not gain', () => {
+  const { backlog, ledgerOf, lag } = open(2000, 15)
+  const copy = () => {
+    vi.advanceTimersByTime(8000)
+    backlog.skipTo(ledgerOf(backlog.newest))
+    return lag()?.isGaining
+  }
+  expect([copy(), copy()]).toEqual([null, false])
+})
+
 it('a node that stays a single ledger behind is behind, since it never proposes', () => {
   const { execute, lag, backlog } = open(2000, 0)
   execute(3000)
