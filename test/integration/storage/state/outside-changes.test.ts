@@ -307,7 +307,7 @@ describe('a change of the state directory from outside', { timeout: 120_000 }, (
   it('is looked for without opening a file, and at the entries of the last ledger only', NEEDS_LINUX, async (test) => {
     const large = makeBytes(8_000_000, 2)
     for (let ledger = 0; ledger < 6; ledger++) await site.execute()
-    test.skip(site.store.watchCapacity === null, 'the file system of the state cannot be watched')
+    test.skip(site.store.watchCapacity === null, 'needs ext4, XFS or Btrfs')
     site.store.expectWrites()
     site.box.write('large', large)
     await site.store.commit((await site.store.scan()).root)
