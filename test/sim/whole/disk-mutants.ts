@@ -249,6 +249,12 @@ export const DISK_MUTANTS: WholeMutant[] = [
         file: 'engine/replication/execution/executor.ts',
         from: 'if (!mayCommit(result, agreed, this.#runs.firstConfig))',
         to: 'if (false)'
+      },
+      // The check before an execution would notice the wrong root, and have the agreed state copied.
+      {
+        file: 'engine/replication/execution/ledger-runs.ts',
+        from: ' || !(await stateRepair.undoOutsideChanges(ledger.header.result.stateRoot))',
+        to: ''
       }
     ],
     expected: ['state', 'fatal', 'no-progress'],
