@@ -3,6 +3,13 @@ import type { WholeProfile } from './profile.js'
 
 const mayCrash = ({ crashEveryMs, crashOnIoRate }: WholeProfile): boolean => crashEveryMs + crashOnIoRate > 0
 
+/** The check before an execution would notice a wrong state and repair it, and so hide the fault of another part. */
+const UNCHECKED = {
+  file: 'engine/replication/execution/ledger-runs.ts',
+  from: ' || !(await stateRepair.undoOutsideChanges(ledger.header.result.stateRoot))',
+  to: ''
+}
+
 /** Faults in what a node makes of its own disk, ledgers and executions. */
 export const DISK_MUTANTS: WholeMutant[] = [
   {
@@ -250,12 +257,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
         from: 'if (!mayCommit(result, agreed, this.#runs.firstConfig))',
         to: 'if (false)'
       },
-      // The check before an execution would notice the wrong root, and have the agreed state copied.
-      {
-        file: 'engine/replication/execution/ledger-runs.ts',
-        from: ' || !(await stateRepair.undoOutsideChanges(ledger.header.result.stateRoot))',
-        to: ''
-      }
+      UNCHECKED
     ],
     expected: ['state', 'fatal', 'no-progress'],
     needs: ({ flaky }) => flaky > 0,
@@ -276,7 +278,8 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'state not looked at after a restart',
     replacements: [
-      { file: 'engine/replication/execution/resume.ts', from: ' || !(await recover(state, root))', to: '' }
+      { file: 'engine/replication/execution/resume.ts', from: ' || !(await recover(state, root))', to: '' },
+      UNCHECKED
     ],
     expected: ['state', 'false-result', 'no-progress', 'fatal'],
     needs: mayCrash
