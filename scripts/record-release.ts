@@ -41,6 +41,7 @@ import {
   offsiteAt,
   resticAt,
   type Sample,
+  STRAY,
   startDevnet,
   tellOutcome,
   USER_QUESTIONS
@@ -222,7 +223,7 @@ async function recordAdapted(): Promise<string> {
   return throws
 }
 
-/** Leaves a tool whose messages are command lines. Returns what it lists. */
+/** Leaves a tool whose messages are command lines, and a file that its node has set aside. Returns what it lists. */
 async function recordCommand(): Promise<string> {
   await mkdir('todo/bin', { recursive: true })
   await writeFile('todo/bin/todo.sh', TODO)
@@ -233,9 +234,14 @@ async function recordCommand(): Promise<string> {
   const client = await HotPocketClient.connect(userUrls)
   const items = await client.request<string>("add 'buy milk'")
   assert.equal(items.trim(), 'buy milk')
-  await client.close()
   await awaitNextLedger('command-network/node1')
+  const node = 'command-network/node1'
+  await writeFile(join(node, 'state/stray'), STRAY)
+  await client.request('list')
+  await client.close()
+  await awaitNextLedger(node)
   await stop()
+  assert.ok(existsSync(join(node, 'state/.hp-times')) && !existsSync(join(node, 'state/stray')))
   return items
 }
 

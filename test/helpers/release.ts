@@ -49,6 +49,9 @@ export interface Sample {
   receipt?: { network: string; request: string; answer: string }
 }
 
+/** The content of a file that somebody has put into the state of command-network/. */
+export const STRAY = 'put here by hand'
+
 /** What the node of office-network/ holds. */
 export interface Office {
   /** `erp` only calls. The webhook of `books` fails, that of `rates` replies, and that of `closed` has got a 410. */

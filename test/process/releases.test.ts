@@ -40,6 +40,7 @@ import {
   readReleaseSample,
   readReleaseSurface,
   resticAt,
+  STRAY,
   startDevnet,
   tellOutcome,
   unpackRelease
@@ -295,6 +296,26 @@ describe.each(since(11).filter(isInDepth))('the command-line tool that release 0
     await network.stop()
     expect(await readdir(join(dir, 'node1/state'))).not.toContain('pid')
     await expectSound(dir, 1)
+  })
+})
+
+describe.each(since(12).filter(isInDepth))('the command whose state release 0.%s has guarded', (name) => {
+  it("keeps its files' times under today's adapter, and the file that was set aside", async () => {
+    const base = await makeTempDir()
+    await unpackRelease(name, base)
+    const dir = join(base, 'command-network')
+    const readTimes = () => readFile(join(dir, 'node1/state/.hp-times'))
+    const times = await readTimes()
+    await cp(join(PACKAGE_DIR, 'dist/program/hp-adapter.mjs'), join(dir, 'node1/bin/hp-adapter.mjs'))
+    const network = await startNetwork(dir)
+    const client = await HotPocketClient.connect(network.userUrls)
+    onCleanup(() => client.close())
+    await client.request('list')
+    await network.stop()
+    expect(await readTimes()).toEqual(times)
+    const aside = join(dir, 'node1/hist/set-aside')
+    const strays = (await readdir(aside, { recursive: true })).filter((path) => path.endsWith('/stray'))
+    expect(await Promise.all(strays.map((path) => readFile(join(aside, path), 'utf8')))).toEqual([STRAY])
   })
 })
 
