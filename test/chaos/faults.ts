@@ -37,8 +37,10 @@ const REMOVE_JOURNAL: Remedy = {
 /** Hurts one node as planned, and heals it. What was done is told in the timeline and counted. */
 export class Faults {
   readonly counts = new Map<string, number>()
-  /** The nodes whose ledger store has been damaged. */
+  /** The nodes whose ledger store has ever been damaged. They may have ledgers to fetch again. */
   readonly damagedStores = new Set<number>()
+  /** The nodes that still have the store that was damaged. Only they may refuse to start because of their store. */
+  readonly #unreplaced = new Set<number>()
 
   constructor(
     private readonly network: ChaosNetwork,
@@ -94,7 +96,7 @@ export class Faults {
 
   async #begin(index: number, node: NodeProcess, kind: FaultKind): Promise<void> {
     // Damage may show only at a later start: after two kills, a node checks all tables and drops each damaged block.
-    if (this.damagedStores.has(index)) return this.#startSpoilt(index, node, kind, [MOVE_LEDGERS])
+    if (this.#unreplaced.has(index)) return this.#startSpoilt(index, node, kind)
     const startMs = performance.now()
     await node.start()
     this.watch.expectBack(index, this.isMeasured() ? kind : null, startMs)
@@ -115,7 +117,7 @@ export class Faults {
     for (const waitMs of waits) {
       await node.start()
       await delay(waitMs)
-      if (!node.isRunning && this.damagedStores.has(index) && MOVE_LEDGERS.words.test(node.tail(3))) break
+      if (!node.isRunning && this.#unreplaced.has(index) && MOVE_LEDGERS.words.test(node.tail(3))) break
       if (!node.isRunning) throw new Violation(`node ${index} ended by itself: ${node.tail(3)}`)
       await node.kill()
     }
@@ -248,7 +250,10 @@ export class Faults {
     const base = paths.dir
     let what: string | null = null
     if (kind === 'ledgers-damaged') what = damage([paths.ledgers], base, random, false)
-    if (kind === 'ledgers-damaged') this.damagedStores.add(index)
+    if (kind === 'ledgers-damaged' && what !== null) {
+      this.damagedStores.add(index)
+      this.#unreplaced.add(index)
+    }
     if (kind === 'state-damaged') what = damage([paths.state, paths.snapshot], base, random, true)
     if (kind === 'journal-damaged') what = damage([paths.journal], base, random, false)
     if (kind === 'journal-deleted') {
@@ -259,12 +264,15 @@ export class Faults {
     if (kind === 'journal-damaged') this.watch.excused.add(node.publicKey)
     this.#tell(index, what ?? 'nothing to damage')
     await delay(holdMs)
-    await this.#startSpoilt(index, node, kind, [MOVE_LEDGERS, REMOVE_JOURNAL])
+    await this.#startSpoilt(index, node, kind)
   }
 
-  /** It starts, or says what its operator has to do; then that is done. */
-  async #startSpoilt(index: number, node: NodeProcess, kind: FaultKind, remedies: Remedy[]): Promise<void> {
-    for (let tries = 0; tries < 3; tries++) {
+  /** It starts, or says what its operator has to do; then that is done. A damage excuses only one refusal. */
+  async #startSpoilt(index: number, node: NodeProcess, kind: FaultKind): Promise<void> {
+    const remedies = new Set<Remedy>()
+    if (this.#unreplaced.has(index)) remedies.add(MOVE_LEDGERS)
+    if (kind === 'journal-damaged') remedies.add(REMOVE_JOURNAL)
+    for (;;) {
       const startMs = performance.now()
       await node.start()
       const endMs = startMs + START_MS
@@ -275,14 +283,15 @@ export class Faults {
       }
       const how = await node.exited
       const said = node.tail(3)
-      const remedy = remedies.find(({ words }) => words.test(said))
+      const remedy = [...remedies].find(({ words }) => words.test(said))
       if (how !== 'exit code 1' || remedy === undefined) {
-        throw new Violation(`node ${index} does not start (${how}) and does not say what helps: ${said}`)
+        throw new Violation(`node ${index} does not start (${how}) for a reason that no fault explains: ${said}`)
       }
       this.#tell(index, `refused to start: ${said.trim().split('\n').at(-1)?.slice(0, 300)}`)
       await remedy.apply(node)
+      remedies.delete(remedy)
+      if (remedy === MOVE_LEDGERS) this.#unreplaced.delete(index)
     }
-    throw new Violation(`node ${index} does not start although what it asked for was done: ${node.tail(3)}`)
   }
 }
 
