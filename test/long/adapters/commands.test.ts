@@ -8,6 +8,7 @@ import { GalleryNetwork } from '../../gallery/network.js'
 import { openAdapted } from '../../helpers/adapted.js'
 import { runCli } from '../../helpers/cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
+import { IS_DEBIAN_12 } from '../../helpers/debian.js'
 import { installed, talk } from '../../helpers/devnet-talk.js'
 import { needs, skipFor } from '../../helpers/needs.js'
 import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
@@ -21,10 +22,11 @@ const GALLERY = [
   { name: 'khal', tool: 'khal', write: "new 2035-03-01 10:00 '@ $(id) 会議'", read: 'search @', shown: '@ $(id) 会議' },
   { name: 'pass', tool: 'gpg', write: 'insert --multiline @\nthe code of @', read: 'show @', shown: 'the code of @' }
 ]
+const FROM_DEBIAN = ['easy-rsa', 'pass']
 
 describe('on four validators of two releases, with reads and a kill', TRACED, () => {
   for (const { name, tool, write, read, shown } of GALLERY)
-    it(name, installed(tool), async () => {
+    it(name, { ...installed(tool), ...needs('Debian 12', IS_DEBIAN_12 || !FROM_DEBIAN.includes(name)) }, async () => {
       const project = await install(name, await makeTempDir())
       await setRequestTimeout(project, 60)
       const previous = buildRelease(PREVIOUS_RELEASE.commit, await makeTempDir())

@@ -11,6 +11,7 @@ import { rclone } from '../../gallery/visits/go.js'
 import { jsonServer } from '../../gallery/visits/node.js'
 import { django } from '../../gallery/visits/python.js'
 import { makeTempDir } from '../../helpers/cluster.js'
+import { IS_DEBIAN_12 } from '../../helpers/debian.js'
 import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
 
@@ -43,7 +44,8 @@ describe('a public program on four validators, with a node and a server killed',
 it('git pushes 20 MiB to four validators and clones it, with a node killed', {
   timeout: 900_000,
   ...skipFor(findTracingLack()),
-  ...needs('git and apt-get', findMissingTools(git).length === 0)
+  ...needs('git and apt-get', findMissingTools(git).length === 0),
+  ...needs('Debian 12', IS_DEBIAN_12)
 }, async () => {
   const project = await install(git.name, await makeTempDir(), INSTALL_TIMEOUT_MS)
   await setRequestTimeout(project, 60)
