@@ -17,6 +17,7 @@ jobs:
       fail-fast: false
       matrix:
         # The searches, and the release check's steps that run the long tier.
+        # long-containers is left out: it needs cgroup v1, and the runners have only v2.
         step:
           [
             histories-node-state,
@@ -40,7 +41,6 @@ jobs:
             long-load,
             long-libraries,
             long-releases,
-            long-containers,
             long-1,
             long-2,
             long-3,
@@ -57,13 +57,7 @@ jobs:
         with:
           node-version: "24"
       - uses: mamba-org/setup-micromamba@v2
-      - name: Prepare the machine
-        run: |
-          sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-          sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
-          sudo env "PATH=$PATH" .ci/install long
-          # Some tests run the built program as other users.
-          chmod o+x "$HOME"
+      - run: .github/prepare-runner long
       - run: npm ci
       - name: Run the tests as root
         run: sudo env "PATH=$PATH" npm run release:check -- --explore --cache "$RUNNER_TEMP/results" ${{ matrix.step }}

@@ -61,11 +61,8 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: "24"
-      # It brings Node.js 26, and other builds of SQLite.
+      # It brings Node.js 26, linters, and other builds of SQLite.
       - uses: mamba-org/setup-micromamba@v2
-      - name: Allow the sandbox
-        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .github/prepare-runner ci
       - name: Run the tests as root
-        run: |
-          sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
-          sudo env "PATH=$PATH" .ci/run
+        run: sudo env "PATH=$PATH" .ci/run

@@ -12,6 +12,7 @@ export const MALLOC_DEBUG: Need = {
   what: 'glibc 2.34 or later',
   probe: 'LD_PRELOAD=libc_malloc_debug.so.0 grep -q malloc_debug /proc/self/maps'
 }
+export const CGROUP_V1: Need = { what: 'cgroup v1', probe: '[ -e /sys/fs/cgroup/memory ]' }
 export const PYTHON = program('python3')
 export const MICROMAMBA = program('micromamba')
 

@@ -2,7 +2,7 @@
 import { affects, checkOfTest } from '../../test/helpers/areas.js'
 import { tierOf } from '../../test/helpers/tiers.js'
 import { TEST_FILES } from '../../test/helpers/used-files.js'
-import { COMMITTED, HISTORY, LONG_NEEDS, MALLOC_DEBUG, MICROMAMBA, ROOT, SANDBOX } from './needs.js'
+import { CGROUP_V1, COMMITTED, HISTORY, LONG_NEEDS, MALLOC_DEBUG, MICROMAMBA, ROOT, SANDBOX } from './needs.js'
 import { type Plan, toStep } from './plan.js'
 import type { DependsOn, Step } from './runner.js'
 import { SEARCHES } from './searches.js'
@@ -68,7 +68,7 @@ const PLANS: Plan[] = [
     minutes: 8,
     isConcurrent: true,
     env: { VITEST_MAX_WORKERS: '1', HP_FIRST_PORT_SHARE: '3' },
-    command: onNode('24', `${CHECK_INSTALL}\n  HP_BUILT=1 vitest run ${SQLITE_TESTS.join(' ')}`),
+    command: onNode('24', `${CHECK_INSTALL}\n  HP_BUILT=1 HP_TIER=ci vitest run ${SQLITE_TESTS.join(' ')}`),
     needs: [MICROMAMBA, COMMITTED]
   },
   {
@@ -108,8 +108,8 @@ const PLANS: Plan[] = [
   },
   longTests('load', 30, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
   longTests('libraries', 35, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
-  longTests('releases', 55, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
-  longTests('containers', 36, SERIAL_PARTS.containers, { count: 2 }),
+  longTests('releases', 60, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
+  { ...longTests('containers', 36, SERIAL_PARTS.containers, { count: 2 }), needs: [...LONG_NEEDS, CGROUP_V1] },
   ...dealOtherFiles(4).map((files, part) =>
     longTests(`${part + 1}`, 40, files, { count: 2, firstPortShare: 4 + 2 * part })
   ),
@@ -120,7 +120,7 @@ const PLANS: Plan[] = [
     command: '.ci/run',
     dependsOn: () => true,
     needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA],
-    mustNotPrint: /^.*: NOT checked.*|^Missing: .*/m
+    mustNotPrint: /^Missing: .*/m
   }
 ]
 

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import type { Reporter, SerializedError, TestModule } from 'vitest/node'
-import { findUnexpected, listSkipped } from './skip-report.js'
+import { findUnexpected, isSkippedWhole, listSkipped } from './skip-report.js'
 
 /** Writes the names of the files that have passed whole to `path`, so that the release list repeats only the others. */
 export class PassReporter implements Reporter {
@@ -12,7 +12,10 @@ export class PassReporter implements Reporter {
     if (!blamed.every((path) => modules.some(({ moduleId }) => moduleId === path))) return
     const passed = modules.filter(
       (file) =>
-        file.state() === 'passed' && !blamed.includes(file.moduleId) && findUnexpected(listSkipped(file)).length === 0
+        file.state() === 'passed' &&
+        !isSkippedWhole(file) &&
+        !blamed.includes(file.moduleId) &&
+        findUnexpected(listSkipped(file)).length === 0
     )
     writeFileSync(this.path, passed.map(({ relativeModuleId }) => `${relativeModuleId}\n`).join(''))
   }

@@ -2,6 +2,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Reporter, TestCase, TestModule } from 'vitest/node'
+import { IS_DEBIAN_12 } from './debian.js'
+import { tierOf } from './tiers.js'
 
 /** scripts/side-by-side.mjs prints the summary in it, once lint and types have ended too. */
 const PATH = fileURLToPath(new URL('../../node_modules/.cache/hp-p2p/skipped.json', import.meta.url))
@@ -44,23 +46,34 @@ function describeSkip(test: TestCase): SkippedTest {
 export const listSkipped = ({ children }: TestModule): SkippedTest[] =>
   [...children.allTests('skipped')].map(describeSkip)
 
-/** What a kernel or a file system may lack, and no installation can add. */
+/** A file that could not be loaded has no tests, and has failed instead. */
+export function isSkippedWhole({ children }: TestModule): boolean {
+  const tests = [...children.allTests()]
+  return tests.length > 0 && tests.every((test) => test.result().state === 'skipped')
+}
+
+/** On x86-64, such a skip means an old kernel or missing headers. */
+const X64_REASONS = ['needs x86-64', 'needs Linux 5.13 on x86-64', 'needs the headers of Linux on x86-64']
+
+/** What a machine may lack, and no installation can add. */
 const EXPECTED_REASONS = [
   'a file system without holes',
   'this file system keeps no birth times',
   'this file system has no direct I/O',
-  'needs cgroup v1',
   'needs a processor with RDRAND',
   'needs ext4, XFS or Btrfs',
   'needs a short queue of inotify',
   'the queue of inotify is too long to overflow',
   'nothing bounds them on this machine: the doctor says so',
+  ...(IS_DEBIAN_12 ? [] : ['needs Debian 12']),
   // Node.js 20 lacks it. `.ci/run` repeats these tests on the newest Node.js, where they must run.
   ...(process.versions.node.startsWith('20.') ? ['needs node:sqlite'] : [])
 ]
 
-export const findUnexpected = (tests: SkippedTest[]): SkippedTest[] =>
-  tests.filter(({ reason }) => !EXPECTED_REASONS.includes(reason))
+export function findUnexpected(tests: SkippedTest[], arch: string = process.arch): SkippedTest[] {
+  const expected = [...EXPECTED_REASONS, ...(arch === 'x64' ? [] : X64_REASONS)]
+  return tests.filter(({ reason }) => !expected.includes(reason))
+}
 
 interface SkipOptions {
   filesLeftOut: number
@@ -68,21 +81,37 @@ interface SkipOptions {
   failsOnSkip: boolean
   /** The names of the tests that were to run. Vitest reports all others as skipped. */
   chosen: RegExp | undefined
+  /** Where the record goes, if not to the usual place. */
+  path?: string
 }
 
-/** Records which tests were skipped, and why. */
+/** Returns the files that fail a run by having run no test. The release check records each long file, so each counts alone. */
+function findIdle(modules: readonly TestModule[], failsOnSkip: boolean): TestModule[] {
+  const idle = modules.filter((file) => isSkippedWhole(file) && file.state() !== 'failed')
+  if (idle.length === modules.length) return idle
+  return idle.filter(({ relativeModuleId }) => failsOnSkip && tierOf(relativeModuleId) === 'long')
+}
+
+function fail(why: string, tests: SkippedTest[]): void {
+  if (tests.length === 0) return
+  console.error(`FAILED: ${why}. ${summarise(tests, 0)}`)
+  process.exitCode = 1
+}
+
+/** Records which tests were skipped, and why. A run that has skipped all its tests fails, whatever the reason. */
 export class SkipReporter implements Reporter {
   constructor(private readonly options: SkipOptions) {}
 
   onTestRunEnd(modules: readonly TestModule[]): void {
-    const { filesLeftOut, failsOnSkip, chosen } = this.options
+    const { filesLeftOut, failsOnSkip, chosen, path = PATH } = this.options
     const tests = modules.flatMap(listSkipped).filter(({ name }) => chosen?.test(name) ?? true)
-    mkdirSync(dirname(PATH), { recursive: true })
-    writeFileSync(PATH, JSON.stringify({ summary: summarise(tests, filesLeftOut), tests }))
-    const unexpected = failsOnSkip ? findUnexpected(tests) : []
-    if (unexpected.length === 0) return
-    console.error(`FAILED: these tests were meant to run. ${summarise(unexpected, 0)}`)
-    process.exitCode = 1
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(path, JSON.stringify({ summary: summarise(tests, filesLeftOut), tests }))
+    // A repetition completes a run that has passed, so it may find nothing to run.
+    const idle = chosen === undefined ? findIdle(modules, failsOnSkip).flatMap(listSkipped) : []
+    fail('these files cannot run here', idle)
+    const others = tests.filter(({ file }) => !idle.some((test) => test.file === file))
+    fail('these tests were meant to run', failsOnSkip ? findUnexpected(others) : [])
   }
 }
 

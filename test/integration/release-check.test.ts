@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { CGROUP_V1 } from '../../scripts/release/needs.js'
 import { inRunningOrder, Runner, type RunnerOptions, type Step } from '../../scripts/release/runner.js'
 import { SEARCHES } from '../../scripts/release/searches.js'
 import { KNOWN_SEEDS } from '../../scripts/release/seeds.js'
@@ -233,19 +234,21 @@ const longFilesOf = ({ command, files = {} }: Step): string[] => [
   ...(command.match(/\btest\/long\/\S+/g) ?? [])
 ]
 
-describe('the reports', () => {
-  function runTests(files: Record<string, string>) {
+describe('the reports', { timeout: 180_000 }, () => {
+  function runTests(files: Record<string, string>, ...filters: string[]) {
     const root = mkdtempSync(join(tmpdir(), 'hp-release-test-'))
     onTestFinished(() => rmSync(root, { recursive: true, force: true }))
     const pathOf = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url))
     writeTree(root, {
       'vitest.config.mjs': `import { PassReporter } from ${JSON.stringify(pathOf('test/helpers/pass-report.ts'))}
         import { CrashReporter } from ${JSON.stringify(pathOf('test/helpers/crash-report.ts'))}
-        export default { test: { globals: true, reporters: [new PassReporter('passed'), new CrashReporter()] } }`,
+        import { SkipReporter } from ${JSON.stringify(pathOf('test/helpers/skip-report.ts'))}
+        const skips = new SkipReporter({ filesLeftOut: 0, failsOnSkip: true, path: 'skipped.json' })
+        export default { test: { globals: true, reporters: [new PassReporter('passed'), new CrashReporter(), skips] } }`,
       'good.test.js': "it('a', () => {})",
       ...files
     })
-    const args = [pathOf('node_modules/vitest/vitest.mjs'), 'run']
+    const args = [pathOf('node_modules/vitest/vitest.mjs'), 'run', ...filters]
     return { root, ...spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' }) }
   }
 
@@ -258,6 +261,27 @@ describe('the reports', () => {
     })
     expect(readFileSync(join(root, 'passed'), 'utf8')).toBe('good.test.js\n')
     expect(stderr).not.toContain('crashed')
+  })
+
+  const LACK = 'a file system without holes'
+  const SKIPS_ITSELF = `it('a', ({ skip }) => skip('${LACK}'))`
+
+  it('pass no long file that has skipped all its tests, however good the reason', () => {
+    const { root, status, stderr } = runTests({
+      'test/long/early.test.js': `describe('a', { skip: true, meta: { lack: '${LACK}' } }, () => it('b', () => {}))`,
+      'test/long/late.test.js': SKIPS_ITSELF,
+      'test/long/partly.test.js': `${SKIPS_ITSELF}; it('b', () => {})`
+    })
+    const passed = readFileSync(join(root, 'passed'), 'utf8').trim().split('\n')
+    expect(passed.sort()).toEqual(['good.test.js', 'test/long/partly.test.js'])
+    expect(stderr).toMatch(/cannot run here.*\n +2 {2}a file system without holes \(long\/early\S+, long\/late\S+\)/)
+    expect(status).toBe(1)
+  })
+
+  it('fail a run of another tier only if it has skipped all its tests', () => {
+    const files = { 'idle.test.js': SKIPS_ITSELF }
+    expect(runTests(files).status).toBe(0)
+    expect(runTests(files, 'idle')).toMatchObject({ status: 1, stderr: expect.stringContaining(LACK) })
   })
 
   it('name the file of a crashed worker', () => {
@@ -316,10 +340,11 @@ describe('the list', () => {
     }
   })
 
-  it('has a nightly job for each search, and each step with files of the long tier', () => {
+  it('has a nightly job for each search, and each step with long files that a runner with cgroup v2 can run', () => {
     const [, jobs = ''] = /step:\s*\[(.*?)\]/s.exec(read('.github/workflows/nightly.yml')) ?? []
     const steps = STEPS.filter((each) => SEARCHES.includes(each) || longFilesOf(each).length > 0)
-    expect(jobs.match(/[\w-]+/g)).toEqual(steps.map(({ name }) => name))
+    const possible = steps.filter((each) => !each.needs?.includes(CGROUP_V1))
+    expect(jobs.match(/[\w-]+/g)).toEqual(possible.map(({ name }) => name))
   })
 
   it('gives each worker of the concurrent steps its own ports', () => {

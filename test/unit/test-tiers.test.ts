@@ -29,6 +29,13 @@ it('a skip is expected only for what no installation can give a machine', () => 
   expect(findUnexpected([skipped('a', 'a file system without holes'), ...avoidable])).toEqual(avoidable)
 })
 
+it('a skip for want of x86-64 is expected only on other processors', () => {
+  const reasons = ['needs x86-64', 'needs Linux 5.13 on x86-64', 'needs the headers of Linux on x86-64']
+  const tests = reasons.map((reason) => skipped('a', reason))
+  expect(findUnexpected(tests, 'arm64')).toEqual([])
+  expect(findUnexpected(tests, 'x64')).toEqual(tests)
+})
+
 it('skipped tests are found again by their whole names', () => {
   const pattern = patternOf(['a (b)', 'c.*'].map((name) => skipped('a', 'needs root', name)))
   expect(['a (b)', 'c.*', 'a b', 'cc', 'a (b) c'].filter((name) => pattern.test(name))).toEqual(['a (b)', 'c.*'])
