@@ -14,7 +14,7 @@ const net = new Rehearsal(cluster)
 const first = (): NodeProcess => net.running[0] as NodeProcess
 
 async function invite(): Promise<{ node: NodeProcess; invitation: string }> {
-  const manual = new Section('Start a network')
+  const manual = new Section('Add and remove validators')
   const invitation = (await manual.run('hp-p2p invite mynode', { mynode: first().dir })).trim()
   const node = await net.join(manual, 'hp-p2p join newnode <invitation>', { '<invitation>': invitation })
   return { node, invitation }

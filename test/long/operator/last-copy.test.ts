@@ -19,7 +19,7 @@ it('the removal of the last validator with some answers warns, and its advice br
   await cluster.waitUntil('answers', () => talker.answered.size >= 5)
   await talker.stop()
   await user.close()
-  const manual = new Section('Start a network')
+  const manual = new Section('Add and remove validators')
   const invitation = (await manual.run('hp-p2p invite mynode', { mynode: old.dir })).trim()
   const heir = await net.join(manual, 'hp-p2p join newnode <invitation>', { '<invitation>': invitation })
   await net.expectAllVote(2)
