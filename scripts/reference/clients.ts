@@ -1,4 +1,4 @@
-import { PYTHON_CLIENT } from './differences.js'
+import { likeJavaScript, PYTHON_CLIENT } from './differences.js'
 import { describeExports } from './exports.js'
 import { CLIENT_OMISSIONS } from './omissions.js'
 import { describePython } from './python.js'
@@ -73,5 +73,7 @@ export function describePythonClient(): string {
 
 It has no uploads, links, live lists, sealing, unsigned inputs or \`QuorumClient\`. It verifies neither receipts nor \`no_effect\`, and does not check [recoveries](../reference/clients.md#a-recovered-network).
 
-${describePython('dist/sdk/hp_client.py', PYTHON_CLIENT, '../reference/client-library.md', ['Client', 'Key'])}`
+${likeJavaScript('../reference/client-library.md')}
+
+${describePython('dist/sdk/hp_client.py', PYTHON_CLIENT, ['Client', 'Key'])}`
 }

@@ -44,7 +44,7 @@ ${NEED_KEYS.map((key) => `- \`${key}\``).join('\n')}
 
 ## Adapter options
 
-Set the options of [an adapter](../adapters.md) as in \`"adapteroptions": { "timeout": 2 }\`. The commands warn of an option that the project's adapter ignores.
+These go into \`adapteroptions\`, for [an adapter](../adapters.md).
 
 ${describeAdapterOptions()}
 `

@@ -4,20 +4,16 @@ import { arrange, blocks, fenced } from './markdown.js'
 /** A page's sections by title. The JavaScript page has a section of the same title. */
 export type Outline = Record<string, { names: readonly string[]; differences?: readonly string[] }>
 
-/** Returns the sections, each with its declarations, a link to their explanation in `page`, and its differences. */
-export function describeOutline(
-  language: string,
-  code: ReadonlyMap<string, string>,
-  outline: Outline,
-  page: string
-): string {
+/** Says once what holds for all sections of an outline. `page` is the JavaScript reference. */
+export const likeJavaScript = (page: string): string =>
+  `The calls work as in the section of the same name in [the JavaScript reference](${page}), except as noted below them.`
+
+/** Returns the sections, each with its declarations and its differences. */
+export function describeOutline(language: string, code: ReadonlyMap<string, string>, outline: Outline): string {
   const groups = Object.fromEntries(Object.entries(outline).map(([title, { names }]) => [title, names]))
-  return arrange(code, groups, (declarations, title) => {
-    const anchor = title.toLowerCase().replaceAll(',', '').replaceAll(' ', '-')
-    const differences = (outline[title]?.differences ?? []).map((each) => `- ${each}`).join('\n')
-    const link = `These work [as in JavaScript](${page}#${anchor})${differences === '' ? '.' : ', with these differences:'}`
-    return blocks(fenced(language, declarations), link, differences)
-  })
+  return arrange(code, groups, (declarations, title) =>
+    blocks(fenced(language, declarations), (outline[title]?.differences ?? []).map((each) => `- ${each}`).join('\n'))
+  )
 }
 
 export const PYTHON_CONTRACT: Outline = {

@@ -70,11 +70,18 @@ const COMMON_HEADERS = new Set(
     .filter((each, index, all) => each.in === 'header' && all.indexOf(each) < index)
 )
 
+/** A guide explains what these routes do, so the page links to it. */
+const GUIDES: Record<string, string> = {
+  'GET /v1/read':
+    'See [who the caller is](../http.md#who-the-caller-is), and [what a read sees](../http.md#reading-your-own-writes).'
+}
+
 function describeRoute(title: string, operation: Operation, previous?: Operation): string {
   const { components } = API
   const parameters = parametersOf(operation)
   const common = parameters.filter((each) => COMMON_HEADERS.has(each)).map(({ name }) => `\`${name}\``)
   const isLikePrevious = operation.description !== undefined && operation.description === previous?.description
+  const names = parameters.map(({ name }) => `\`${name}\``).join(', ')
   const inputs = parameters
     .filter((each) => !COMMON_HEADERS.has(each))
     .map((each) => [`\`${each.name}\``, each.in + (each.required ? ', required' : ''), textOf(each)])
@@ -82,12 +89,14 @@ function describeRoute(title: string, operation: Operation, previous?: Operation
   const successes = Object.entries(operation.responses).filter(([status]) => Number(status) < 400 && status !== '204')
   const isSpecial = successes.length > 1 || successes.some(([, { headers }]) => headers !== undefined)
   const answer = operation.responses['200']?.content?.['application/json']?.schema ?? {}
+  if (isLikePrevious)
+    return blocks(`## ${title}`, `${operation.summary}. Otherwise like the route above, but with only ${names}.`)
   return blocks(
     `## ${title}`,
-    `${operation.summary}. ${isLikePrevious ? 'Otherwise like the route above.' : textOf(operation)}`.trim(),
+    `${operation.summary}. ${GUIDES[title] ?? textOf(operation)}`.trim(),
     table(['Name', 'In', 'Meaning'], inputs),
     common.length === 0 ? '' : `[Common headers](#common-headers): ${common.join(', ')}.`,
-    isSpecial && !isLikePrevious ? table(['Status', 'Response'], successes.map(describeResponse)) : '',
+    isSpecial ? table(['Status', 'Response'], successes.map(describeResponse)) : '',
     table(['Field', 'Meaning'], fieldsOf(resolve(answer, components.schemas)))
   )
 }

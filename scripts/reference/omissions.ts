@@ -16,6 +16,7 @@ export interface Omissions {
 export const CLIENT_OMISSIONS: Omissions = {
   brief: {
     Receipt: '',
+    ReceiptErrorCode: '',
     WebSocketLike: '',
     QuorumClient:
       '`QuorumClient.connect(urls, options)` takes `QuorumOptions`, and rejects if fewer than `agree` nodes can be reached. ' +
@@ -34,7 +35,12 @@ export const CLIENT_OMISSIONS: Omissions = {
     'Notice',
     'Output',
     'SealError',
-    'KeyTools'
+    'KeyTools',
+    'OutcomeOptions',
+    'ClientErrorCode',
+    'SealErrorCode',
+    'ReceiptError',
+    'OpenWebSocket'
   ],
   plainMembers: {
     HotPocketClientError: ['code', 'url', 'closeCode', 'closeReason'],
@@ -48,6 +54,8 @@ export const CLIENT_OMISSIONS: Omissions = {
     LiveList: ['showMore', 'reread', 'close'],
     ListSnapshot: ['hasMore'],
     ListRow: ['id'],
+    LiveListOptions: ['where'],
+    VerifyOptions: ['validators'],
     PageRequest: ['where'],
     LiveValue: ['reread', 'close'],
     LiveValueOptions: ['onStale', 'onChange'],
@@ -65,6 +73,10 @@ export const CLIENT_OMISSIONS: Omissions = {
     'HotPocketClient.subscribe': '../events.md#subscribe',
     'HotPocketClient.outcome': '../clients.md#requests-in-doubt',
     'HotPocketClient.upload': '../data.md#upload',
+    'HotPocketClient.link': '../data.md#download',
+    'ClientOptions.recoveries': '../reference/clients.md#a-recovered-network',
+    'ClientOptions.trust': '../clients.md#using-an-untrusted-node',
+    loadOrCreateStoredKey: '../clients.md#browser',
     'HotPocketClient.liveList': '../events.md#live-lists',
     'HotPocketClient.read': '../clients.md#what-a-read-sees',
     'HotPocketClientError.ticket': '../clients.md#requests-in-doubt',
@@ -94,6 +106,8 @@ export const CONTRACT_OMISSIONS: Omissions = {
     'ServeOptions.migrations': '../data.md#migrations',
     Handler: '../contracts.md#refuse-a-request',
     Refusal: '../contracts.md#refuse-a-request',
+    'Ledger.db': '../data.md#sqlite',
+    'State.get': '../data.md#key-value-state',
     Database: '../reference/sqlite.md',
     Files: '../data.md#files',
     'PartyLine.median': '../contracts.md#the-party-line',

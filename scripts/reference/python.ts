@@ -94,15 +94,10 @@ function wrapSignatures(code: string): string {
  *
  * @param constructed the classes that users call themselves. The library makes the others, so their parameters are left out.
  */
-export function describePython(
-  file: string,
-  outline: Outline,
-  page: string,
-  constructed: readonly string[] = []
-): string {
+export function describePython(file: string, outline: Outline, constructed: readonly string[] = []): string {
   const definitions = readPython(readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8'))
   const stubs = new Map(
     definitions.map((each) => [each.name, wrapSignatures(stubOf(each, constructed.includes(each.name)))])
   )
-  return describeOutline('python', stubs, outline, page)
+  return describeOutline('python', stubs, outline)
 }

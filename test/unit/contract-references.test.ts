@@ -25,15 +25,13 @@ func (i inner) Method() {}
 func helper()           {}
 `
 
-const describeBox = (source: string) =>
-  describeGo(source, { All: { names: ['Box'], differences: ['It blocks.'] } }, 'page')
+const describeBox = (source: string) => describeGo(source, { All: { names: ['Box'], differences: ['It blocks.'] } })
 
 describe('the reference of a contract library', () => {
   it('has the exported names of Go, and no others', () => {
     expect(describeBox(GO).split('\n\n')).toEqual([
       '## All',
       '```go\ntype Box struct {\n\tSize int\n\tName string\n}\nfunc (b *Box) Open(keys map[string]struct{}) error\n```',
-      'These work [as in JavaScript](page#all), with these differences:',
       '- It blocks.\n'
     ])
   })

@@ -57,7 +57,7 @@ function codeOf({ name, code, fields, keyword }: Declaration): string {
 }
 
 /** Returns the sections of the reference, with each method under its type. */
-export function describeGo(source: string, outline: Outline, page: string): string {
+export function describeGo(source: string, outline: Outline): string {
   const declarations = readGo(source)
   checkDeclarations(declarations)
   const entries = new Map(
@@ -65,5 +65,5 @@ export function describeGo(source: string, outline: Outline, page: string): stri
   )
   for (const { owner, code } of declarations)
     if (owner !== undefined) entries.set(owner, `${entries.get(owner) ?? unreadable(code)}\n${code}`)
-  return describeOutline('go', entries, outline, page)
+  return describeOutline('go', entries, outline)
 }

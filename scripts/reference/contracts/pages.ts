@@ -1,6 +1,6 @@
 /** The references of the contract libraries, one page for each language. */
 import { readFileSync } from 'node:fs'
-import { GO_CONTRACT, PYTHON_CONTRACT, PYTHON_HARNESS } from '../differences.js'
+import { GO_CONTRACT, likeJavaScript, PYTHON_CONTRACT, PYTHON_HARNESS } from '../differences.js'
 import { describeExports } from '../exports.js'
 import { blocks } from '../markdown.js'
 import { CONTRACT_OMISSIONS } from '../omissions.js'
@@ -27,7 +27,7 @@ interface Library {
   describe(): string
 }
 
-const EXPLAINED_IN = '../reference/contract-library.md'
+const LIKE_JAVASCRIPT = likeJavaScript('../reference/contract-library.md')
 const SMALL =
   'It has only requests, answers and reads: keep your data in files under `state/`. Its programs cannot be [resident](../contracts.md#resident-programs), so a node restarts them for each ledger.'
 
@@ -63,8 +63,9 @@ const LIBRARIES: Record<string, Library> = {
       'The library is the module `hp_contract`, and the test harness is `hp_testing`. Their docstrings explain each call, in your editor or with `help()`.',
     describe: () =>
       [
-        describeCheckedPython('dist/sdk/hp_contract.py', PYTHON_CONTRACT, EXPLAINED_IN, ['FileAnswer']),
-        describeCheckedPython('dist/sdk/hp_testing.py', PYTHON_HARNESS, EXPLAINED_IN, ['Network'])
+        `${LIKE_JAVASCRIPT}\n`,
+        describeCheckedPython('dist/sdk/hp_contract.py', PYTHON_CONTRACT, ['FileAnswer']),
+        describeCheckedPython('dist/sdk/hp_testing.py', PYTHON_HARNESS, ['Network'])
       ].join('\n')
   },
   'go-contract': {
@@ -73,7 +74,7 @@ const LIBRARIES: Record<string, Library> = {
     contract: 'contract.go',
     intro:
       'The library is the package `hp` in your project. It has no SQLite database, uploads or test harness. `go doc -all ./hp` explains each call.',
-    describe: () => describeGo(read('dist/sdk/hp.go'), GO_CONTRACT, EXPLAINED_IN)
+    describe: () => blocks(LIKE_JAVASCRIPT, describeGo(read('dist/sdk/hp.go'), GO_CONTRACT))
   },
   'rust-contract': {
     title: 'Rust',
