@@ -8,6 +8,7 @@ import { addAuthenticator } from './browser.js'
 import { findFreePort } from './ports.js'
 import { PATIENCE_MS, waitUntil } from './wait.js'
 import { PAGE, type Reader } from './web-guide.js'
+import { TASK_FILES } from './web-tasks.js'
 
 export const ITEM = '<img src=x onerror=alert(1)> Ü'
 export const SECRET = 'Nobody else may read these terms.'
@@ -110,10 +111,9 @@ export async function replaceKey(page: Page, by: string): Promise<string> {
   return phrase
 }
 
-/** Adds the second list of the template's reference to the project, but forgets to announce a removal. */
+/** Adds a second list to the project, but forgets to announce a removal. */
 export function addTasks({ path }: Reader): void {
-  const reference = readFileSync(new URL('../../docs/reference/web-template.md', import.meta.url), 'utf8')
-  for (const [, name = '', code = ''] of reference.matchAll(/`(\S+)`:\n\n```\w+\n(.*?)```/gs))
+  for (const [name, code] of Object.entries(TASK_FILES))
     writeFileSync(path(name), code.replace(/announce.*tasks:removed/, 'if (id !== 1) $&'))
   const edit = (name: string, added: string, change: (text: string) => string) =>
     writeFileSync(path(name), `import { ${added} } from './tasks.js'\n${change(readFileSync(path(name), 'utf8'))}`)

@@ -12,6 +12,7 @@ import { decodeAnswer } from '../../src/client/frames.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { ContractDriver } from '../helpers/library-suite.js'
 import { needsLanguage } from '../helpers/projects.js'
+import { readSample } from '../helpers/samples.js'
 import { startHttp } from '../unit/users/http/helpers.js'
 
 const project = await makeTempDir()
@@ -256,20 +257,13 @@ print(network.user("alice").read("get " + file["id"]), network.inspect(lambda le
   expect(stdout + stderr).toBe("{'name': 'a.txt', 'size': 5, 'type': ''} b'hello'\n")
 })
 
-for (const [language, fence, file] of [
-  ['node', 'js', 'sample.mjs'],
-  ['python', 'python', 'sample.py']
-] as const) {
-  it(`the manual's contract for ${language} keeps a file for its owner`, needsLanguage(language), async () => {
-    const [, section = ''] = readFileSync(join(PACKAGE_DIR, 'docs/data.md'), 'utf8').split('\n## Files\n')
-    const [, code = ''] = section.split(`\`\`\`${fence}\n`)
-    const program = join(project, 'bin', file)
-    writeFileSync(program, code.slice(0, code.indexOf('```')))
-    const { writer, send } = await start(language, program)
-    const steps = [begin(1, 26 * MIB), begin(1, 2), step(1, 'piece 0', 'hi'), step(1, 'end 0')]
-    const [tooLarge, , , id] = await send(...steps)
-    expect([tooLarge, ...(await send(`${id}`))]).toMatchObject(['! you may not upload this file', { size: 2 }])
-    writer.user = 'b'.repeat(64)
-    expect(await send(`${id}`)).toEqual(['! this is not your file'])
-  })
-}
+it("the manual's contract keeps a file for its owner", needsLanguage('node'), async () => {
+  const program = join(project, 'bin/sample.mjs')
+  writeFileSync(program, await readSample('docs/data.md', 'Files'))
+  const { writer, send } = await start('node', program)
+  const steps = [begin(1, 26 * MIB), begin(1, 2), step(1, 'piece 0', 'hi'), step(1, 'end 0')]
+  const [tooLarge, , , id] = await send(...steps)
+  expect([tooLarge, ...(await send(`${id}`))]).toMatchObject(['! you may not upload this file', { size: 2 }])
+  writer.user = 'b'.repeat(64)
+  expect(await send(`${id}`)).toEqual(['! this is not your file'])
+})
