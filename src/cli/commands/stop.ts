@@ -1,14 +1,14 @@
 /** `hp-p2p stop` finds the process that holds a node's directory, sends it SIGTERM, and waits until it is gone. */
-import { readFile } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { findNodeProcess } from '../../base/system/directory-lock.js'
 import { closedError, hasLedgers } from '../../base/system/directory-owner.js'
-import { isFile } from '../../base/util/files.js'
+import { isAbsence } from '../../base/util/files.js'
 import { decodeSavedText } from '../../base/util/saved-text.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
-import { contractPaths, parseConfigText } from '../../config/index.js'
+import { contractPaths } from '../../config/index.js'
 import { adminRequest, type NodeStatus } from '../../operator/admin-api/index.js'
 import { SECOND_RELAY } from '../../operator/admin-api/resilience-words.js'
 import { CliError } from '../errors.js'
@@ -43,23 +43,26 @@ export function askBeforeStop(dir: string, timeoutS = STATUS_WAIT_S): Promise<No
 }
 
 /**
- * The node may have the only copy of a key whose file was deleted or damaged. A file that still parses may have got a new
- * key on purpose, and a script may wipe `seckeyfile` after each start, so these only get `warnOfMissingKeys`.
+ * The node may have the only copy of a key whose file was deleted or cut off, which release 0.11 would have written back.
+ * Scripts rely on a stop after any other change, such as a new key or a wiped `seckeyfile`, so those only get `warnOfMissingKeys`.
  */
 async function refuseLossOfKey(dir: string, status: NodeStatus | null): Promise<void> {
   const { config, integrations } = contractPaths(dir)
   for (const { code, severity, subject = '', cause } of status?.conditions ?? []) {
     const path = resolve(dir, subject)
     if (code !== 'key-missing' || severity !== 'problem' || ![config, integrations].includes(path)) continue
-    if (await isWholeJson(path).catch(() => false)) continue
+    if (!(await isCutOff(path).catch(isAbsence))) continue
     throw new CliError(
       `${printable(cause)}, and the running node may have the only copy of its keys: first follow "A lost key" in docs/recovery.md, or add --force`
     )
   }
 }
 
-const isWholeJson = async (path: string): Promise<boolean> =>
-  (await isFile(path)) && Boolean(parseConfigText(decodeSavedText(await readFile(path))))
+async function isCutOff(path: string): Promise<boolean> {
+  if (!(await stat(path)).isFile()) return false
+  const text = decodeSavedText(await readFile(path))
+  return text.trim() === '' || text.split('{').length > text.split('}').length
+}
 
 export function warnOfMissingKeys(status: NodeStatus | null): void {
   for (const { code, cause } of status?.conditions ?? []) {

@@ -67,11 +67,12 @@ function findKeyLosses(config: NodeConfig): [string, Loss | null][] {
   const path = contractPaths(dir).config
   const isGiven = overridden.includes('seckey') || overridden.includes('seckeyfile')
   let { keyFile } = config
+  const isElsewhere = isGiven || keyFile !== undefined
   const ofConfig = findLoss(path, (text) => {
     const values = attempt(() => parseConfigText(text))
     if (values === null) {
-      const isKeyLeft = isGiven || keyFile !== undefined || holdsKey(text, config)
-      return isKeyLeft ? { what: 'is not valid JSON', isMild: true } : LACKS_KEY
+      const isKeyLeft = text.toLowerCase().includes(Buffer.from(config.keys.secretKey).toString('hex'))
+      return isElsewhere || isKeyLeft ? { what: 'is not valid JSON', isMild: true } : LACKS_KEY
     }
     const { pubkey = config.keys.publicKey, seckey } = values
     if (!overridden.includes('pubkey') && String(pubkey).toLowerCase() !== config.keys.publicKey) return LACKS_KEY
@@ -79,6 +80,7 @@ function findKeyLosses(config: NodeConfig): [string, Loss | null][] {
     keyFile = keyFileOf(dir, values)
     return keyFile !== undefined || holdsKey(String(seckey), config) ? null : LACKS_KEY
   })
+  if (isElsewhere && ofConfig !== null && ofConfig !== LACKS_KEY) ofConfig.isMild = true
   if (keyFile === undefined) return [[path, ofConfig]]
   // A script may decrypt this file for the start, and then delete it.
   const ofKeyFile = findLoss(keyFile, (text) => (holdsKey(text, config) ? null : LACKS_KEY), true)

@@ -218,6 +218,16 @@ it('is stopped only by force while it has the only copy of a key', async () => {
   expect(await run('stop', node.dir, '--force')).toContain('has stopped')
 })
 
+it('is stopped with a warning if its hp.cfg is neither deleted nor cut off', async () => {
+  const { node } = await startCounter()
+  const path = join(node.dir, 'cfg/hp.cfg')
+  fs.writeFileSync(path, fs.readFileSync(path, 'utf8').replace(/"seckey": "\w+"/, '"seckey": ,'))
+  expect(await callCli(['stop', node.dir])).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('warning: cfg/hp.cfg')
+  })
+})
+
 it("warns at a stop with another node's hp.cfg, and then advises the old one first", async () => {
   const { dir, project, cluster, node } = await startCounter()
   await run('backup', node.dir, join(dir, 'backup'))
