@@ -22,6 +22,7 @@ import {
 } from './admin-api/index.js'
 import type { ArchiveTarget } from './backup/archive.js'
 import { ArchiveError, backUp, exportLedgers as exportChain } from './backup/index.js'
+import { listAbsentFiles } from './backup/needed-programs.js'
 import { describeBelongings } from './belongings.js'
 import { describeProgram, viewDeployments } from './deploys.js'
 import { admitGuest, expelGuest, viewGuests } from './guests.js'
@@ -38,6 +39,7 @@ const BACKUP_PATIENCE_MS = 10_000
 const PREFIX = /^[0-9a-f]{6,63}$/
 
 export function createOperations(node: NodeView): AdminOperations {
+  const absentAtStart = listAbsentFiles(node.config).catch(() => [])
   return {
     previewRemoval: async (key) => ({
       notes: [...(await judgeLastCopies(node, key)).notes, ...(await describeBelongings(node, key))]
@@ -56,8 +58,8 @@ export function createOperations(node: NodeView): AdminOperations {
       const publicKey = findPeer(node, peer)
       return { publicKey, wasBanned: node.network.unban(publicKey) }
     },
-    backup: ({ path, ...request }, signal) => backup(node, request, path, signal),
-    streamBackup: (request, send, signal) => backup(node, request, send, signal),
+    backup: ({ path, ...request }, signal) => backup(node, absentAtStart, request, path, signal),
+    streamBackup: (request, send, signal) => backup(node, absentAtStart, request, send, signal),
     exportLedgers: ({ path, ...request }, signal) => exportLedgers(node, request, path, signal),
     streamExport: (request, send, signal) => exportLedgers(node, request, send, signal),
     exportState: () => exportState(node.state),
@@ -138,6 +140,7 @@ async function ping(node: NodeView, publicKey: PublicKey, count: number): Promis
 
 async function backup(
   node: NodeView,
+  absentAtStart: Promise<string[]>,
   { keys = true, ...order }: Omit<BackupRequest, 'path'>,
   target: ArchiveTarget,
   asking: AbortSignal
@@ -146,7 +149,7 @@ async function backup(
   return await writeFile(node, target, asking, async (signal) => {
     const observers = node.network.connected().filter((peer) => !node.chain.isValidator(peer))
     const options = { ...order, keys, observers, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
-    const running = { config, integrations: node.integrations.format() }
+    const running = { config, integrations: node.integrations.format(), absentAtStart: await absentAtStart }
     const result = await backUp({ dir: config.dir, ledgers, state, running }, target, options)
     node.log.info({ path: result.path, bytes: result.bytes, seq: result.seq }, 'a backup is written')
     return result

@@ -1,6 +1,6 @@
 /** A state is of use only with the program that its ledgers name, so a backup and a restore both look for that. */
 
-import { join, relative } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import type { Hash } from '../../base/model/index.js'
 import { isReachable } from '../../base/util/files.js'
 import { findOriginalRoot, type NodeConfig } from '../../config/index.js'
@@ -31,22 +31,39 @@ export async function findProgramFaults(
   return faults
 }
 
-/**
- * The original program has no hash, so this looks for the files that its command starts: the executable or the script,
- * and behind an adapter's `--` the adapted program. A later argument may name a file that need not exist.
- */
-async function findMissingOriginal({ dir, contract, consensus }: NodeConfig): Promise<string | undefined> {
+/** These run the file that their first argument names. */
+const INTERPRETER = /^(node|python|(ba|da)?sh|ruby|perl|php|lua)[\d.]*$/
+
+/** The original program's command, and behind an adapter's `--` the adapted one. */
+function listCommands({ dir, contract, consensus }: NodeConfig): string[][] {
   // Such a program lies in the state.
-  if (consensus.interface === 'hotpocket') return undefined
+  if (consensus.interface === 'hotpocket') return []
   const words = [relative(dir, contract.binary), ...contract.args]
   const isAdapted = contract.settings?.some((setting) => setting.startsWith('adapter=')) === true
-  const commands = isAdapted ? [words, words.slice(words.indexOf('--') + 1)] : [words]
-  const root = await findOriginalRoot(dir)
-  for (const command of commands) {
-    const path = command.find((word) => /^(\.\/)?bin\/./.test(word))
-    if (path !== undefined && !(await namesFile(root, path))) return path
-  }
-  return undefined
+  return isAdapted ? [words, words.slice(words.indexOf('--') + 1)] : [words]
+}
+
+const isInBin = (word: string): boolean => /^(\.\/)?bin\/./.test(word)
+
+/** Lists the words of the original program's command that name something in bin/ which is not there. */
+export async function listAbsentFiles(config: NodeConfig): Promise<string[]> {
+  const root = await findOriginalRoot(config.dir)
+  const absent: string[] = []
+  for (const word of listCommands(config).flat().filter(isInBin)) if (!(await namesFile(root, word))) absent.push(word)
+  return absent
+}
+
+/**
+ * The original program has no hash, so this looks for the first file that each command needs. Any argument but the
+ * executable and its script may name a file that need not exist, so it counts only if the node has started with it.
+ */
+async function findMissingOriginal(config: NodeConfig, absentAtStart: string[]): Promise<string | undefined> {
+  const absent = await listAbsentFiles(config)
+  const isNeeded = (word: string, at: number, [binary = '']: string[]) =>
+    isInBin(word) && (at === 0 || (at === 1 && INTERPRETER.test(basename(binary))) || !absentAtStart.includes(word))
+  return listCommands(config)
+    .map((command) => command.find(isNeeded))
+    .find((word) => word !== undefined && absent.includes(word))
 }
 
 /** An argument may only begin with a path, as a class path, a pattern or a shell's command does. */
@@ -56,8 +73,10 @@ async function namesFile(root: string, word: string): Promise<boolean> {
 }
 
 /**
- * Refuses a backup that lacks the program in force, because it would pass for a good one, and push those out of a folder.
+ * Refuses a running node's backup that lacks the program in force, because it would pass for a good one, and push those
+ * out of a folder. A stopped node's gets a note: it may be the step before a repair, which adds the program.
  *
+ * @param absentAtStart what `listAbsentFiles` has found when the node started, if it runs
  * @returns notes on the programs that the backup may lack
  * @throws ArchiveError 'missing'
  */
@@ -65,16 +84,21 @@ export async function requireProgram(
   config: NodeConfig,
   ledgers: SharedLedgers,
   seq: number,
-  options: ProgramCheck & { allowMissingProgram?: boolean | undefined }
+  options: ProgramCheck & { allowMissingProgram?: boolean | undefined },
+  absentAtStart?: string[]
 ): Promise<string[]> {
   if (options.isProgramWhole === undefined) return []
   const program = (await ledgers.configAt(seq + 1))?.program
   const notes = await findProgramFaults(config.dir, ledgers, seq, options)
-  const file = program === undefined ? await findMissingOriginal(config) : undefined
+  const file =
+    program === undefined
+      ? await findMissingOriginal(config, absentAtStart ?? (await listAbsentFiles(config)))
+      : undefined
   const isWhole = program === undefined ? file === undefined : !notes.includes(describeFault(program))
   if (isWhole) return notes
   const lack = file === undefined ? `program ${program} is missing or damaged` : `the program's ${file} is missing`
-  if (options.allowMissingProgram) return file === undefined ? notes : [...notes, `${lack} in the backup`]
+  if (options.allowMissingProgram || absentAtStart === undefined)
+    return file === undefined ? notes : [...notes, `${lack} in the backup`]
   const remedy = file === undefined ? 'deploy it again, or let the node fetch it from a peer' : 'put it back'
   throw new ArchiveError(
     'missing',

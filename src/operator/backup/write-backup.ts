@@ -49,7 +49,7 @@ export interface BackupParts {
   ledgers: SharedLedgers
   state: SharedState
   /** What a running node has in memory. Its files may have lost that. */
-  running?: { config: NodeConfig; integrations: string | null }
+  running?: { config: NodeConfig; integrations: string | null; absentAtStart: string[] }
 }
 
 export interface BackupOptions extends LedgerProgress, ProgramCheck {
@@ -175,7 +175,7 @@ async function writePinned(
   const networkId = (await ledgers.header(0))?.networkId as Hash
   const settings = await readSavedSettings(dir, keys, running?.config)
   const { config } = settings
-  const ofProgram = await requireProgram(config, ledgers, seq, options)
+  const ofProgram = await requireProgram(config, ledgers, seq, options, running?.absentAtStart)
   // They are listed before the file exists, which may come to lie among them.
   const privateFiles = await PrivateFiles.list(config, options.signal)
   if (running?.integrations) privateFiles.replace(INTEGRATIONS, Buffer.from(running.integrations))

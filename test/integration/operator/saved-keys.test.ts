@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { openNodeLog } from '../../../src/cli/terminal/log.js'
 import { createContractDir, keyFieldsOf, loadConfig, replaceKey } from '../../../src/config/index.js'
-import { requireProgram } from '../../../src/operator/backup/needed-programs.js'
+import { listAbsentFiles, requireProgram } from '../../../src/operator/backup/needed-programs.js'
 import { readSavedSettings } from '../../../src/operator/backup/saved-settings.js'
 import { examineSavedKeys } from '../../../src/operator/diagnosis/saved-keys.js'
 import { IntegrationStore } from '../../../src/users/integrations/store.js'
@@ -35,6 +35,9 @@ function moveKey(path: string, seckeyfile: string): void {
   edit(path, { seckey: undefined, seckeyfile })
 }
 
+const replaceText = (path: string, old: string, text: string) =>
+  fs.writeFileSync(path, fs.readFileSync(path, 'utf8').replace(old, text))
+
 const replaceBy = (make: (path: string) => unknown) => (path: string) => {
   fs.rmSync(path)
   make(path)
@@ -46,6 +49,7 @@ const CHANGES: [string, (path: string) => void, 'problem' | 'warning' | null][] 
   ['moved behind a link', (path) => moveAndLink(path, `${path}.real`), null],
   ['given a key file', (path) => moveKey(path, join(dirname(path), 'key')), null],
   ['left with a typo', (path) => fs.appendFileSync(path, ':wq'), 'warning'],
+  ['left with a typo beside the key', (path) => replaceText(path, '"seckey":', '"seckey:'), 'warning'],
   ['a link to nothing', replaceBy((path) => fs.symlinkSync(`${path}.closed`, path)), 'warning'],
   ['deleted', fs.rmSync, 'problem'],
   ['deleted with its folder', (path) => fs.rmSync(dirname(path), { recursive: true }), 'problem'],
@@ -94,6 +98,14 @@ it('a key file that is gone or has another key is reported, and its key is still
     expect(JSON.parse((await readSavedSettings(dir, true, running)).text)).toMatchObject({ seckey })
   }
   expect(JSON.parse((await readSavedSettings(dir, true, running)).text)).toMatchObject({ loglevel: 'debug' })
+})
+
+it('a lost hp.cfg is only a warning if the key has a file of its own', async () => {
+  const { dir, path, vault } = await makeNode()
+  moveKey(path, join(vault, 'key'))
+  const running = await load(dir)
+  fs.rmSync(path)
+  expect(examineSavedKeys(running, [])).toMatchObject([{ subject: 'cfg/hp.cfg', state: 'warning' }])
 })
 
 it("an older copy of the integrations' file is reported, since it would bring a revoked token back", async () => {
@@ -189,7 +201,7 @@ it('a backup needs the adapter and the adapted program, and no file that a later
   const binargs = ['bin/hp-adapter.mjs', 'stdio', '--', 'python3', 'bin/app.py', 'bin/optional.ini']
   await createContractDir(dir, { binary: 'node', binargs, extra: { binsettings: ['adapter=stdio'] } })
   const ledgers = { configAt: async () => ({}) } as never
-  const check = async () => requireProgram(await load(dir), ledgers, 1, { isProgramWhole: async () => true })
+  const check = async () => requireProgram(await load(dir), ledgers, 1, { isProgramWhole: async () => true }, [])
   for (const file of files) {
     await expect(check()).rejects.toThrow(`${file} is missing`)
     fs.writeFileSync(join(dir, file), '')
@@ -203,10 +215,30 @@ it.each(['bin/lib/*', 'bin/lib/*.jar', 'bin/lib/app.jar:bin/lib/db.jar', 'bin/li
     const dir = join(await makeTempDir(), 'node')
     await createContractDir(dir, { binary: 'java', binargs: ['-cp', word, 'Main'] })
     const ledgers = { configAt: async () => ({}) } as never
-    const check = async () => requireProgram(await load(dir), ledgers, 1, { isProgramWhole: async () => true })
+    const check = async () => requireProgram(await load(dir), ledgers, 1, { isProgramWhole: async () => true }, [])
     await expect(check()).rejects.toThrow('is missing')
     fs.mkdirSync(join(dir, 'bin/lib'))
     fs.writeFileSync(join(dir, 'bin/lib/app.jar'), '')
     expect(await check()).toEqual([])
   }
 )
+
+it.each([
+  ['sqlite3', ['-init', 'bin/optional.sql'], false],
+  ['grep', ['bin/optional.txt'], false],
+  ['node', ['--env-file-if-exists', 'bin/.env', 'bin/app.js'], false],
+  ['python3', ['bin/app.py'], true]
+])('a node that has started without a file of %s %j needs it for a backup: %s', async (binary, binargs, isNeeded) => {
+  const dir = join(await makeTempDir(), 'node')
+  await createContractDir(dir, { binary, binargs })
+  fs.writeFileSync(join(dir, 'bin/app.js'), '')
+  const config = await load(dir)
+  const ledgers = { configAt: async () => ({}) } as never
+  const check = (atStart?: string[]) =>
+    requireProgram(config, ledgers, 1, { isProgramWhole: async () => true }, atStart)
+  const absentAtStart = await listAbsentFiles(config)
+  expect(await check(absentAtStart).catch(String)).toEqual(isNeeded ? expect.stringContaining('is missing') : [])
+  expect(await check(), 'while it is stopped').toEqual(isNeeded ? [expect.stringContaining('is missing')] : [])
+  fs.rmSync(join(dir, 'bin/app.js'))
+  if (binary === 'node') await expect(check(absentAtStart)).rejects.toThrow('bin/app.js is missing')
+})

@@ -421,15 +421,18 @@ describe('a backup', () => {
     expect(await writeBackup(node, fileOf('backup'), { patienceMs: 50 })).toMatchObject({ seq: 2, hasOpenInputs: true })
   })
 
-  it('fails without the program in force, or else says that it lacks it, and so does its restore', async () => {
+  it('says that it lacks the program in force, and so does its restore, but a running node fails', async () => {
     const program = 'cd'.repeat(32)
     const config = { ...makeConfig(), program }
     const ledger = makeLedger(node.last, { config, result: { stateRoot: node.state.committedRoot } })
     await node.ledgers.append(ledger, certify(ledger))
     const lacks = expect.stringContaining(`program ${program} is missing or damaged`)
-    await expect(writeBackup(node, fileOf('backup'), { isProgramWhole })).rejects.toMatchObject({ message: lacks })
+    const running = { config: await loadConfig(node.dir, { checkFiles: false }), integrations: null, absentAtStart: [] }
+    const parts = { dir: node.dir, ledgers: node.ledgers, state: node.state, running }
+    await expect(writeBackup(parts, fileOf('backup'), { isProgramWhole })).rejects.toMatchObject({ message: lacks })
+    expect((await writeBackup(node, fileOf('stopped'), { isProgramWhole })).notes).toContainEqual(lacks)
     const options = { isProgramWhole, allowMissingProgram: true }
-    expect((await writeBackup(node, fileOf('backup'), options)).notes).toContainEqual(lacks)
+    expect((await writeBackup(parts, fileOf('backup'), options)).notes).toContainEqual(lacks)
     expect((await restoreBackup(fileOf('backup'), fileOf('restored'), { isProgramWhole })).notes).toEqual([lacks])
   })
 
