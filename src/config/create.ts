@@ -7,7 +7,14 @@ import { randomUUID } from 'node:crypto'
 import { lstat, mkdir, realpath, rename, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createKeyPair, type KeyPair } from '../base/crypto/index.js'
-import { explainLinked, makeDurable, replaceFile, replaceLinkedFile, syncDir } from '../base/util/durable-file.js'
+import {
+  explainLinked,
+  isReadOnly,
+  makeDurable,
+  replaceFile,
+  replaceLinkedFile,
+  syncDir
+} from '../base/util/durable-file.js'
 import { isFile, listIfThere, makeDirs, removeAll } from '../base/util/files.js'
 import { isWithin } from '../base/util/is-within.js'
 import { shellWord } from '../base/util/shell-word.js'
@@ -98,12 +105,30 @@ function checkConfig(value: Record<string, unknown>, variables: Variables): RawC
   return raw
 }
 
+const EDITED_CONFIG = 'hp-edited.cfg'
+
 const formatConfig = (value: Record<string, unknown>): string => `${JSON.stringify(value, null, 2)}\n`
 
 /** Writes <dir>/cfg/hp.cfg, or its target if it is a link. Refuses a configuration that would not load. */
 export async function writeConfig(dir: string, value: Record<string, unknown>, variables?: Variables): Promise<void> {
   checkConfig(value, variables ?? (await findVariables(dir)))
-  await replaceLinkedFile(contractPaths(dir).config, formatConfig(value), { concurrent: true })
+  const { config } = contractPaths(dir)
+  await replaceLinkedFile(config, formatConfig(value), { concurrent: true }).catch(async (error: unknown) => {
+    if (!(await lstat(config).catch(() => null))?.isSymbolicLink()) throw error
+    await redirectLink(config, await writeBesideLink(dir, value, error))
+  })
+}
+
+/**
+ * The way out if a link's target is read-only, as under configuration management: settings without a secret may lie in
+ * cfg/. Otherwise this throws `error`, because a key stays where its operator has put it.
+ *
+ * @returns the new target, relative to the link
+ */
+async function writeBesideLink(dir: string, value: Record<string, unknown>, error: unknown): Promise<string> {
+  if (!isReadOnly(error) || 'seckey' in value) throw error
+  await replaceFile(join(contractPaths(dir).cfg, EDITED_CONFIG), formatConfig(value), { concurrent: true })
+  return EDITED_CONFIG
 }
 
 /**
@@ -117,10 +142,10 @@ async function writeBesideShared(dir: string, value: Record<string, unknown>): P
   const target = await realpath(config)
   if (!(await lstat(config)).isSymbolicLink() || isWithin(target, await realpath(dir))) return null
   const own = join(dirname(target), `hp-${String(value.pubkey).slice(0, 16)}.cfg`)
-  await replaceFile(own, formatConfig(value)).catch((error: unknown) => {
-    throw explainLinked(config, target, error)
-  })
-  return own
+  return await replaceFile(own, formatConfig(value)).then(
+    () => own,
+    (error: unknown) => writeBesideLink(dir, value, explainLinked(config, target, error))
+  )
 }
 
 async function redirectLink(path: string, target: string): Promise<void> {

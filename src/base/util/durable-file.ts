@@ -47,7 +47,7 @@ export async function replaceFile(
 }
 
 /**
- * Like `replaceFile`, but a symbolic link stays, and its target is replaced. An operator may have put a secret on another
+ * Like `replaceFile` for JSON, but a symbolic link stays, and its target is written. An operator may have put a secret on another
  * volume, so nothing is written beside the link, not even a temporary file.
  *
  * @throws NodeError if the target cannot be replaced
@@ -56,9 +56,40 @@ export async function replaceLinkedFile(path: string, content: string, options?:
   const target = await readlink(path).catch(() => null)
   if (target === null) return await replaceFile(path, content, options)
   try {
-    await replaceFile(await realpath(path), content, options)
+    const real = await realpath(path)
+    await replaceFile(real, content, options).catch((error: unknown) => {
+      if (!isReadOnly(error)) throw error
+      return overwriteJson(real, content)
+    })
   } catch (error) {
     throw explainLinked(path, target, error)
+  }
+}
+
+/** True if a write has failed because its place is read-only for this user. EBUSY is for a file that is a mount point. */
+export function isReadOnly(error: unknown): boolean {
+  const code = errorCodeOf(error instanceof NodeError ? error.cause : error)
+  return ['EACCES', 'EPERM', 'EROFS', 'EBUSY'].includes(code ?? '')
+}
+
+/**
+ * For a file that cannot be replaced. It is never shorter than its text, since blanks at the end do no harm to JSON. So a
+ * full disk leaves the old text, and a crash can only hit the one write of the new.
+ */
+async function overwriteJson(path: string, content: string): Promise<void> {
+  const bytes = Buffer.from(content)
+  const file = await open(path, 'r+')
+  try {
+    const { size } = await file.stat()
+    const padded = Buffer.alloc(Math.max(size, bytes.length), ' ')
+    for (let at = size; at < padded.length; ) at += (await file.write(padded, at, padded.length - at, at)).bytesWritten
+    await file.sync()
+    bytes.copy(padded)
+    await file.writeFile(padded)
+    await file.sync()
+    await file.truncate(bytes.length)
+  } finally {
+    await file.close()
   }
 }
 
@@ -66,8 +97,9 @@ export async function replaceLinkedFile(path: string, content: string, options?:
 export function explainLinked(path: string, target: string, error: unknown): unknown {
   const code = errorCodeOf(error)
   if (code === undefined) return error
-  const remedy = 'mount its volume, and let this user write to its folder'
-  return new NodeError(`${path} is a link to ${target}, which cannot be replaced (${code}): ${remedy}`)
+  const remedy = 'mount its volume, and let this user write there'
+  const message = `${path} is a link to ${target}, which cannot be replaced (${code}): ${remedy}`
+  return Object.assign(new NodeError(message), { cause: error })
 }
 
 /** Makes the names in a directory survive a power cut. Syncing a file covers only its content. */
