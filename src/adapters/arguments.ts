@@ -24,7 +24,9 @@ const DISGUISED_VALUES = [
   'writes=/#maxbody=',
   'writes=/#times=',
   'writes=/#input=',
-  'writes=/#entropy='
+  'writes=/#entropy=',
+  'writes=/#stdout=',
+  'writes=/#keepcache='
 ]
 
 /**
@@ -34,7 +36,7 @@ const DISGUISED_VALUES = [
 function disguise(key: string, value: unknown): string[] | null {
   const start = `${DISGUISE}${key}=`
   if (key === 'keepreader') return [DISGUISE + key]
-  if (key === 'entropy') return [start + value]
+  if (key === 'entropy' || key === 'stdout' || key === 'keepcache') return [start + value]
   if (!Array.isArray(value)) return null
   if (key === 'disposable' || key === 'inherited') return ['', ...value].map((entry) => start + encodeURI(entry))
   if (key !== 'subcommands') return null

@@ -54,6 +54,8 @@ export interface AdapterOptions {
    * fails. That text must be the same on all nodes.
    */
   stderr: boolean
+  /** With `false`, `stderr` never shows a failed command's standard output. A deploy keeps that for an older command, unless this is `true`. */
+  stdout?: boolean
   /**
    * Restarts the servers for reads whenever the state changes, even if only SQLite databases have changed, and after
    * each read that writes.
@@ -131,6 +133,8 @@ export interface AdapterOptions {
   portrule?: PortRule
   /** `deploy` sets this for a network whose earlier adapter left LMDB's lock files in the state. */
   keeplocks?: boolean
+  /** `deploy` sets this for a network whose earlier adapter threw a read's writes to `cache/` away. */
+  keepcache?: boolean
   /** `check` sets this for the run in which it finds out what the program needs. */
   survey?: boolean
   /** `check` sets this to count the server's starts. */
@@ -165,6 +169,8 @@ export interface Change {
   adapter?: AdapterName
   /** The value that gives the earlier behaviour. `deploy` sets it for a program that has run that way. */
   keeps?: boolean
+  /** Set if only programs with certain other options are affected. */
+  affects?(options: Partial<AdapterOptions>): boolean
   /** What `deploy` then prints. */
   note?: string
 }
@@ -224,6 +230,17 @@ export const OPTIONS = {
   port: { ...between(1, 65_535), adapter: 'http' },
   maxbody: { ...between(1, MAXBODY_MAX), adapter: 'http' },
   stderr: { ...SWITCH, adapter: 'stdio', default: false },
+  // The project has allowed only standard error, and half of an answer may hold what its user must not see.
+  stdout: {
+    ...SWITCH,
+    adapter: 'stdio',
+    changed: {
+      release: 12,
+      keeps: false,
+      affects: ({ stderr }) => stderr === true,
+      note: 'users go on seeing only the standard error of a command that fails: "stdout": true in "adapteroptions" adds the end of its standard output'
+    }
+  },
   restart: { ...SWITCH, adapter: 'http', default: false },
   keepreader: { ...SWITCH, adapter: 'http' },
   shutdown: { ...SWITCH, adapter: 'http' },
@@ -297,6 +314,18 @@ export const OPTIONS = {
   portrule: { ...oneOf(...PORT_RULES), adapter: 'http', isInternal: true, changed: { release: 5 } },
   // LMDB's lock files were agreed data, and would be deleted.
   keeplocks: { ...SWITCH, adapter: 'http', isInternal: true, changed: { release: 10, keeps: true } },
+  // A query that fills a cache would be refused.
+  keepcache: {
+    ...SWITCH,
+    adapter: 'stdio',
+    isInternal: true,
+    changed: {
+      release: 12,
+      keeps: true,
+      affects: (options) => hasScratchRules(options) && options.disposable === undefined,
+      note: 'what a read writes to a folder named cache is thrown away, as before, unless its message names the file: "disposable" in "adapteroptions" replaces that rule'
+    }
+  },
   survey: { ...SWITCH, isInternal: true },
   announce: { ...SWITCH, isInternal: true }
 } satisfies Record<keyof AdapterOptions, Option>

@@ -169,7 +169,9 @@ export class FileTimes {
   }
 
   #load(): void {
-    if (this.isWanted === false) fs.rmSync(this.#placeOf(TIMES_FILE), { recursive: true, force: true })
+    // An older command may have a file of its own under that name.
+    const isRecord = () => !this.isOfCommand || TimeRecord.read(this.stateDir) !== null
+    if (this.isWanted === false && isRecord()) fs.rmSync(this.#placeOf(TIMES_FILE), { recursive: true, force: true })
     const stored = TimeRecord.read(this.stateDir)
     const mayBegin = this.isWanted ?? (world.isTraced && running.facts?.founding === 1)
     this.#isTraced = (stored !== null || mayBegin) && world.chooseKeptTimes()

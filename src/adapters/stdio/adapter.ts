@@ -118,7 +118,8 @@ export class StdioAdapter {
       world.endRequest()
       return toAnswer(answer)
     }
-    const details = this.#options.stderr && run.cut === null && words !== '' ? `: ${words.trim()}` : ''
+    const shown = this.#options.stdout === false ? said.toString() : words
+    const details = this.#options.stderr && run.cut === null && shown !== '' ? `: ${shown.trim()}` : ''
     const hint = run.failure !== null && line.followsEmptyLine ? `. ${EMPTY_LINE}` : ''
     const failure = { text: reason + hint + details, isTimeout: run.cut === 'time' }
     // Most failures have written nothing, as after a mistake in the input, and cost the other requests nothing.

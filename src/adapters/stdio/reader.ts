@@ -160,7 +160,8 @@ export class CommandReader {
       isOwnList: this.options.disposable !== undefined,
       request: { target: '', body }
     }
-    const hasOldCache = !hasScratchRules(this.options) && !changes.some((change) => isNamedCacheFile(change, body))
+    const mayBeOlder = this.options.keepcache || !hasScratchRules(this.options)
+    const hasOldCache = mayBeOlder && !changes.some((change) => isNamedCacheFile(change, body))
     const verdict = judgeRead(facts, this.options.disposable ?? (hasOldCache ? [OLD_CACHE, ...CACHES] : CACHES))
     if (!verdict.needsLedger) return shown
     console.error(READ_WRITES + JSON.stringify(verdict.written.slice(0, LOGGED_NAMES_MAX)))

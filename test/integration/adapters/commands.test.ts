@@ -121,6 +121,21 @@ describe('a command', skipFor(findTracingLack()), () => {
     expect(await (await open()).read(script)).toBe('found')
   })
 
+  it('has the rules of release 0.11 for its cache and its errors with the options that a deploy inherits', async () => {
+    const binargs = `bin/hp-adapter.mjs stdio scratch=true stderr=true stdout=false keepcache=true -- sh`.split(' ')
+    const { send, read } = await open({}, {}, { binargs })
+    expect(await read('set -e; c=cache; mkdir $c; echo > $c/index; echo found')).toBe('found')
+    expect(await read('mkdir cache; echo a > cache/redis.txt && echo saved')).toContain(REFUSED)
+    const { answers } = await send(['echo secret; echo denied >&2; exit 1', 'echo secret; exit 2'])
+    expect(answers).toEqual(['the program exited with 1: denied', 'the program exited with 2'])
+  })
+
+  it('keeps a file of its own under the name of the record, without "times"', async () => {
+    const json = { adapter: 'stdio', binary: 'sh', adapteroptions: { times: false } }
+    const { send } = await openAdapted(json, { ...FILES, 'state/.hp-times': 'mine' })
+    expect((await send(['cat .hp-times'])).answers).toEqual(['mine'])
+  })
+
   it('gets every answer of release 0.10 in a project that names neither "input" nor "scratch"', async () => {
     const scripts = [
       'echo list 2>/dev/null >> audit.log; cat a',

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
 import { DEFAULT_DISPOSABLE as inherited } from '../../../src/adapters/http/disposable.js'
+import type { AdapterOptions } from '../../../src/adapters/options.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { deployOver } from '../../helpers/deploy-over.js'
 import { writeTree } from '../../helpers/trees.js'
@@ -72,6 +73,20 @@ describe('a deploy', () => {
     expect((await deployOver({ name, release: 5 }, { name })).notes.join()).toContain(`"${key}": true`)
     const { options, notes } = await deployOver({ name, release: 5 }, { name, options: { [key]: true } })
     expect([options[key], notes.join().includes(`"${key}": true`)]).toEqual([true, false])
+  })
+
+  it.each<[Partial<AdapterOptions>, Partial<AdapterOptions>]>([
+    [{ stderr: true }, { stdout: false }],
+    [{ stderr: true, stdout: true }, {}],
+    [{ input: 'arguments' }, { keepcache: true }],
+    [{ scratch: true }, { keepcache: true }],
+    [{ scratch: true, disposable: ['*.log'] }, {}]
+  ])('of a command of release 0.11 with %j adds %j', async (options, added) => {
+    const now = { name: 'stdio', options } as const
+    const first = await deployOver({ ...now, release: 11 }, now)
+    expect(first.options).toEqual({ ...options, ...added, times: false })
+    expect((await deployOver({ ...now, options: first.options }, now)).options).toEqual(first.options)
+    expect((await deployOver({ name: 'stdio', release: 11 }, now)).options).toEqual({ ...options, times: false })
   })
 
   it('inherits only the home folder from the other adapter', async () => {

@@ -35,6 +35,7 @@ const keepDefaults: Rule = (now, { old, release }) => {
     if (old === null || changed?.keeps === undefined || key in now.options) return []
     const only = changed.adapter ?? adapter
     if (only !== undefined && (old.name !== only || now.name !== only)) return []
+    if (changed.affects && ![old.options, now.options].every(changed.affects)) return []
     return release < changed.release || Reflect.get(old.options, key) === changed.keeps ? { key, ...changed } : []
   })
   return {
