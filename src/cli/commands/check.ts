@@ -247,9 +247,10 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   else printLine(printableLines(formatReport(report, settings).join('\n')))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (!report.hasEffect && !isHotPocket && mayNeedAdapter(settings)) printNote(ADAPTER_HINT)
-  if (report.needs !== undefined && report.okWithSettings && !isMostlyFailed)
+  const lacksSettings = report.needs !== undefined && !report.ok
+  if (lacksSettings && report.okWithSettings && !isMostlyFailed)
     throw new CliError('the program passes only with the proposed settings: change its contract.json')
-  if (report.needs !== undefined) throw new CliError('the program fails even with the proposed settings')
+  if (lacksSettings) throw new CliError('the program fails even with the proposed settings')
   if (report.leaks.length > 0) throw new CliError('the contract is not deterministic')
   if (report.staleRead !== undefined) throw new CliError('the contract answers reads with outdated values')
   if (hasNeverStarted(report.ledgers)) throw new CliError('the server does not start, so nothing was checked')

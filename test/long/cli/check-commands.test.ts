@@ -32,11 +32,11 @@ describe('a check of a command', skipFor(findTracingLack()), () => {
     expect(notes).toEqual(stderr ? [] : [expect.stringContaining('"stderr": true')])
   })
 
-  it('proposes "disposable" for the cache of a query, and passes with it', async () => {
+  it('proposes "disposable" for the cache of a query, and passes without it too', async () => {
     const script =
       'set -e; case $1 in add) echo $2 >> items;; list) mkdir -p cache; sort -u items | tee cache/sorted;; esac'
-    const { settings, okWithSettings } = await check(await projectOf(script, ['add a', 'list']))
-    expect([settings.adapteroptions?.disposable, okWithSettings]).toEqual([['state/cache/'], true])
+    const { settings, ok, okWithSettings } = await check(await projectOf(script, ['add a', 'list']))
+    expect([settings.adapteroptions?.disposable, ok, okWithSettings]).toEqual([['state/cache/'], true, true])
   })
 
   it.each([

@@ -102,7 +102,8 @@ export async function tryAsReads(lab: Lab, inputs: readonly Uint8Array[]): Promi
   const likely = refused.filter((read) => !isNamed(read) && propose([read]).length > 0)
   const dropped = likely.map(({ input }) => input)
   const isSafe = likely.length > 0 && (await listAnswers(lab, steps, [])) === (await listAnswers(lab, steps, dropped))
-  if (isSafe) return { needs: propose(likely), notes: [] }
+  // A request runs these inputs all the same, and the project may never send them as reads.
+  if (isSafe) return { needs: propose(likely).map((need) => ({ ...need, isOptional: true })), notes: [] }
   const answered = reads.filter(({ isAnswered }) => isAnswered)
   // These files may be the program's data, so `disposable` is not mentioned: reads would then drop writes in silence.
   const notes =

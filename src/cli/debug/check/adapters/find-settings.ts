@@ -253,11 +253,11 @@ export class SettingsSearch {
     if (survey === null)
       notes.push('late writes and writes beside the code were not checked, because that run has failed')
     else notes.push(...judgeProfile(survey, command.options).notes)
-    const okWithSettings = report.ok && this.#unmet.length === 0
+    const okWithSettings = report.ok && this.#unmet.every(({ isOptional }) => isOptional)
     const exectimeout = findExecTimeout(command, survey)
     return {
       ...report,
-      ok: okWithSettings && needs.length === 0,
+      ok: okWithSettings && [...applied, ...this.#unmet].every(({ isOptional }) => isOptional),
       notes,
       ...(needs.length > 0 && { needs }),
       settings: settingsFor(applied, this.project.given),

@@ -15,6 +15,8 @@ export interface Need {
   /** A key of contract.json, or of its "adapteroptions". */
   key: string
   value: SettingValue
+  /** The program works without it, so the check passes. */
+  isOptional?: true
 }
 
 /** Keys of contract.json, each with its whole value. */
