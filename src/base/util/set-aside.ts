@@ -77,7 +77,8 @@ export class SetAside {
       const entry = join(this.#folder, name)
       // A move keeps the other times of a file.
       const ctimeMs = fs.lstatSync(entry, { throwIfNoEntry: false })?.ctimeMs
-      if (ctimeMs !== undefined && Date.now() - ctimeMs > maxAgeMs) await removeAll(entry)
+      if (ctimeMs !== undefined && Date.now() - ctimeMs > maxAgeMs)
+        await removeAll(entry).catch((error: unknown) => this.#warnOfLeftover(error))
     }
   }
 
@@ -90,8 +91,14 @@ export class SetAside {
     await syncDir(dirname(this.#folder))
     this.#log.warn({ setAside: entry }, `${why}; the old data is kept in ${entry}`)
     // The first entry always stays. After a repair that fails again and again, it alone holds the original.
-    if (!NEVER_PRUNED.includes(kind)) await prune(numbers.slice(1).map((number) => this.#pathOf(kind, number)))
+    const between = NEVER_PRUNED.includes(kind) ? [] : numbers.slice(1).map((number) => this.#pathOf(kind, number))
+    await prune(between).catch((error: unknown) => this.#warnOfLeftover(error))
     return entry
+  }
+
+  /** An entry may hold a folder of root's. */
+  #warnOfLeftover(error: unknown): void {
+    this.#log.warn({ err: error }, `old data in ${this.#folder} cannot be deleted: delete it as root`)
   }
 
   /** Entries are numbered, because the clock of a damaged machine cannot be trusted to order them. */

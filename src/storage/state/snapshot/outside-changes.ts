@@ -11,7 +11,7 @@ import { replaceFile } from '../../../base/util/durable-file.js'
 import { formatCount } from '../../../base/util/format.js'
 import { SetAside } from '../../../base/util/set-aside.js'
 import { errorCodeOf, messageOf } from '../../../base/util/thrown.js'
-import { isNotAFile, StateError } from '../disk/errors.js'
+import { isDenied, isNotAFile, StateError } from '../disk/errors.js'
 import type { Stranger } from '../scan/scanner.js'
 import type { Change } from '../tree/changes.js'
 
@@ -42,6 +42,7 @@ export class OutsideChanges {
   readonly #log: Logger
   #last: OutsideChange | null
   #tally: Tally | null = null
+  #hasRemadeFolder = false
 
   constructor(stateDir: string, metaDir: string, log: Logger) {
     this.#stateDir = stateDir
@@ -65,11 +66,12 @@ export class OutsideChanges {
    * Moves the strangers out of the state directory.
    *
    * @param lacking the changes that bring the directory back, once the strangers are gone
+   * @returns true if a folder of the state was made anew for that, so that the last scan is outdated
    */
-  async evict(strangers: readonly Stranger[], lacking: readonly Change[]): Promise<void> {
+  async evict(strangers: readonly Stranger[], lacking: readonly Change[]): Promise<boolean> {
+    this.#hasRemadeFolder = false
     const added = strangers.filter(({ isAdded }) => isAdded)
     const edited = strangers.filter(({ isAdded }) => !isAdded)
-    for (const stranger of strangers) this.#makeMovable(stranger)
     const goesOn = this.#tally !== null && Date.now() - (this.#last?.atMs ?? 0) < ONE_REPORT_MS
     const tally: Tally = goesOn ? { ...this.#tally } : {}
     const keptIn = goesOn ? [...(this.#last?.keptIn ?? [])] : []
@@ -93,18 +95,7 @@ export class OutsideChanges {
     await replaceFile(this.#file, JSON.stringify(this.#last), { durable: false }).catch((error: unknown) =>
       this.#log.warn(`a restart will forget that change: ${messageOf(error)}`)
     )
-  }
-
-  /** A folder gets another parent only if it is writable itself. */
-  #makeMovable({ file, rel }: Stranger): void {
-    try {
-      const stat = fs.lstatSync(file)
-      if (!stat.isDirectory()) return
-      if ((stat.mode & 0o700) !== 0o700) fs.chmodSync(file, stat.mode | 0o700)
-      fs.accessSync(file, fs.constants.W_OK)
-    } catch (error) {
-      this.#refuse(rel, error)
-    }
+    return this.#hasRemadeFolder
   }
 
   async #moveAside(kind: 'state-added' | 'state-edited', strangers: readonly Stranger[]): Promise<string> {
@@ -121,7 +112,11 @@ export class OutsideChanges {
     const kept = Buffer.concat([Buffer.from(folder), inside])
     await fs.promises.mkdir(path.join(folder, path.dirname(rel)), { recursive: true })
     try {
-      await fs.promises.rename(file, typeof file === 'string' ? kept.toString() : kept)
+      await move(file, typeof file === 'string' ? kept.toString() : kept).catch((error: unknown) => {
+        if (!isDenied(error) || rel === '') throw error
+        this.#hasRemadeFolder = true
+        return moveWithParent(path.dirname(file.toString()), kept)
+      })
     } catch (error) {
       this.#refuse(rel, error)
     }
@@ -133,6 +128,29 @@ export class OutsideChanges {
     if (!['EACCES', 'EPERM', 'EBUSY', 'EXDEV'].includes(errorCodeOf(error) ?? '')) throw error
     const message = `${JSON.stringify(path.join(this.#stateDir, rel))} was not made by the contract, and the node cannot move it away (${errorCodeOf(error)}): move it out of the state as root, and start the node again`
     throw new StateError('io', message, { path: rel, cause: error })
+  }
+}
+
+/** A folder gets another parent only if it is writable itself. */
+async function move(from: string | Buffer, to: string | Buffer): Promise<void> {
+  const stat = fs.lstatSync(from)
+  if (stat.isDirectory() && (stat.mode & 0o700) !== 0o700) fs.chmodSync(from, stat.mode | 0o700)
+  await fs.promises.rename(from, to)
+}
+
+/**
+ * Gets other users' folders out of the state by moving their parent, and giving all its other entries to a new one. After a crash
+ * midway, those count as deleted, and come back from the node's own copy.
+ */
+async function moveWithParent(parent: string, kept: Buffer): Promise<void> {
+  const { mode } = await fs.promises.lstat(parent)
+  await fs.promises.rename(parent, kept)
+  await fs.promises.mkdir(parent, mode & 0o777)
+  for (const name of await fs.promises.readdir(kept, 'buffer')) {
+    const within = (folder: string | Buffer) => Buffer.concat([Buffer.from(folder), Buffer.from('/'), name])
+    await move(within(kept), within(parent)).catch((error: unknown) => {
+      if (!isDenied(error)) throw error
+    })
   }
 }
 

@@ -293,7 +293,12 @@ export class StateDirectory {
       const { strangers } = scanner
       const lacking = await planChanges(found.node, expected)
       this.#hasReplacedFiles ||= scanner.hasReplacedFiles || lacking.length > 0
-      if (strangers.length > 0 || lacking.length > 0) await this.#options.guard?.changes.evict(strangers, lacking)
+      const isChanged = strangers.length > 0 || lacking.length > 0
+      if (isChanged && (await this.#options.guard?.changes.evict(strangers, lacking))) {
+        this.forget()
+        this.#hasReplacedFiles = true
+        return await this.#evict(expected)
+      }
       // Something else had taken the directory's place.
       if (strangers[0]?.rel === '') await fs.promises.mkdir(this.#dir)
       this.#scannedRoot = rootOf(found.node)

@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { isMainThread } from 'node:worker_threads'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { ENTRIES_MAX } from '../../../../src/base/util/set-aside.js'
 import type { StateStore } from '../../../../src/storage/state/index.js'
 import { needs } from '../../../helpers/needs.js'
 import { listTree, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.js'
@@ -73,5 +74,39 @@ describe('permissions that a program took away from its own files', {
     store = await box.open()
     expect(await store.recover(root)).not.toBe('unknown')
     expect(listTree(store.snapshotDir)).toEqual(before)
+  })
+})
+
+describe("a folder of root's in the state", needs('root, to become another user', isRoot && isMainThread), () => {
+  const become = (id: number) => {
+    process.seteuid?.(0)
+    process.setegid?.(id)
+    process.seteuid?.(id)
+  }
+
+  it.each(['new', 'dir/new', 'dir/file'])('is set aside at %s, however often it comes back', async (name) => {
+    become(NOBODY)
+    const box = new Sandbox()
+    try {
+      for (const file of ['a', 'dir/file', 'dir/deep/b']) box.write(file, file)
+      const store = await box.open({ isGuarded: true })
+      const { root } = await store.scan()
+      await store.commit(root)
+      const before = listTree(box.stateDir)
+      for (let round = 0; round < ENTRIES_MAX + 2; round++) {
+        become(0)
+        fs.rmSync(box.path(name), { force: true })
+        for (const folder of [name, `${name}-too`]) box.write(`${folder}/data`, 'imported')
+        become(NOBODY)
+        expect(await store.undoOutsideChanges(root)).toBe(true)
+        expect(listTree(box.stateDir)).toEqual(before)
+        expect(await store.undoOutsideChanges(root)).toBe(false)
+      }
+      const kept = Object.keys(listTree(path.join(box.dir, 'set-aside')))
+      expect(kept.filter((file) => file.endsWith('/data'))).toHaveLength(2 * (ENTRIES_MAX + 2))
+    } finally {
+      become(0)
+      await box.destroy()
+    }
   })
 })
