@@ -4,6 +4,7 @@ import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { ENDS_WITH_PARENT } from '../../src/cli/start/parent.js'
 import {
   AdminError,
   adminRequest,
@@ -94,7 +95,7 @@ export class NodeProcess {
     const [program, ...args] = [...this.launcher, ...node] as [string, ...string[]]
     const child = spawn(program, args, {
       stdio: ['ignore', log, log, 'ipc'],
-      env: { UV_THREADPOOL_SIZE: '16', HP_P2P_STRICT: '1', ...environmentWith(this.nodejs) }
+      env: { UV_THREADPOOL_SIZE: '16', HP_P2P_STRICT: '1', ...ENDS_WITH_PARENT, ...environmentWith(this.nodejs) }
     })
     closeSync(log)
     this.#child = child

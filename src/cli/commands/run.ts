@@ -31,10 +31,11 @@ import { loadNode } from '../operator/node-api.js'
 import { listenAddress } from '../options.js'
 import { NODE_IGNORES, NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { exitAfterOutput, exitNow } from '../start/exit.js'
+import { watchParent } from '../start/parent.js'
 import { createNodeLogger, LOG_FORMATS, type NodeLogOptions } from '../terminal/log.js'
 
 /** Resolves with the name of the first signal, or 'parent' when the process that started us is gone. */
-function waitForStop(log: Logger): Promise<string> {
+function waitForStop(log: Logger, parentGone: Promise<void>): Promise<string> {
   return new Promise((resolve) => {
     let isStopping = false
     let isUrged = false
@@ -54,7 +55,9 @@ function waitForStop(log: Logger): Promise<string> {
     }, NODE_STOP_SIGNALS)
     // Writing this line also makes the node reopen a log file that log rotation has renamed.
     for (const name of NODE_IGNORES) process.on(name, () => log.info(`continuing after ${name}`))
-    if (process.channel !== undefined) process.on('disconnect', () => stop('parent'))
+    void parentGone.then(() => stop('parent'))
+    // Any other launcher may stop a node that is up by closing its channel.
+    process.on('disconnect', () => stop('parent'))
   })
 }
 
@@ -147,9 +150,10 @@ const RUNS_AS_ROOT =
   'The node and its contract run as root: give the directory to another user, or use `hp-p2p service install`'
 
 async function runUntilStopped(dir: string, options: RunOptions): Promise<void> {
+  const parentGone = watchParent()
   const config = await prepare(dir, options.adminport)
   const log = createNodeLogger(config, options)
-  const signal = waitForStop(log)
+  const signal = waitForStop(log, parentGone)
   const strayErrors = catchStrayErrors(log)
   const fault = strayErrors.fatal
   for (const warning of config.warnings) log.warn(warning)

@@ -6,6 +6,7 @@ import { LOG_FILES, readLastLines } from '../../base/logs/index.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
 import { AdminError, adminRequest, type NodeStatus } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
+import { ENDS_WITH_PARENT } from '../start/parent.js'
 import { formatLogLine, type NodeLogFile, openNodeLog } from '../terminal/log.js'
 import { printable } from '../terminal/output.js'
 
@@ -42,6 +43,7 @@ export class NodeProcess {
     // the node when this process dies.
     this.#child = spawn(runtime, [...NODE_FLAGS, PROGRAM, 'run', dir, '--no-logfile'], {
       detached: true,
+      env: { ...process.env, ...ENDS_WITH_PARENT },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc']
     })
     this.#child.stdout?.on('data', (chunk: Buffer) => this.#take(chunk))

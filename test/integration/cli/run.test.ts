@@ -1,4 +1,4 @@
-import { execFileSync, spawn } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, constants, openSync, writeSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -6,13 +6,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { waitForEnd } from '../../../src/cli/commands/run.js'
+import { ENDS_WITH_PARENT } from '../../../src/cli/start/parent.js'
 import { createContractDir } from '../../../src/config/index.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { TRUE } from '../../helpers/needs.js'
+import { needs, TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { BIN, startCli } from '../../unit/cli/run-cli.js'
 
+const NEEDS_PS = needs('ps', spawnSync('ps', ['-p', `${process.pid}`]).status === 0)
 const never = new Promise<never>(() => {})
 
 function fillPipe(fd: number): void {
@@ -130,6 +132,57 @@ describe('a node that nobody looks at any more', () => {
     } finally {
       node.kill('SIGKILL')
     }
+  })
+
+  describe('whose parent is gone', () => {
+    /** Stands for a start that hangs, in a process whose minutes pass quickly. */
+    const HANG = `import fs from 'node:fs'
+      const { setTimeout: later } = globalThis
+      globalThis.setTimeout = (work, ms, ...rest) => later(work, ms >= 60000 ? 100 : ms, ...rest)
+      fs.promises.mkdir = () => new Promise(() => setInterval(() => {}, 1000))`
+
+    function start(env: object, ...flags: string[]) {
+      const node = spawn(process.execPath, [...flags, BIN, 'run', dir], {
+        stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+        env: { ...process.env, ...env }
+      })
+      onTestFinished(() => void node.kill('SIGKILL'))
+      return { node, exited: once(node, 'exit') }
+    }
+
+    it('stops, also if the devnet was killed before the node could notice', NEEDS_PS, async () => {
+      const script = `const { NodeProcess } = await import(${JSON.stringify(join(BIN, '../devnet/node-process.js'))})
+        process.stdout.write(String(new NodeProcess(process.argv[1]).pid), () => process.kill(process.pid, 'SIGKILL'))`
+      const pid = Number(spawnSync(process.execPath, ['--input-type=module', '-e', script, dir]).stdout)
+      expect(pid).toBeGreaterThan(0)
+      // An orphan may stay a zombie in a container.
+      const runs = () => /^\s*[^Z\s]/.test(String(spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`]).stdout))
+      onTestFinished(() => void (runs() && process.kill(pid, 'SIGKILL')))
+      expect(runs()).toBe(true)
+      await waitUntil('the end of the node', () => !runs())
+    })
+
+    it.each([ENDS_WITH_PARENT, {}])('stops cleanly with %j', async (env) => {
+      const { node, exited } = start(env)
+      await waitUntil('the node', () => adminRequest(dir, '/v1/status').catch(() => null))
+      node.disconnect()
+      expect(await exited).toEqual([0, null])
+    })
+
+    it('ends although it hangs', async () => {
+      const { node, exited } = start(ENDS_WITH_PARENT, '--import', `data:text/javascript,${encodeURIComponent(HANG)}`)
+      node.disconnect()
+      expect(await exited).toEqual([1, null])
+    })
+
+    it('goes on if a launcher has left it behind as a daemon', async () => {
+      const { node, exited } = start({})
+      node.disconnect()
+      const status = () => adminRequest(dir, '/v1/status').catch(() => null)
+      await waitUntil('ledgers', async () => ((await status())?.seq ?? 0) > 3)
+      node.kill('SIGTERM')
+      expect(await exited).toEqual([0, null])
+    })
   })
 
   it('ends all the same when it is asked to, once', async () => {
