@@ -170,12 +170,12 @@ groups:
           description: "Synchronize the clock of every node with NTP."
 
       - alert: HpDiskLow
-        expr: hp_p2p_disk_free_bytes < 2^30 or hp_p2p_disk_free_bytes / hp_p2p_disk_size_bytes < 0.05
+        expr: hp_p2p_disk_free_bytes < clamp_max(hp_p2p_disk_size_bytes * 0.4, 2^30) or hp_p2p_disk_free_bytes < hp_p2p_disk_size_bytes / 20
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is running out of disk space"
-          description: "Less than 1 GiB or 5 % is free. Free some space, or set `history` in hp.cfg to keep fewer ledgers."
+          description: "Less than 5 % is free, or less than both 1 GiB and 40 %. Free some space, or set `history` in hp.cfg to keep fewer ledgers."
 
       - alert: HpLimitNear
         expr: hp_p2p_limit_used_ratio >= 0.8

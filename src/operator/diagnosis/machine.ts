@@ -16,10 +16,8 @@ import type { DoctorCheck } from '../admin-api/index.js'
 import { adviseOnFiles, check, raise } from './check.js'
 
 const MIB = 1024 * 1024
-const SPACE_LITTLE = 1024 * MIB
-const SPACE_NONE = 64 * MIB
-const INODES_LITTLE = 10_000
-const INODES_NONE = 100
+const SPACE = { little: 1024 * MIB, none: 64 * MIB }
+const INODES = { little: 10_000, none: 100 }
 const SYNCS = 15
 /** Each ledger waits for several consecutive syncs. */
 const SYNC_SLOW_MS = 15
@@ -73,18 +71,29 @@ export function examineSpace(folder: string): DoctorCheck[] {
   }
 }
 
+/**
+ * The fixed amounts suit a disk of a middle size. A small one would be below them while empty, and a large one would
+ * reach them too late. The warning comes at twice the reserve of disk-reserve.ts, where a state can no longer grow.
+ * `HpDiskLow` in cfg/monitoring/alerts.yml has the same rule.
+ */
+function judgeRoom(left: number, all: number, { little, none }: typeof SPACE): 'problem' | 'warning' | null {
+  if (left < Math.min(none, all / 8)) return 'problem'
+  return left < Math.min(little, all * 0.4) || left < all / 20 ? 'warning' : null
+}
+
 function examineBytes(left: number, all: number): DoctorCheck {
   const found = `${formatBytes(left)} of ${formatBytes(all)} are free`
-  if (left >= SPACE_LITTLE) return check('disk space', 'ok', found)
-  return raise('disk-low', found, null, { state: left < SPACE_NONE ? 'problem' : 'warning' })
+  const state = judgeRoom(left, all, SPACE)
+  return state === null ? check('disk space', 'ok', found) : raise('disk-low', found, null, { state })
 }
 
 /** Reports nothing if enough inodes are free, or if the file system allocates them on demand. */
 function examineInodes(left: number, all: number): DoctorCheck[] {
-  if (all === 0 || left >= INODES_LITTLE) return []
+  const state = judgeRoom(left, all, INODES)
+  if (all === 0 || state === null) return []
   const found = `${left} of ${all} inodes are free: each file takes one, and the node keeps two of each file of the state`
   const advice = 'remove files, or move the directory to a file system with more inodes'
-  return [raise('disk-low', found, advice, { name: 'inodes', state: left < INODES_NONE ? 'problem' : 'warning' })]
+  return [raise('disk-low', found, advice, { name: 'inodes', state })]
 }
 
 /** Measures how long a small synced write takes, because every vote waits for a sync. */

@@ -90,7 +90,9 @@ const CASES: [alert: string, series: Record<string, [healthy: string, faulty?: s
   ['HpLimitNear', { 'hp_p2p_limit_used_ratio{limit="contractfilebytes"}': ['0.79+0', '0.8+0'] }],
   ['HpReadsFail', { 'hp_p2p_broken{duty="reads"}': ['0+0', '1+0'] }],
   ['HpClockOff', { hp_p2p_clock_offset_seconds: ['0.1+0', '-5+0'] }],
-  ['HpDiskLow', { hp_p2p_disk_free_bytes: ['5e10+0', '4e9+0'], hp_p2p_disk_size_bytes: ['1e11+0'] }]
+  ['HpDiskLow', { hp_p2p_disk_free_bytes: ['5e10+0', '4e9+0'], hp_p2p_disk_size_bytes: ['1e11+0'] }],
+  ['HpDiskLow', { hp_p2p_disk_free_bytes: ['2e9+0', '1e9+0'], hp_p2p_disk_size_bytes: ['1e10+0'] }],
+  ['HpDiskLow', { hp_p2p_disk_free_bytes: ['4.9e8+0', '1e8+0'], hp_p2p_disk_size_bytes: ['5e8+0'] }]
 ]
 
 it.for([1, 180])(
