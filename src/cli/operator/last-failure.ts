@@ -52,7 +52,8 @@ export async function explainAbsence(dir: string, error: unknown): Promise<never
   if (!(error instanceof AdminError) || !['not-reachable', 'timeout'].includes(error.code)) throw error
   const recorded = await readFailure(dir)
   const found = await findCause(dir)
-  if (found?.severity === 'problem') error.message = error.message.replace(START_ADVICE, '')
+  if (found?.severity === 'problem' || found?.code === 'ledgers-lost')
+    error.message = error.message.replace(START_ADVICE, '')
   if (recorded !== '') error.message += `. [cannot-start] Its last run failed ${recorded}`
   if (found !== undefined && !recorded.includes(found.cause))
     error.message += printable(`. [${found.code}] ${found.cause} -> ${found.remedy}`)

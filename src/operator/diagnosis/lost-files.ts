@@ -1,8 +1,12 @@
 /** The checks on files that another process has deleted or truncated. */
 
+import { readdir } from 'node:fs/promises'
 import { relative } from 'node:path'
+import { ifThere, isReachable } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
 import { shellWord } from '../../base/util/shell-word.js'
+import { contractPaths } from '../../config/index.js'
+import { genesisFileOf } from '../../storage/ledger/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import { raise } from './check.js'
@@ -10,12 +14,16 @@ import { raise } from './check.js'
 /** A nightly cleanup keeps the warning up, and a single accident does not. */
 const RECENT_MS = 25 * 3600 * 1000
 
+const RENEW_PEERS =
+  'restart the node, which makes a new store if this one is gone; then repeat any `hp-p2p peers ban`, and `hp-p2p peers connect` to peers that hp.cfg does not list'
+
 export function examineLostFiles(node: NodeView): DoctorCheck[] {
   const { dir } = node.config
   const { rescued, failures, lostTables } = node.engine.status.files
   const checks = [...failures].map(([path, why]) => {
     const subject = relative(dir, path)
-    return raise('file-lost', `${subject} cannot be checked or written again: ${why}`, null, { subject })
+    const remedy = path === contractPaths(dir).peers ? RENEW_PEERS : null
+    return raise('file-lost', `${subject} cannot be checked or written again: ${why}`, remedy, { subject })
   })
   if (lostTables[0] !== undefined) {
     const cause = `the ledger store has lost ${formatCount(lostTables.length, 'table')}, such as ${relative(dir, lostTables[0])}`
@@ -38,4 +46,23 @@ function examineLostLedgers({ chain, engine, ledgers }: NodeView): DoctorCheck[]
   if (!isAlone || engine.status.diverged === null || !engine.status.abstentionCauses.includes('ledgers-lost')) return []
   const cause = `hist/ledgers ends at ledger ${ledgers.tip().seq}, but this node has voted on later ones: a cleanup may have deleted or emptied the *.log file there`
   return [raise('ledgers-lost', cause)]
+}
+
+/**
+ * For a stopped node. The copy of the genesis shows that it has had ledgers. This is only a warning, because removing
+ * them is also how a node with peers gets rid of a damaged store.
+ */
+export async function examineMissingStore(dir: string): Promise<DoctorCheck[]> {
+  const { ledgers } = contractPaths(dir)
+  // Other checks report a store that cannot be read.
+  const isGone = await ifThere(readdir(ledgers)).then(
+    (names) => !names?.length,
+    () => false
+  )
+  if (!isGone || !(await isReachable(genesisFileOf(ledgers)))) return []
+  const remedy =
+    'if `status` of another node says `synced`, start this one, which then fetches them. Otherwise a start would begin again at ledger 0: put hist/ledgers back, or `hp-p2p restore` a backup into a new directory'
+  return [
+    raise('ledgers-lost', 'hist/ledgers is gone or empty, but this node has run before', remedy, { state: 'warning' })
+  ]
 }

@@ -1,8 +1,8 @@
 /** The checks on the program: whether it runs and serves reads, what it lacks, and whether joining nodes can get it. */
 
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { shellWord } from '../../base/util/shell-word.js'
-import { messageOf } from '../../base/util/thrown.js'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { contractPaths, NETWORK_ENDS_READS } from '../../config/index.js'
 import { findWatchObstacle } from '../../contract/run/read-room.js'
 import type { FailureStreak } from '../../engine/api/status.js'
@@ -77,6 +77,17 @@ function listBrokenByFailures({ engine }: NodeView, { lastExecution, lastDiffere
   return engine.status.isValidator ? ['votes'] : []
 }
 
+/** A command may also be an installed program, which needs nothing in bin/. */
+function hasLostBin({ config, programs }: NodeView): boolean {
+  const { binary, args } = programs.installedOr(config.contract)
+  if (![binary, ...args].some((word) => /^(\.\/)?bin\//.test(word))) return false
+  try {
+    return readdirSync(contractPaths(config.dir).bin).length === 0
+  } catch (error) {
+    return errorCodeOf(error) === 'ENOENT'
+  }
+}
+
 function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
   const { lastExecution } = status
   const { engine, config, programs } = node
@@ -86,6 +97,15 @@ function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
     (lastExecution?.status === 'failed' || node.reads.failure !== null) && node.chain.agreed.interface !== 'hotpocket'
   const missing = isSuspect ? findMissingExecutable(programs.installedOr(config.contract), config.dir) : null
   const breaks = listBrokenByFailures(node, status)
+  if (isSuspect && hasLostBin(node)) {
+    const remedy =
+      node.chain.agreed.program === undefined
+        ? 'copy bin/ back from another node, a restored backup or the project, and restart the node'
+        : 'restart the node, which installs the deployed program again'
+    return raise('program-missing', 'the contract cannot start: bin/ is gone or empty', remedy, {
+      breaks: [...breaks, 'reads']
+    })
+  }
   if (missing !== null)
     return raise('interpreter-missing', `the contract cannot start: ${missing}`, adviseOnRemovedNodejs(), {
       breaks: [...breaks, 'reads']

@@ -36,6 +36,7 @@ import {
 } from './files.js'
 import { examineGaps, examineStoredOutputs } from './history.js'
 import { examineLedgers } from './ledgers.js'
+import { examineMissingStore } from './lost-files.js'
 import { examineDiskSpeed, examineMachine } from './machine.js'
 import { toFaultChecks } from './program.js'
 import { examineCertificate } from './risks.js'
@@ -80,6 +81,7 @@ export async function examineWithoutLock(dir: string): Promise<DoctorCheck[]> {
     // What another user cannot read or write says nothing about the node.
     return error.code === 'not-reachable' ? [] : [raise('cannot-start', error.message)]
   }
+  checks.push(...(await examineMissingStore(dir)))
   // The secret key may be in the node's environment alone.
   await examineConfig(dir, checks, { needsKey: false })
   return [...checks, ...(await examineFilesAndMachine(dir))]
@@ -149,10 +151,11 @@ async function examineLocked(
 ): Promise<Stored & { running: boolean }> {
   try {
     return await withCommandLock(dir, async () => {
-      checks.unshift(
-        check('node', 'note', 'it does not run', 'start it with `hp-p2p run`; `doctor` checks more on a running node')
-      )
-      return { ...(await examineStores(dir, config, checks)), running: false }
+      const stored = await examineStores(dir, config, checks)
+      const mayStart = checks.every(({ code }) => code !== 'ledgers-lost')
+      const advice = mayStart ? 'start it with `hp-p2p run`; `doctor` checks more on a running node' : null
+      checks.unshift(check('node', 'note', 'it does not run', advice))
+      return { ...stored, running: false }
     })
   } catch (error) {
     if (isDiskFull(error)) {
@@ -189,6 +192,9 @@ async function examinePorts(config: NodeConfig, checks: DoctorCheck[]): Promise<
 /** Checks the ledger store. The result is empty if the store is empty or unreadable. */
 async function examineStore(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<Stored> {
   const { ledgers } = contractPaths(dir)
+  const missing = await examineMissingStore(dir)
+  checks.push(...missing)
+  if (missing.length > 0) return {}
   // Opening a store that cannot be examined says what is wrong with it.
   if (!(await exists(ledgers).catch(() => true))) {
     checks.push(check('ledgers', 'note', 'there are none yet: the first start creates them'))
