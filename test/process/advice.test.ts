@@ -1,5 +1,5 @@
 // An operator does what the commands advise, also twice, and gets what they have predicted. The tests share one node.
-import { lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { lstatSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { adminRequest, type DoctorReport } from '../../src/operator/admin-api/index.js'
@@ -49,6 +49,17 @@ describe('an operator', { timeout: 240_000 }, () => {
     const warning = expect.stringMatching(`undoes that rollback.*withdraw.*deploy ${goodHash}`)
     const switched = await callCli(['deploy', dir, 'previous', '--dry-run', '--no-try'])
     expect(switched).toMatchObject({ code: 0, stdout: expect.stringContaining(badHash as string), stderr: warning })
+  })
+
+  it("is told which files of a project's state/ a deploy leaves out", async () => {
+    const project = writeTree(projectOf('seeded', ''), { 'state/good': '' })
+    const dryRun = () => callCli(['deploy', dir, project, '--dry-run', '--no-try'])
+    expect(await dryRun()).toMatchObject({ code: 0, stderr: expect.not.stringContaining('does not copy') })
+    writeTree(project, { 'state/prices': '' })
+    expect(await dryRun()).toMatchObject({ code: 0, stderr: expect.stringContaining('does not copy state/prices,') })
+    // A new network would refuse this link.
+    symlinkSync('/etc', join(project, 'state/link'))
+    expect(await dryRun()).toMatchObject({ code: 0 })
   })
 
   it('cannot deploy a backup, or the key alone', async () => {

@@ -302,7 +302,9 @@ async function prepare(
 ): Promise<Target> {
   const { fullNetworkId } = await adminRequest(to.dir, '/v1/id')
   const target = { network: fullNetworkId, recoveries: await readRecoveries(to.dir) }
-  const built = await buildAsOwner(path, options.workDir, (workDir) => build(path, { ...options, target, workDir }))
+  const built = await buildAsOwner(path, options.workDir, (workDir) =>
+    build(path, { ...options, target, workDir, nodeDir: to.dir })
+  )
   const inherited = await inheritOptions(built.manifest, options.replaces, to)
   const program = { ...built, manifest: inherited.manifest }
   const { notes, wantsSignedOnly } = program

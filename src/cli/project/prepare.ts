@@ -8,7 +8,7 @@
  * Every peer can fetch a program, so links out of the project and likely secrets are refused or left out.
  */
 
-import { readdir, realpath, stat } from 'node:fs/promises'
+import { lstat, readdir, realpath, stat } from 'node:fs/promises'
 import { basename, join, relative, resolve } from 'node:path'
 import { findCoveredData } from '../../adapters/local.js'
 import { type AdapterName, describeIdleOptions } from '../../adapters/options.js'
@@ -89,6 +89,8 @@ export interface PrepareOptions extends CommandOptions {
   show?: (text: string) => void
   /** For a deploy: the command in force, which stays as far as it fits. A deploy takes a plain folder, and no state. */
   replaces?: ProgramCommand
+  /** For a deploy: the directory of its node, to tell which files of the project's initial state the network lacks. */
+  nodeDir?: string
   /** For `new` and `deploy`, which run a project's `deploybuild` if it has one. */
   target?: BuildTarget
   /** For a deploy: the secret keys of its nodes, which are then recognised in more forms than a copy of hp.cfg. */
@@ -266,6 +268,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   const outdated = await adviseOnLibrary(command, listing)
   if (outdated !== null) notes.push(outdated)
   const initialState = isDeploy ? null : await findInitialState(root, json, notes)
+  if (options.nodeDir !== undefined) notes.push(...(await adviseOnIgnoredState(root, json, options.nodeDir)))
   const faults = initialState === null ? [] : await findInitialStateFaults(initialState)
   if (faults.length > 0) {
     const more = faults.length > LEFT_OUT_SHOWN ? `; and ${faults.length - LEFT_OUT_SHOWN} more` : ''
@@ -314,6 +317,18 @@ function list(source: string, roots: string[], signal?: AbortSignal, included?: 
     throw new CliError(words)
   }
   return listProgram(source, { checkPublishable, onProblem, signal, included })
+}
+
+/** The initial state is no part of a deploy, so no fault in it may prevent one. */
+async function adviseOnIgnoredState(root: string, json: ContractJson, nodeDir: string): Promise<string[]> {
+  const initial = await findInitialState(root, json, []).catch(() => null)
+  const paths = [...(initial?.taken ?? [])].slice(1)
+  const found = await Promise.all(paths.map((path) => lstat(join(nodeDir, path)).catch(() => null)))
+  const ignored = paths.filter((_, index) => found[index] === null)
+  if (ignored.length === 0) return []
+  return [
+    `note: a deploy does not copy ${listSome(ignored)}, because only a new network takes the initial state. Add data by requests or a migration`
+  ]
 }
 
 async function findInitialState(root: string, { state }: ContractJson, notes: string[]): Promise<InitialState | null> {
