@@ -11,6 +11,7 @@ import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contra
 import { numberOf } from '../../src/sdk/node/marks.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { needsLanguage } from '../helpers/projects.js'
+import { waitUntil } from '../helpers/wait.js'
 import { makeConfig } from '../unit/consensus/helpers.js'
 
 const UNL = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(64))
@@ -36,6 +37,8 @@ def call(party, name, ms):
 def handle(request, ledger):
     name, word = request.text.split(" ")
     if name == "wait": Limits.party_wait_seconds = int(word) / 1000
+    elif name == "spin":
+        while True: pass
     elif name == "job": ledger.schedule(word, at=ledger.time)
     elif name == "timeout": ledger.state.set("timeout", int(word))
     else: call(ledger.party, name, int(word))
@@ -48,7 +51,7 @@ const LIBRARY = { node: ['contract.js', 'hp-contract.mjs'], python: ['hp_contrac
 type Peers = Record<string, 'right' | 'wrong'>
 const ALL: Peers = { [B]: 'right', [C]: 'right', [D]: 'right' }
 
-async function start(language: keyof typeof SOURCES) {
+async function start(language: keyof typeof SOURCES, budgetMs = 20_000) {
   const dir = await makeTempDir()
   const main = join(dir, language === 'node' ? 'main.mjs' : 'main.py')
   await mkdir(join(dir, 'state'))
@@ -57,7 +60,7 @@ async function start(language: keyof typeof SOURCES) {
   const runner = new ContractRunner({
     ...{ dir, logDir: join(dir, 'log'), sandbox: { mode: 'off' }, log: pino({ level: 'silent' }) },
     ...(language === 'node' ? { binary: process.execPath, args: [main] } : { binary: 'python3', args: ['-B', main] }),
-    ...{ settings: ['budget=20000', 'resident=true'], publicKey: SELF, limits: DEFAULT_LIMITS }
+    ...{ settings: [`budget=${budgetMs}`, 'resident=true'], publicKey: SELF, limits: DEFAULT_LIMITS }
   })
   onTestFinished(() => runner.stop())
   const config = { ...makeConfig(4), wireVersion: WIRE.newest }
@@ -198,3 +201,11 @@ for (const language of ['node', 'python'] as const) {
     })
   })
 }
+
+it('Python logs the stack of a loop, but not of a wait for other nodes', needsLanguage('python'), async () => {
+  const { run, log } = await start('python', 2000)
+  await run(['collect 4000'])
+  expect(await log()).not.toContain(' in receive')
+  run(['collect 100', 'spin 0']).catch(() => {})
+  await waitUntil('a stack', async () => /first\):\n.* in handle/.test(await log()))
+})

@@ -6,6 +6,7 @@ inputs run again, and that request is listed in `stopped` and refused. protocols
 
 from __future__ import annotations
 
+import faulthandler
 import os
 
 
@@ -17,6 +18,7 @@ class _Marks:
     JOB_RANGE = 2**27
     JOB_RUN, JOB_DIFFERED, JOB_LIMIT, JOB_FUNCTIONS = 9 * JOB_RANGE, 10 * JOB_RANGE, 11 * JOB_RANGE, 12 * JOB_RANGE
     JOB_NUMBERS = 134_217_689  # The largest prime below JOB_RANGE.
+    STUCK_SECONDS = 5
 
     def __init__(self, facts: dict) -> None:
         self._fd, self._stopped = facts.get("marks"), facts.get("stopped", ())
@@ -25,6 +27,17 @@ class _Marks:
         # In a test, a check or a dry run, no later ledger would run the due jobs that this one leaves.
         self.expects_ticks = self._fd is not None and not facts.get("allJobs")
         self._request: bytes | None = None
+        self.is_watched = False
+
+    def watch(self, is_on: bool) -> None:
+        """While this is on, an execution that takes long logs its stack, because the node would kill it without any trace."""
+        if is_on:
+            # The period is shorter than the budget, so the stack is logged before the node steps in.
+            budget = self.budget_seconds
+            faulthandler.dump_traceback_later(min(self.STUCK_SECONDS, 0.75 * (budget or 60)), repeat=budget > 0, file=2)
+        elif self.is_watched:
+            faulthandler.cancel_dump_traceback_later()
+        self.is_watched = is_on
 
     def request(self, user: str, place: int, index: int) -> str | None:
         """Marks a message, and returns the reason if the nodes have agreed that it must not run."""

@@ -236,13 +236,22 @@ class PartyLine:
             left = min(end - start, Limits.party_wait_seconds - self._waited)
             # A request must not be blamed for a validator that is slow or silent.
             self._marks.write(_Marks.WAIT)
-            message = line.receive(left) if left > 0 else None
+            message = self._receive(line, left) if left > 0 else None
             self._marks.write(_Marks.REQUEST)
             self._waited += self._now() - start
             if message is None:
                 return None
             self._take(*message)
         return self._inbox[topic].popleft()
+
+    def _receive(self, line: _DescriptorLine | _Channel, seconds: float) -> tuple[str, bytes] | None:
+        """A contract that waits for other nodes is not stuck."""
+        was_watched = self._marks.is_watched
+        self._marks.watch(False)
+        try:
+            return line.receive(seconds)
+        finally:
+            self._marks.watch(was_watched)
 
     def _take(self, node: str, message: bytes) -> None:
         topic, _, data = message.partition(b" ")

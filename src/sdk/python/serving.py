@@ -6,7 +6,6 @@ pending migrations, the due jobs, each user's messages in the agreed order and `
 
 from __future__ import annotations
 
-import faulthandler
 import json
 import sys
 from collections.abc import Callable, Mapping, Sequence
@@ -22,8 +21,6 @@ from .tree import _Tree
 from .values import _refuse_coroutine
 
 
-# An execution that takes this many seconds logs its stack, because the node would kill it without any trace.
-_STUCK_SECONDS = 5
 # Nodes and clients know this text, and report that the request had no effect.
 _BEHIND_JOBS = "not run, because scheduled jobs must run first: send it again"
 
@@ -156,13 +153,9 @@ def serve(
         given = {}
 
     def execute(ledger: Ledger, input_of: Callable[[str], bytes], is_watched: bool = True) -> None:
-        # The period is shorter than the budget, so a request that uses up its budget is always logged.
-        budget = ledger._marks.budget_seconds
-        if is_watched:
-            faulthandler.dump_traceback_later(min(_STUCK_SECONDS, 0.75 * (budget or 60)), repeat=budget > 0, file=2)
+        ledger._marks.watch(is_watched)
         _execute(ledger, input_of, handle, on_ledger, migrations, may_upload, jobs)
-        if is_watched:
-            faulthandler.cancel_dump_traceback_later()
+        ledger._marks.watch(False)
 
     if "resident" in given:
         _serve_resident(_Channel(*given["resident"]), raw, execute)
