@@ -3,6 +3,7 @@
  * A link's public half becomes part of the program, which changes only when the operators approve. So no stranger can
  * claim an organization by coming first, and one that has lost all its administrators can get a new one.
  */
+import { isIP } from 'node:net'
 import { domainToASCII } from 'node:url'
 import { parseArgs } from 'node:util'
 import { DEPLOYMENT, fail, readSettings, writeSettings } from '../settings.mjs'
@@ -36,6 +37,11 @@ function checkAddress(typed: string): string {
   const { protocol, hostname, origin, pathname } = new URL(address)
   if (protocol !== 'https:' && !isLocal(hostname)) fail(`${typed} must begin with https://, which passkeys need.`)
   if (pathname !== '/') fail(`${typed} must have no path.`)
+  // Members can still join without a passkey, so a trial or an existing organization may use such an address.
+  if (hostname.startsWith('[') || isIP(hostname) !== 0)
+    console.error(
+      `Passkeys do not work at an IP address, so members at ${origin} can sign in only with their recovery phrases. Prefer a host name, or localhost for a trial.`
+    )
   return origin
 }
 

@@ -58,6 +58,12 @@ it('keeps deployment.json sound, and trial links out of it', async () => {
   })
   expect(JSON.parse(readFileSync(file, 'utf8')).passkeyDomain).toBe('app.example')
 
+  for (const host of ['192.0.2.7', '[2001:db8::7]', 'http://127.0.0.1:8080', 'http://localhost:8080', '7.example']) {
+    writeFileSync(file, written)
+    const { status, stderr } = run(`deployment add East=${host}`)
+    expect([status, stderr.includes('Passkeys do not work')], host).toEqual([0, !/localhost|example/.test(host)])
+  }
+
   // Members belong to an organization by its exact name, so no way of saving the file may change a letter.
   const accented = written.replace('"North"', '"Café"')
   const wide = Buffer.from(`\ufeff${accented}`, 'utf16le')
