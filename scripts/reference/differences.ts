@@ -6,7 +6,7 @@ export type Outline = Record<string, { names: readonly string[]; differences?: r
 
 /** Says once what holds for all sections of an outline. `page` is the JavaScript reference. */
 export const likeJavaScript = (page: string): string =>
-  `The calls work as in the section of the same name in [the JavaScript reference](${page}), except as noted below them.`
+  `The calls work [as in JavaScript](${page}), whose reference has the same sections. Each section here lists the differences.`
 
 /** Returns the sections, each with its declarations and its differences. */
 export function describeOutline(language: string, code: ReadonlyMap<string, string>, outline: Outline): string {
