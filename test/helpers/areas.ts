@@ -58,7 +58,7 @@ const DIAGNOSED = `operator/ health accidents peers twin-keys office-proxy netns
   change-nodejs`
 const BACKED_UP = `operator/ service/ procedures damaged-data aged cli/root containers/ ${UPGRADES} step:histories`
 const EXECUTED = `contract sandbox native host prototype hotpocket- sdk/ libraries/ examples templates fork-bomb reads
-  accidents stopped-execution clean-stop service/life containers/ ${ADAPTED}`
+  accidents stopped-execution clean-stop service/life stock-kernel containers/ ${ADAPTED}`
 const GOVERNED = `governance/ closed-network dry-run cli/new- adapted-life procedures web-deployment netns/tutorial
   netns/readme last-copy containers/ step:verdicts step:histories step:whole-nodes ${UPGRADES}`
 
@@ -83,6 +83,7 @@ export const AREAS: Area[] = [
   area('test/fuzz/', PARSED),
   area('test/differential/', 'differential oracle step:differential step:drawn-servers'),
   area('test/fixtures/releases/', 'releases'),
+  area('test/fixtures/stock-kernel/', 'stock-kernel'),
   area('scripts/nat-lab/', 'netns/ alone/delay step:topologies'),
 
   area('src/base/logs/', 'base/ operator/ stalled-output daily-life pipes service/life'),

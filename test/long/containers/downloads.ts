@@ -1,26 +1,14 @@
 /** What the container tests fetch from package registries. It stays in a cache, and nothing is installed on the machine. */
 import { execFileSync } from 'node:child_process'
-import { hash } from 'node:crypto'
-import { mkdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { cached } from '../../helpers/cached-folder.js'
 import { bootstrap } from '../../helpers/machines.js'
-import { run } from '../../helpers/pack.js'
-
-const CACHE = '/var/cache/hp-p2p-tests/containers'
-
-/** Returns a folder that `script` has filled once. A lock serves the test files that ask together. */
-async function cached(name: string, script: string, key = '', args: string[] = []): Promise<string> {
-  const folder = join(CACHE, `${name}-${hash('sha256', script + key).slice(0, 8)}`)
-  mkdirSync(folder, { recursive: true })
-  const once = `[ ! -e complete ] || exit 0\nfind . -mindepth 1 -delete\n${script}\ntouch complete`
-  await run(folder, 'flock', '.', 'bash', '-euc', once, name, ...args)
-  return folder
-}
 
 /** Debian 12's Docker and containerd are too old. Those of a later Debian run on it. */
 export const fetchTools = (): Promise<string> =>
   cached(
-    'tools',
+    'containers/tools',
     `micromamba create -y -q -p "$PWD/conda" -c conda-forge kubernetes-{server,node,client}=1.34 etcd runc cni-plugins coredns docker-{cli,compose}
     mkdir -p bin apt/lists/partial
     echo 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian forky main' >apt/sources.list
@@ -63,5 +51,5 @@ export async function fetchBaseImage(checkouts: string[]): Promise<string> {
     tar -C root -cf base.tar .
     rm -rf root work node`
   const locks = checkouts.map((checkout) => readFileSync(join(checkout, 'package-lock.json'), 'utf8'))
-  return join(await cached('base', script, locks.join(), checkouts), 'base.tar')
+  return join(await cached('containers/base', script, locks.join(), checkouts), 'base.tar')
 }

@@ -18,9 +18,8 @@ afterAll(async () => {
   for (const folder of folders) await rm(folder, { recursive: true })
 }, SETUP_MS)
 
-export async function startMachines(...names: string[]): Promise<Machine[]> {
-  const folder = await mkdtemp('/var/tmp/hp-service-')
-  folders.push(folder)
+/** Fills `folder` with the package's tarball, and a tree of files with which Debian can install it offline. */
+export async function preparePackage(folder: string): Promise<{ files: string; tarball: string }> {
   const files = join(folder, 'files')
   const local = join(files, 'usr/local')
   for (const part of ['bin', 'etc', 'lib/node_modules']) await mkdir(join(local, part), { recursive: true })
@@ -40,7 +39,13 @@ export async function startMachines(...names: string[]): Promise<Machine[]> {
   await run(folder, 'npm', 'install', '--no-audit', '--ignore-scripts', `--cache=${files}/root/.npm`, tarball)
   const registry = await run(folder, 'npm', 'config', 'get', 'registry')
   await writeFile(join(local, 'etc/npmrc'), `offline=true\nupdate-notifier=false\nregistry=${registry}`)
+  return { files, tarball }
+}
 
+export async function startMachines(...names: string[]): Promise<Machine[]> {
+  const folder = await mkdtemp('/var/tmp/hp-service-')
+  folders.push(folder)
+  const { files, tarball } = await preparePackage(folder)
   const started = await machines.start(names, 'orders.example', files)
   for (const machine of started) {
     await machine.receive(tarball)
