@@ -134,6 +134,8 @@ export function buildLayout(options: LayoutOptions): Layout {
     else host.watch(path)
   }
   for (const { at } of programLinks) host.watch(at)
+  // A read's copy is mounted over this folder. If another takes its place, the read would see the live state.
+  if (isReadOnly) host.watch(join(dir, 'state'))
   const shown = ['/proc', ...given.filter((_, index) => SHOWS.has(given[index - 2] ?? ''))]
   const bin = join(dir, 'bin')
   const sight = { shown, dir: dirAt, isReadOnly, binTarget: isMountable(bin) ? null : host.realPathOf(bin) }
