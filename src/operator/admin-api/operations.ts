@@ -83,6 +83,8 @@ export interface BackupResult {
   awaitedBefore?: number | undefined
   /** Releases before 0.11 do not report it. */
   ledgers?: SavedLedgers | undefined
+  /** The program in force is missing or damaged, so no older backup gives way to this one. */
+  lacksProgram?: boolean | undefined
   /** What was left out, in words. */
   notes: string[]
   /** How many backups are kept, if the disk has room for fewer than `keep`. */

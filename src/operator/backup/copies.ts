@@ -198,7 +198,7 @@ class Copying {
       if (!(await (isSettled ? this.#verify(name) : this.#bring(local, there.get(name))))) inDoubt.add(name)
       return !inDoubt.has(name)
     })
-    const successor = { name: this.#newest, ledgers: made.ledgers, holdsKeys: holdsKey(this.#newest) }
+    const successor = { ...made, name: this.#newest, holdsKeys: holdsKey(this.#newest) }
     const spared = await findSpared(successor, newest.slice(1), outdated, { holdsKey, readLabel: labelOf, isGood })
     made.notes.push(...describeSpared(spared, (name) => `${name} in ${destination.name}`))
     return outdated.filter((name) => there.has(name) && !spared.has(name) && !inDoubt.has(name)).reverse()

@@ -77,7 +77,7 @@ async function namesFile(root: string, word: string): Promise<boolean> {
  * out of a folder. A stopped node's gets a note: it may be the step before a repair, which adds the program.
  *
  * @param absentAtStart what `listAbsentFiles` has found when the node started, if it runs
- * @returns notes on the programs that the backup may lack
+ * @returns notes on the programs that the backup may lack, and whether it has the one in force
  * @throws ArchiveError 'missing'
  */
 export async function requireProgram(
@@ -86,8 +86,8 @@ export async function requireProgram(
   seq: number,
   options: ProgramCheck & { allowMissingProgram?: boolean | undefined },
   absentAtStart?: string[]
-): Promise<string[]> {
-  if (options.isProgramWhole === undefined) return []
+): Promise<{ notes: string[]; isWhole: boolean }> {
+  if (options.isProgramWhole === undefined) return { notes: [], isWhole: true }
   const program = (await ledgers.configAt(seq + 1))?.program
   const notes = await findProgramFaults(config.dir, ledgers, seq, options)
   const file =
@@ -95,10 +95,10 @@ export async function requireProgram(
       ? await findMissingOriginal(config, absentAtStart ?? (await listAbsentFiles(config)))
       : undefined
   const isWhole = program === undefined ? file === undefined : !notes.includes(describeFault(program))
-  if (isWhole) return notes
+  if (isWhole) return { notes, isWhole }
   const lack = file === undefined ? `program ${program} is missing or damaged` : `the program's ${file} is missing`
   if (options.allowMissingProgram || absentAtStart === undefined)
-    return file === undefined ? notes : [...notes, `${lack} in the backup`]
+    return { notes: file === undefined ? notes : [...notes, `${lack} in the backup`], isWhole }
   const remedy = file === undefined ? 'deploy it again, or let the node fetch it from a peer' : 'put it back'
   throw new ArchiveError(
     'missing',

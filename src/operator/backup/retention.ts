@@ -10,21 +10,19 @@
  * a whole backup is read only if the decision rests on it, which on an ordinary night it does not.
  */
 import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../storage/ledger/index.js'
-import type { BackupResult, SavedLedgers } from '../admin-api/operations.js'
+import type { BackupResult } from '../admin-api/operations.js'
 import { formatLabel, parseLabel } from './label.js'
 import { readMark } from './names.js'
 
-export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore'>
+export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore' | 'lacksProgram'>
 
 /** Returns null for a backup without a label. */
 type RangesOf = (name: string) => KeptRange[] | null
 
 /** The backup to which others give way. */
-export interface Successor {
+export interface Successor extends Contents {
   name: string
   holdsKeys: boolean
-  /** Absent if a node of release 0.10 or earlier has written it. */
-  ledgers: SavedLedgers | undefined
 }
 
 export interface Place {
@@ -58,6 +56,8 @@ export async function findSpared(
   outdated: string[],
   place: Place
 ): Promise<Map<string, string>> {
+  // No label says which backups have the program.
+  if (made.lacksProgram) return new Map(outdated.map((name) => [name, 'the new backup lacks the program']))
   const spared = new Map<string, string>()
   if (outdated.length === 0) return spared
   const spare = (name: string | undefined, reason: string) => {

@@ -110,7 +110,7 @@ async function addBackup(
     await makeRoom(
       rotation,
       before,
-      { name: free + markOf(contents.awaitedBefore), ledgers: contents.ledgers, holdsKeys: false },
+      { ...contents, name: free + markOf(contents.awaitedBefore), holdsKeys: false },
       error
     )
     wasShort = true
@@ -140,7 +140,7 @@ export async function pruneBackups(
   const { folder, nodeDir, keep } = rotation
   const newest = basename(made.path)
   const older = sortByAge(await listBackups(rotation)).filter(({ name }) => name !== newest)
-  const successor = { name: newest, ledgers: made.ledgers, holdsKeys: await holdsKey(made.path) }
+  const successor = { ...made, name: newest, holdsKeys: await holdsKey(made.path) }
   // The room for the next backup is freed now, because until then the node needs it to grow.
   const goal = { most: keep - 1, least: 0, bytes: GROWTH * made.bytes - spareBytes(folder, nodeDir) }
   const { surplus, spared } = await findSurplus(successor, older, placeOf(rotation), goal)

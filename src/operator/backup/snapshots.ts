@@ -101,7 +101,7 @@ class Sending {
       if (kept.length + 1 >= rotation.keep) outdated.push(name)
       else if (await isGood(name)) kept.push(name)
     }
-    const successor = { name: newest, ledgers: made.ledgers, holdsKeys: first.holdsKeys }
+    const successor = { ...made, name: newest, holdsKeys: first.holdsKeys }
     const spared = await findSpared(successor, kept, outdated, { holdsKey: hasKey, readLabel: labelOf, isGood })
     made.notes.push(...describeSpared(spared, (name) => (good.get(name) ? `snapshot ${good.get(name)?.id}` : name)))
 

@@ -176,6 +176,7 @@ async function writePinned(
   const settings = await readSavedSettings(dir, keys, running?.config)
   const { config } = settings
   const ofProgram = await requireProgram(config, ledgers, seq, options, running?.absentAtStart)
+  if (!ofProgram.isWhole) contents.lacksProgram = true
   // They are listed before the file exists, which may come to lie among them.
   const privateFiles = await PrivateFiles.list(config, options.signal)
   if (running?.integrations) privateFiles.replace(INTEGRATIONS, Buffer.from(running.integrations))
@@ -204,7 +205,7 @@ async function writePinned(
         `this node has ledgers up to ${last}, but its state has only reached ledger ${seq}: a restore ends there, so make another backup when \`hp-p2p status\` says synced`
       )
     }
-    notes.push(...ofProgram)
+    notes.push(...ofProgram.notes)
     const left = await writePrograms(archive, dir).catch((error: unknown) => {
       throw toArchiveError(error, 'bin/ cannot be read')
     })

@@ -206,7 +206,7 @@ it('a backup needs the adapter and the adapted program, and no file that a later
     await expect(check()).rejects.toThrow(`${file} is missing`)
     fs.writeFileSync(join(dir, file), '')
   }
-  expect(await check()).toEqual([])
+  expect(await check()).toEqual({ notes: [], isWhole: true })
 })
 
 it.each(['bin/lib/*', 'bin/lib/*.jar', 'bin/lib/app.jar:bin/lib/db.jar', 'bin/lib/app.jar --fast'])(
@@ -219,7 +219,7 @@ it.each(['bin/lib/*', 'bin/lib/*.jar', 'bin/lib/app.jar:bin/lib/db.jar', 'bin/li
     await expect(check()).rejects.toThrow('is missing')
     fs.mkdirSync(join(dir, 'bin/lib'))
     fs.writeFileSync(join(dir, 'bin/lib/app.jar'), '')
-    expect(await check()).toEqual([])
+    expect(await check()).toEqual({ notes: [], isWhole: true })
   }
 )
 
@@ -235,7 +235,7 @@ it.each([
   const config = await load(dir)
   const ledgers = { configAt: async () => ({}) } as never
   const check = (atStart?: string[]) =>
-    requireProgram(config, ledgers, 1, { isProgramWhole: async () => true }, atStart)
+    requireProgram(config, ledgers, 1, { isProgramWhole: async () => true }, atStart).then(({ notes }) => notes)
   const absentAtStart = await listAbsentFiles(config)
   expect(await check(absentAtStart).catch(String)).toEqual(isNeeded ? expect.stringContaining('is missing') : [])
   expect(await check(), 'while it is stopped').toEqual(isNeeded ? [expect.stringContaining('is missing')] : [])

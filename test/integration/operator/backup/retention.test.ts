@@ -11,6 +11,7 @@ import { ledgerHashOf } from '../../../../src/base/codec/index.js'
 import type { Genesis, Ledger } from '../../../../src/base/model/index.js'
 import { measureDisk } from '../../../../src/base/system/disk-room.js'
 import { contractPaths, createContractDir, loadConfig } from '../../../../src/config/index.js'
+import { isProgramWhole } from '../../../../src/governance/deploy/store.js'
 import { backUpAndCopy, type CopySteps } from '../../../../src/operator/backup/copies.js'
 import { backUp, restoreBackup } from '../../../../src/operator/backup/index.js'
 import { findSpared } from '../../../../src/operator/backup/retention.js'
@@ -182,8 +183,8 @@ class Site {
 
   #backUp(keep: number) {
     const { kind, folder, dir, far } = this
-    const write = () =>
-      backUp(this, folder, { keep, prune: kind === 'folder', ...(kind === 'rclone' && { recipients }) })
+    const order = { keep, prune: kind === 'folder', isProgramWhole, ...(kind === 'rclone' && { recipients }) }
+    const write = () => backUp(this, folder, order)
     if (kind === 'folder') return write()
     const steps: CopySteps = {
       write,
@@ -499,4 +500,17 @@ it('does not take ledgers for pruned because a quickly restored backup lacked th
   await site.restore(await site.night(1), true)
   await site.night(1)
   expect(site.list()).toContain(full)
+})
+
+it.for(KINDS)('deletes no backup for one that lacks the program: %s', async (kind) => {
+  const site = await new Site(kind).create()
+  const [{ config }, program] = [contractPaths(site.dir), join(site.dir, 'bin/app')]
+  fs.writeFileSync(config, JSON.stringify({ ...JSON.parse(fs.readFileSync(config, 'utf8')), binary: 'bin/app' }))
+  fs.writeFileSync(program, '')
+  const names = [await site.night(1)]
+  fs.rmSync(program)
+  names.push(await site.night(1), await site.night(1))
+  expect(site.list()).toEqual(names)
+  fs.writeFileSync(program, '')
+  expect([await site.night(1)]).toEqual(site.list())
 })
