@@ -41,6 +41,7 @@ jobs:
             long-load,
             long-libraries,
             long-releases,
+            long-kernel,
             long-1,
             long-2,
             long-3,

@@ -13,6 +13,7 @@ export const MALLOC_DEBUG: Need = {
   probe: 'LD_PRELOAD=libc_malloc_debug.so.0 grep -q malloc_debug /proc/self/maps'
 }
 export const CGROUP_V1: Need = { what: 'cgroup v1', probe: '[ -e /sys/fs/cgroup/memory ]' }
+export const X64: Need = { what: 'x86-64', probe: '[ "$(uname -m)" = x86_64 ]' }
 export const PYTHON = program('python3')
 export const MICROMAMBA = program('micromamba')
 

@@ -2,7 +2,7 @@
 import { affects, checkOfTest } from '../../test/helpers/areas.js'
 import { tierOf } from '../../test/helpers/tiers.js'
 import { TEST_FILES } from '../../test/helpers/used-files.js'
-import { CGROUP_V1, COMMITTED, HISTORY, LONG_NEEDS, MALLOC_DEBUG, MICROMAMBA, ROOT, SANDBOX } from './needs.js'
+import { CGROUP_V1, COMMITTED, HISTORY, LONG_NEEDS, MALLOC_DEBUG, MICROMAMBA, ROOT, SANDBOX, X64 } from './needs.js'
 import { type Plan, toStep } from './plan.js'
 import type { DependsOn, Step } from './runner.js'
 import { SEARCHES } from './searches.js'
@@ -110,6 +110,7 @@ const PLANS: Plan[] = [
   longTests('libraries', 35, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
   longTests('releases', 60, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
   { ...longTests('containers', 36, SERIAL_PARTS.containers, { count: 2 }), needs: [...LONG_NEEDS, CGROUP_V1] },
+  { ...longTests('kernel', 15, SERIAL_PARTS.kernel, { count: 1 }), needs: [...LONG_NEEDS, X64] },
   ...dealOtherFiles(4).map((files, part) =>
     longTests(`${part + 1}`, 40, files, { count: 2, firstPortShare: 4 + 2 * part })
   ),

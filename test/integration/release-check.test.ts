@@ -348,8 +348,8 @@ describe('the list', () => {
   })
 
   it('gives each worker of the concurrent steps its own ports', () => {
-    // The containers listen only in namespaces of their own.
-    const listening = STEPS.filter(({ name }) => name !== 'long-containers')
+    // The containers listen only in namespaces of their own, and the virtual machine has no network.
+    const listening = STEPS.filter(({ name }) => !['long-containers', 'long-kernel'].includes(name))
     const shares = listening
       .filter(({ isConcurrent, env }) => isConcurrent && env !== undefined)
       .flatMap(({ env = {} }) => {
