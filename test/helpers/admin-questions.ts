@@ -36,6 +36,7 @@ export const QUESTIONS: Question[] = [
   { method: 'POST', path: '/v1/export', body: { path: '{out}/ledgers', from: 2, to: 9 } },
   { method: 'POST', path: '/v1/export/stream', body: { from: 2, to: 9 } },
   { method: 'POST', path: '/v1/backup', body: { path: '{out}/backup', keys: false } },
+  { method: 'POST', path: '/v1/backup', body: { path: '{out}/lenient', keys: false, allowMissingProgram: true } },
   { method: 'POST', path: '/v1/backup/stream', body: { keys: false } },
   // Three of four operators must approve it: it stays an approval, and is taken back.
   { method: 'POST', path: '/v1/wishes', body: { wish: { kind: 'remove-validator', key: '{peer}' } } },
