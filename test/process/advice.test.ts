@@ -57,6 +57,8 @@ describe('an operator', { timeout: 240_000 }, () => {
     expect(await dryRun()).toMatchObject({ code: 0, stderr: expect.not.stringContaining('does not copy') })
     writeTree(project, { 'state/prices': '' })
     expect(await dryRun()).toMatchObject({ code: 0, stderr: expect.stringContaining('does not copy state/prices,') })
+    writeTree(project, { 'state/maps/north': '', 'state/maps/south': '' })
+    expect((await dryRun()).stderr).toContain('does not copy state/maps, state/prices, because')
     // A new network would refuse this link.
     symlinkSync('/etc', join(project, 'state/link'))
     expect(await dryRun()).toMatchObject({ code: 0 })

@@ -8,8 +8,8 @@
  * Every peer can fetch a program, so links out of the project and likely secrets are refused or left out.
  */
 
-import { lstat, readdir, realpath, stat } from 'node:fs/promises'
-import { basename, join, relative, resolve } from 'node:path'
+import { readdir, realpath, stat } from 'node:fs/promises'
+import { basename, dirname, join, relative, resolve } from 'node:path'
 import { findCoveredData } from '../../adapters/local.js'
 import { type AdapterName, describeIdleOptions } from '../../adapters/options.js'
 import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/util/files.js'
@@ -322,9 +322,17 @@ function list(source: string, roots: string[], signal?: AbortSignal, included?: 
 /** The initial state is no part of a deploy, so no fault in it may prevent one. */
 async function adviseOnIgnoredState(root: string, json: ContractJson, nodeDir: string): Promise<string[]> {
   const initial = await findInitialState(root, json, []).catch(() => null)
-  const paths = [...(initial?.taken ?? [])].slice(1)
-  const found = await Promise.all(paths.map((path) => lstat(join(nodeDir, path)).catch(() => null)))
-  const ignored = paths.filter((_, index) => found[index] === null)
+  // One listing for each folder keeps a large state cheap. A missing folder stands for all that is in it.
+  const listings = new Map<string, Set<string> | null>()
+  const ignored: string[] = []
+  for (const path of initial?.taken ?? []) {
+    const parent = dirname(path)
+    if (!listings.has(parent)) {
+      const names = await readdir(join(nodeDir, parent)).catch(() => null)
+      listings.set(parent, names && new Set(names))
+    }
+    if (listings.get(parent)?.has(basename(path)) === false) ignored.push(path)
+  }
   if (ignored.length === 0) return []
   return [
     `note: a deploy does not copy ${listSome(ignored)}, because only a new network takes the initial state. Add data by requests or a migration`
