@@ -12,12 +12,14 @@ await callCli(['init', project])
 const cluster = await Cluster.start({ nodes: 1, observers: 1, contract: project, config: { upnp: 'off' } })
 const [node, observer] = [cluster.node(0), cluster.node(1)]
 
-const send = () => fetch(`${node.userUrl.replace('ws', 'http')}/v1/request`, { method: 'POST', body: 'add 1\n' })
+const send = ({ userUrl } = node) =>
+  fetch(`${userUrl.replace('ws', 'http')}/v1/request`, { method: 'POST', body: 'add 1\n' })
 const remove = ({ dir }: NodeProcess, folder: string) => rmSync(join(dir, folder), { recursive: true })
 let count = 0
 
 async function expectWorking(): Promise<void> {
   expect(await (await send()).json()).toBe(++count)
+  expect(await callCli(['health', node.dir, '--ready'])).toMatchObject({ code: 0 })
   const { conditions = [] } = (await node.status()) ?? {}
   expect(conditions.filter(({ code }) => /lost|missing/.test(code))).toEqual([])
 }
@@ -35,6 +37,16 @@ async function restart(): Promise<void> {
   await cluster.startAll()
 }
 
+const scripted = (await Cluster.start({ nodes: 1, contract: 'echo.sh', config: { upnp: 'off' } })).node(0)
+
+it('status names a deleted bin/ that held the executable itself', { timeout: 240_000 }, async () => {
+  remove(scripted, 'bin')
+  await send(scripted)
+  const { conditions } = await scripted.waitFor('a failure', ({ lastExecution }) => lastExecution?.status === 'failed')
+  expect(conditions?.[0]?.remedy).toMatch(/^copy bin\/ back/)
+  await scripted.stop()
+})
+
 describe('the advice heals a node without', { timeout: 240_000 }, () => {
   it('hist/peers', async () => {
     await expectWorking()
@@ -50,7 +62,7 @@ describe('the advice heals a node without', { timeout: 240_000 }, () => {
     renameSync(join(node.dir, 'hist/ledgers'), join(top, 'ledgers'))
     const [status, doctor] = [await callCli(['status', node.dir]), await callCli(['doctor', node.dir])]
     for (const said of [status.stderr, doctor.stdout]) {
-      expect(said).toContain('put hist/ledgers back')
+      expect(said).toMatch(/keep state\/.*put hist\/ledgers back/)
       expect(said).not.toContain('start it with')
     }
     renameSync(join(top, 'ledgers'), join(node.dir, 'hist/ledgers'))
@@ -62,7 +74,7 @@ describe('the advice heals a node without', { timeout: 240_000 }, () => {
   it('hist/ledgers, if another node is synced', async () => {
     await observer.stop()
     remove(observer, 'hist/ledgers')
-    expect((await callCli(['status', observer.dir])).stderr).toContain('says `synced`, start this one')
+    expect((await callCli(['status', observer.dir])).stderr).toContain('has the ledgers, start this one')
     // Scripts start a node once `doctor` passes.
     expect(await callCli(['doctor', observer.dir])).toMatchObject({ code: 0 })
     const { seq } = await node.waitFor('synced', ({ sync }) => sync === 'synced')
@@ -70,10 +82,30 @@ describe('the advice heals a node without', { timeout: 240_000 }, () => {
     await observer.waitFor('the ledgers', (status) => status.sync === 'synced' && status.seq >= seq)
   })
 
-  it('the original bin/', async () => {
+  it('hist/ledgers, if the other node waits for this one', async () => {
+    const { seq } = await node.waitFor('synced', ({ sync }) => sync === 'synced')
+    await observer.waitFor('the ledgers', (status) => status.seq >= seq)
+    await node.stop()
+    remove(node, 'hist/ledgers')
+    await observer.waitFor('the halt', ({ sync }) => sync !== 'synced')
+    expect((await callCli(['status', node.dir])).stderr).toContain('runs and has the ledgers, start this one')
+    await node.start()
+    // Only the operator knows that no other node has later ledgers.
+    await node.waitFor('the next advice', (status) => status.seq >= seq && /forget-votes/.test(JSON.stringify(status)))
+    await node.stop()
+    expect(await callCli(['forget-votes', node.dir])).toMatchObject({ code: 0 })
+    await node.start()
+    await node.waitFor('new ledgers', (status) => status.sync === 'synced' && status.seq > seq)
+    await expectWorking()
+  })
+
+  it.each(['gone', 'empty'])('the original bin/, which is %s', async (kind) => {
     remove(node, 'bin')
+    // A start makes the folder again.
+    if (kind === 'empty') await restart()
     expect((await send()).ok).toBe(false)
-    expect(await awaitRemedy('program-missing')).toMatch(/^copy bin\/ back from another node.*restart/)
+    expect(await awaitRemedy('interpreter-missing')).toMatch(/^copy bin\/ back from another node.*restart/)
+    expect(await callCli(['health', node.dir, '--ready'])).toMatchObject({ code: 1 })
     cpSync(join(observer.dir, 'bin'), join(node.dir, 'bin'), { recursive: true })
     await restart()
     await expectWorking()
@@ -84,7 +116,7 @@ describe('the advice heals a node without', { timeout: 240_000 }, () => {
     expect(await callCli(['deploy', node.dir, project, '--wait', '120'])).toMatchObject({ code: 0 })
     remove(node, 'bin')
     expect((await send()).ok).toBe(false)
-    expect(await awaitRemedy('program-missing')).toMatch(/^restart the node/)
+    expect(await awaitRemedy('interpreter-missing')).toMatch(/^restart the node/)
     await restart()
     await expectWorking()
   })

@@ -31,7 +31,6 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'network/peers/duplicate-keys.ts': [1, 'only while a second node has the key [duplicate-keys]'],
   'operator/diagnosis/absentees.ts': [4, 'only for a halt that no other node can end [absentees, refusals]'],
   'operator/diagnosis/backups.ts': [1, 'deletes only the record of copies, which the next copy makes anew [encrypted]'],
-  'operator/diagnosis/lost-files.ts': [1, 'only without ledgers, and into a new directory [deleted-folders]'],
   'operator/diagnosis/state.ts': [1, 'only without the agreed state, after any lossless remedy [state-scrub]'],
   'operator/offline/forget-votes.ts': [1, 'only after a recovery, and only without a journal [recover]'],
   'engine/replication/recovery/last-votes.ts': [1, 'only for a damaged journal, which is set aside [recover]'],

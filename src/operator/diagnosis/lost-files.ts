@@ -60,8 +60,9 @@ export async function examineMissingStore(dir: string): Promise<DoctorCheck[]> {
     () => false
   )
   if (!isGone || !(await isReachable(genesisFileOf(ledgers)))) return []
+  // The other node need not be `synced`: its quorum may be waiting for this one.
   const remedy =
-    'if `status` of another node says `synced`, start this one, which then fetches them. Otherwise a start would begin again at ledger 0: put hist/ledgers back, or `hp-p2p restore` a backup into a new directory'
+    'if another node runs and has the ledgers, start this one, which then fetches them. Otherwise do not start it, and keep state/, which has the data: put hist/ledgers back, or see "Deleted files" in docs/recovery.md'
   return [
     raise('ledgers-lost', 'hist/ledgers is gone or empty, but this node has run before', remedy, { state: 'warning' })
   ]

@@ -1,6 +1,7 @@
 /** The checks on the program: whether it runs and serves reads, what it lacks, and whether joining nodes can get it. */
 
 import { existsSync, readdirSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { contractPaths, NETWORK_ENDS_READS } from '../../config/index.js'
@@ -80,9 +81,10 @@ function listBrokenByFailures({ engine }: NodeView, { lastExecution, lastDiffere
 /** A command may also be an installed program, which needs nothing in bin/. */
 function hasLostBin({ config, programs }: NodeView): boolean {
   const { binary, args } = programs.installedOr(config.contract)
-  if (![binary, ...args].some((word) => /^(\.\/)?bin\//.test(word))) return false
+  const { bin } = contractPaths(config.dir)
+  if (![binary, ...args].some((word) => resolve(config.dir, word).startsWith(`${resolve(bin)}/`))) return false
   try {
-    return readdirSync(contractPaths(config.dir).bin).length === 0
+    return readdirSync(bin).length === 0
   } catch (error) {
     return errorCodeOf(error) === 'ENOENT'
   }
@@ -100,9 +102,10 @@ function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
   if (isSuspect && hasLostBin(node)) {
     const remedy =
       node.chain.agreed.program === undefined
-        ? 'copy bin/ back from another node, a restored backup or the project, and restart the node'
+        ? 'copy bin/ back from another node, a restored backup or the unchanged project, and restart the node'
         : 'restart the node, which installs the deployed program again'
-    return raise('program-missing', 'the contract cannot start: bin/ is gone or empty', remedy, {
+    // This code makes the node unready, and the alert rules know it.
+    return raise('interpreter-missing', 'the contract cannot start: bin/ is gone or empty', remedy, {
       breaks: [...breaks, 'reads']
     })
   }
