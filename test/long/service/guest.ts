@@ -106,6 +106,8 @@ export class Guest {
   }
 
   #note(line: string): void {
+    // A command in a loop would push the node's log out of the excerpt.
+    if (/ sudo\[\d+\]: /.test(line)) return
     this.#console.push(line)
     if (process.env.HP_DEBUG) process.stderr.write(`${line}\n`)
   }

@@ -10,6 +10,8 @@ import { SETUP_MS } from './setup.js'
 
 const MIB = 2 ** 20
 const DIR = '/var/lib/hp-p2p/node'
+/** On the guest's clock, where a start takes about three seconds however slow the host is. */
+const READY_SECONDS = 60
 const CURL = 'curl -sS http://127.0.0.1:8080/v1/request'
 
 describe('a service on a stock kernel', { ...NEEDS_GUEST, timeout: 1_200_000 }, () => {
@@ -21,7 +23,7 @@ describe('a service on a stock kernel', { ...NEEDS_GUEST, timeout: 1_200_000 }, 
   /** Starts nothing, and fails if the unit does not run. The port is asked first, because that costs far less. */
   const waitUntilReady = () =>
     guest.run(`until ss -Hltn sport 8080 | grep -q . && sudo hp-p2p health --ready; do
-      systemctl is-active hp-p2p@node; sleep 0.5
+      systemctl --quiet is-active hp-p2p@node; ((SECONDS < ${READY_SECONDS})); sleep 0.5
     done`)
   const readGroupLimit = async () =>
     Number(await guest.run(`cat '/sys/fs/cgroup${await showUnit('ControlGroup')}'/hp-p2p-*/memory.max`))
