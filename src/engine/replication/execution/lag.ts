@@ -43,6 +43,8 @@ export class Lag {
   /** `provenMs` is when it will have kept up for long enough. It is null until the backlog has been empty. */
   #behind: { sinceMs: number; provenMs: number | null; copies: number } | null = null
   #hasLedger = false
+  /** Ledgers can arrive while the node still examines its state. The backlog has no size until then. */
+  #hasStarted = false
   /** From a restart to the end of its first execution, which may have to start the program. */
   #isRestarting = false
   #newest = { timeMs: 0, arrivedMs: performance.now() }
@@ -90,6 +92,7 @@ export class Lag {
   }
 
   startAt(oldestTimeMs: number, newestTimeMs: number): void {
+    this.#hasStarted = true
     this.#oldestTimeMs = oldestTimeMs
     this.#newest.timeMs = Math.max(this.#newest.timeMs, newestTimeMs)
     this.#arrivals = this.#queue.size
@@ -100,7 +103,8 @@ export class Lag {
   arrived(timeMs: number): void {
     const { size, newest } = this.#queue
     // The network has gone on while this node was stopped.
-    if (!this.#hasLedger && this.#newest.timeMs > 0 && this.#network.target >= newest) this.#fallBehind()
+    const hasMissed = !this.#hasLedger && this.#newest.timeMs > 0 && this.#network.target >= newest
+    if (hasMissed || !this.#hasStarted) this.#fallBehind()
     this.#hasLedger = true
     this.#newest = { timeMs, arrivedMs: performance.now() }
     if (size === 1 || this.#oldestTimeMs === 0) this.#oldestTimeMs = timeMs
@@ -138,7 +142,7 @@ export class Lag {
     const isStarting = this.#isRestarting && this.#hasLedger && size > 0
     const isLate = (size > 1 && this.#arrivals > USUAL_BACKLOG) || isStarting || this.isFetching
     if (isLate && this.ms > BEHIND_MS) this.#fallBehind()
-    if (isLate || size > 0 || this.#behind === null) return
+    if (isLate || size > 0 || !this.#hasStarted || this.#behind === null) return
     const nowMs = performance.now()
     this.#behind.provenMs ??= nowMs + restAfter(nowMs - this.#behind.sinceMs, PROOF)
     if (nowMs < this.#behind.provenMs) return

@@ -50,6 +50,22 @@ it('a restarted node that has missed nothing is behind while its program takes l
   expect(lag()).not.toBeNull()
 })
 
+it('a node that gets ledgers while it still examines its state is behind until it has executed them', () => {
+  const firstMs = Date.now()
+  const backlog = new Backlog({ target: 2, timeIfAhead: () => null }, new AbortController().signal)
+  for (const seq of [1, 2]) backlog.add({ header: { seq, timeMs: firstMs + seq, result: {} }, inputs: [{}] } as Ledger)
+  expect(backlog.isBehind).toBe(true)
+  vi.advanceTimersByTime(60_000)
+  expect(backlog.isBehind).toBe(true)
+
+  backlog.startAt(1, 0, { nextMs: firstMs, newestMs: firstMs })
+  backlog.executed(1)
+  expect(backlog.isBehind).toBe(true)
+  backlog.executed(2)
+  vi.advanceTimersByTime(3000)
+  expect(backlog.isBehind).toBe(false)
+})
+
 it('a node that needs one copy after another does not gain', () => {
   const { backlog, ledgerOf, lag } = open(2000, 15)
   const copy = () => {
