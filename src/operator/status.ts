@@ -30,7 +30,7 @@ import { judgeNode, reachesQuorum } from './resilience/topology.js'
 import { findStateRoot } from './state-diff.js'
 import { createWebhookOperations } from './webhooks.js'
 
-/** A node that has closed no ledger since its start counts as 'starting' for this long. */
+/** A node that has closed no ledger since its start counts as 'starting' for at least this long. */
 const STALL_MS = 3000
 
 /** What the admin API shows of a running node. */
@@ -156,8 +156,13 @@ function syncState(node: NodeView, isStalled: boolean): SyncState {
   if (node.engine.status.isCatchingUp || node.engine.status.lag !== null) return 'catching-up'
   if (!reachesQuorum(node)) return 'waiting-for-quorum'
   if (isStalled) return 'stalled'
-  if (node.engine.status.awaitsFirstLedger && node.engine.status.silenceMs < STALL_MS) return 'starting'
-  return node.engine.status.awaitedObservers.length > 0 ? 'starting' : 'synced'
+  return isStarting(node) ? 'starting' : 'synced'
+}
+
+/** Until a ledger closes, the lag says nothing, although the node may still examine its state or execute stored ledgers. */
+function isStarting({ engine: { status } }: NodeView): boolean {
+  if (status.agreedState === null || status.awaitedObservers.length > 0) return true
+  return status.awaitsFirstLedger && (status.silenceMs < STALL_MS || status.backlog > 0)
 }
 
 function peerRows(node: NodeView): PeerRow[] {

@@ -66,7 +66,7 @@ export class Lag {
   }
 
   get ms(): number {
-    const sinceMs = this.#queue.size === 0 ? this.#newest.timeMs : this.#oldestTimeMs
+    const sinceMs = this.#hasStarted && this.#queue.size === 0 ? this.#newest.timeMs : this.#oldestTimeMs
     const timeMs = this.#newest.timeMs + performance.now() - this.#newest.arrivedMs
     return sinceMs === 0 ? 0 : Math.max(0, Math.max(timeMs, this.#timeIfMissing() ?? 0) - sinceMs)
   }

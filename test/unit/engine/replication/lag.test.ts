@@ -56,7 +56,7 @@ it('a node that gets ledgers while it still examines its state is behind until i
   for (const seq of [1, 2]) backlog.add({ header: { seq, timeMs: firstMs + seq, result: {} }, inputs: [{}] } as Ledger)
   expect(backlog.isBehind).toBe(true)
   vi.advanceTimersByTime(60_000)
-  expect(backlog.isBehind).toBe(true)
+  expect(backlog.describeLag(null)?.ms).toBe(60_001)
 
   backlog.startAt(1, 0, { nextMs: firstMs, newestMs: firstMs })
   backlog.executed(1)
