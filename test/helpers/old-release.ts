@@ -102,7 +102,7 @@ function bundle(dir: string): void {
   // The list of licences cannot be made through a linked node_modules, and no test reads it.
   const script = join(dir, 'scripts/bundle.mjs')
   // Nor does any test read the types or the contract library, which need a run of the compiler.
-  const needless = /^(import '\.\/bundle-contract-library|pruneTypes\().*$/gm
+  const needless = /^import '\.\/bundle-contract-library.*$|^pruneTypes\([\s\S]*?\)$/gm
   writeFileSync(script, readFileSync(script, 'utf8').replace('Object.keys(inputs)', '[]').replace(needless, ''))
   execFileSync(process.execPath, [script], { cwd: dir })
   buildSync({
