@@ -17,7 +17,7 @@ const setup = {
 /** In every row, our figure is 100, and a rival's is that divided by the start's ratio. */
 function startsOf(...ratios: number[]): Start[] {
   return ratios.map((ratio) => {
-    const rows = [...MAIN_ROWS, 'far' as const].map((row) => {
+    const rows = MAIN_ROWS.map((row) => {
       const rivals = rowOf(row).rivals.map((name) => [name, { main: 100 / ratio }])
       return [row, { this: { main: 100 }, before: { main: 50 }, copy: { main: 100 }, ...Object.fromEntries(rivals) }]
     })
@@ -25,8 +25,8 @@ function startsOf(...ratios: number[]): Start[] {
   })
 }
 
-const write = (page: keyof typeof PAGES, starts: Start[], distant = starts): string =>
-  withResults(page, readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8'), starts, distant)
+const write = (page: keyof typeof PAGES, starts: Start[]): string =>
+  withResults(page, readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8'), starts)
 
 describe('the published comparison', () => {
   it('names as ahead who has the higher rate, or the shorter time', () => {
@@ -37,18 +37,16 @@ describe('the published comparison', () => {
 
   it('names no winner where the interval includes 1', () => {
     const readme = write('README.md', startsOf(0.95, 1.49, 1.3, 1.63, 0.9))
-    expect(readme.match(/(?<=^\| (Throughput|Latency|Node memory).*\| )[^|]+(?= \|$)/gm)).toEqual(
-      Array(9).fill('Neither clearly')
+    expect(readme.match(/(?<=^\| (Throughput|Latency|Node memory|Time).*\| )[^|]+(?= \|$)/gm)).toEqual(
+      Array(10).fill('Neither clearly')
     )
     expect(formatRatio({ value: 0.9, low: 0.809, high: 0.993 })).toBe('0.90 [0.80, 1.00]')
   })
 
-  it('says where the row of the distant validator comes from', () => {
-    const other = { ...setup, machine: '2 cores (6502)', builds: { this: { version: '0.8.0', digest: 'b' } } }
-    const distant = startsOf(4, 4, 4).map((start) => ({ ...start, setup: other }))
-    const readme = write('README.md', startsOf(2, 2, 2, 2, 2), distant)
-    expect(readme).toMatch(/hp-p2p 0\.7 and .* 3 runs of 0\.8 on another machine/)
-    expect(readme).toContain('120 ms away | 100 ms | 25 ms | CometBFT |')
+  it.each(['far', 'return'] as const)('needs five starts of the row %s too', (row) => {
+    const starts = startsOf(2, 2, 2, 2, 2)
+    delete starts[0]?.rows[row]
+    expect(() => write('README.md', starts)).toThrow(`the row ${row} has 4 of 5 starts`)
   })
 
   it('names the delay that was measured', () => {

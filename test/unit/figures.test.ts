@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { drawChart } from '../../scripts/bench/bank/chart.js'
-import { DISTANT_FILE, withDistantResults } from '../../scripts/bench/bank/distant-page.js'
 import { CHART_FILE, RESULTS_FILE, withResults } from '../../scripts/bench/bank/pages.js'
 import { parseStarts } from '../../scripts/bench/bank/results.js'
 
@@ -12,21 +11,9 @@ const WRITTEN = /<!-- `npm run bench publish`.*<!-- End of the written part/s
 
 describe('the figures', () => {
   const starts = parseStarts(read(RESULTS_FILE))
-  const distant = parseStarts(read(DISTANT_FILE))
 
   it.each(['README.md', 'docs/figures.md'] as const)('of %s are those of the saved starts', (page) => {
-    expect(read(page), 'run `npm run bench publish`').toBe(withResults(page, read(page), starts, distant))
-  })
-
-  it('of distant users are those of their saved starts, which must have every row', () => {
-    const page = read('docs/figures.md')
-    expect(page, 'run `npm run bench publish`').toBe(withDistantResults(page, distant))
-    expect(() =>
-      withDistantResults(
-        page,
-        distant.filter(({ rows }) => !rows.observer)
-      )
-    ).toThrow('lacks the row observer')
+    expect(read(page), 'run `npm run bench publish`').toBe(withResults(page, read(page), starts))
   })
 
   it('of the chart are those of the saved starts', () => {

@@ -17,9 +17,14 @@ export function drawArrivals(seed: number, perSecond: number, ms: number): numbe
  * from when its request was due, so neither a late timer nor a lack of users hides a stall.
  *
  * @param arrivals ascending times, in ms from now
+ * @param until once it aborts, the remaining arrivals are left out
  * @returns the wait of each request, in ms and in the same order
  */
-export async function offer(users: readonly User[], arrivals: readonly number[]): Promise<number[]> {
+export async function offer(
+  users: readonly User[],
+  arrivals: readonly number[],
+  until?: AbortSignal
+): Promise<number[]> {
   const startMs = performance.now()
   const free = [...users]
   const queue: ((user: User) => void)[] = []
@@ -37,6 +42,7 @@ export async function offer(users: readonly User[], arrivals: readonly number[])
   }
   const waits: Promise<number>[] = []
   for (const arrival of arrivals) {
+    if (until?.aborted) break
     const dueMs = startMs + arrival
     // A timer may fire early.
     while (performance.now() < dueMs) await delay(Math.max(1, dueMs - performance.now()))

@@ -56,8 +56,8 @@ export async function createBankCluster(site: Site, options: BankOptions): Promi
   let repeats = 0
   let opened = database === undefined ? undefined : Promise.resolve()
 
-  const connectClient = async (node: number): Promise<Client> => {
-    const openWebSocket = wsOpener({ localAddress: localAddressOf(node) }, SILENT_MS)
+  const connectClient = async (node: number, user = node): Promise<Client> => {
+    const openWebSocket = wsOpener({ localAddress: localAddressOf(user) }, SILENT_MS)
     const client = await HotPocketClient.connect(urlOf(node), { reconnect: false, sign: true, openWebSocket })
     clients.add(client)
     // The first user opens the accounts, and nobody is let in before that is done.
@@ -65,8 +65,8 @@ export async function createBankCluster(site: Site, options: BankOptions): Promi
     await opened
     return client
   }
-  const connect = async (node: number, action: 'pay' | 'read' = 'pay'): Promise<User> => {
-    const client = await connectClient(node)
+  const connect = async (node: number, user?: number, action: 'pay' | 'read' = 'pay'): Promise<User> => {
+    const client = await connectClient(node, user)
     return userOf(
       () => books[action](client),
       () => client.close().then(() => clients.delete(client)),
@@ -93,7 +93,7 @@ export async function createBankCluster(site: Site, options: BankOptions): Promi
         cheapPath: '/v1/info',
         ask: (call) => books.pay({ request: (command) => post(call, command) })
       }),
-    connectReader: () => connect(0, 'read'),
+    connectReader: () => connect(0, 0, 'read'),
     audit: async () => {
       const client = await connectClient(0)
       await books.audit(client, PAGES_AT_ONCE)

@@ -77,7 +77,7 @@ export async function createCometBank(site: Site, options: CometBankOptions): Pr
   return {
     ...network,
     window,
-    connect,
+    connect: (node) => connect(node),
     connectCrowd: (count) => connectCrowd(addressOf(0), site, count, nextTransfers),
     connectHttpCrowd: (count) => connectHttpCrowd(addressOf, site, count, nextTransfers),
     connectReader: () => connect(0, 'read'),

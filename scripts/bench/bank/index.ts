@@ -81,6 +81,8 @@ const { values } = parseOptions(USAGE, {
 
 const chosen = readList('rows', values.rows, ROW_NAMES) ?? MAIN_ROWS
 const rows = ROW_NAMES.filter((name) => chosen.includes(name))
+if (rows.includes('return') && process.getuid?.() !== 0)
+  refuse('the row return needs root for its CPU quotas: run this as root, or name other --rows')
 const builds = new Map([[SUBJECT, readBuild('this', values.this)]])
 if (values.before !== undefined) builds.set(BEFORE, readBuild('before', values.before))
 if (values.control) builds.set(CONTROL, readBuild('this', values.this))

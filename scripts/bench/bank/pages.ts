@@ -11,7 +11,8 @@ import {
   type Summary,
   summarise
 } from './results.js'
-import { DELAY_MS, MAIN_ROWS, type RowName, rowOf } from './rows.js'
+import { RETURN } from './return.js'
+import { DELAY_MS, MAIN_ROWS, NEAR_MS, type RowName, rowOf } from './rows.js'
 import type { Ratio } from './statistics.js'
 
 export const RESULTS_FILE = 'docs/pictures/starts.jsonl'
@@ -20,6 +21,7 @@ export const CHART_FILE = 'docs/pictures/bank.svg'
 const BANK = 'comet-bank'
 const STORE = 'cometbft'
 const README_ROWS = MAIN_ROWS.filter((row) => !['reads-200', 'next-down', 'paused-delay'].includes(row))
+const RETURNING = `The validator that catches up was down for ${RETURN.awayS} s, at ${100 * RETURN.load} % of its network's capacity.`
 const MARKED = /(<!-- `npm run bench publish` writes this part\. -->\n).*?(<!-- End of the written part\. -->)/s
 
 /** Returns a contender's summary, if it rests on enough starts. */
@@ -59,13 +61,10 @@ function compare(row: RowName, { value, ratio }: Summary): string[] {
   return [rowOf(row).title, formatWithUnit(row, value * ratio.value), formatWithUnit(row, value), winner]
 }
 
-function describeInReadme(starts: readonly Start[], distant: readonly Start[]): string {
-  const far = summarise(distant, 'far', BANK)
-  if (far === undefined) throw new Error('the results for distant users lack the row far')
-  const lines = [...README_ROWS.map((row) => compare(row, requirePublishable(starts, row, BANK))), compare('far', far)]
-  const elsewhere = setupOf(distant).machine === setupOf(starts).machine ? '' : ' on another machine'
+function describeInReadme(starts: readonly Start[]): string {
+  const lines = README_ROWS.map((row) => compare(row, requirePublishable(starts, row, BANK)))
   const count = Math.min(...README_ROWS.map((row) => figuresOf(starts, row).length))
-  return `hp-p2p ${releaseOf(starts)} and CometBFT ran the same small bank on four validators that shared ${setupOf(starts).machine.split(' (')[0]}, in ${count} fresh runs. The last row is from ${far.starts} runs of ${releaseOf(distant)}${elsewhere}. ${describeDelay(starts)} The ratios depend on the machine. [Performance](docs/figures.md) has the method, the confidence intervals, and verified reads.
+  return `hp-p2p ${releaseOf(starts)} and CometBFT ran the same small bank on four validators that shared ${setupOf(starts).machine.split(' (')[0]}, in ${count} fresh runs. ${describeDelay(starts)} ${RETURNING} The ratios depend on the machine. [Performance](docs/figures.md) has the method, the confidence intervals, and verified reads.
 
 ${formatTable(['', 'hp-p2p', 'CometBFT', 'Ahead'], lines)}`
 }
@@ -106,9 +105,10 @@ function describeInFigures(starts: readonly Start[]): string {
   const failed = starts.filter(({ failure }) => failure !== undefined).length
   return `The application is a bank with 100,000 accounts, written as the manual teaches, on four validators. CometBFT runs the same bank, and the users of both sign their transfers.
 Its built-in key-value store has less to do: it checks no signature, reads nothing and hashes no state. 800 users sign transfers one by one, or 50 users sign batches.
-${describeDelay(starts)} CometBFT's [timeouts are shortened](development/benchmarks.md#with-network-latency) to fit that.
+${describeDelay(starts)} CometBFT's [timeouts are shortened](development/benchmarks.md#with-network-latency) to fit that. Where one validator is far away, the others are ${NEAR_MS} ms apart.
+${RETURNING} In [that row](development/benchmarks.md#the-return), each validator has ${RETURN.cores} cores.
 
-The figures are for release ${releaseOf(starts)} on ${machine}, with Node.js ${node.slice(1)}. The command needs Go, and appends to its results file:
+The figures are for release ${releaseOf(starts)} on ${machine}, with Node.js ${node.slice(1)}. The command needs Go and root, and appends to its results file:
 
     ${words.filter(Boolean).join(' ')}
 
@@ -125,13 +125,8 @@ ${describeControl(starts, rows)}`.trimEnd()
 export const PAGES = { 'README.md': describeInReadme, 'docs/figures.md': describeInFigures }
 
 /** Returns a page's text with the results between its markers. @throws Error if the results are too few */
-export function withResults(
-  page: keyof typeof PAGES,
-  text: string,
-  starts: readonly Start[],
-  distant: readonly Start[]
-): string {
+export function withResults(page: keyof typeof PAGES, text: string, starts: readonly Start[]): string {
   if (!MARKED.test(text)) throw new Error(`${page} has lost the markers around its results`)
   for (const row of MAIN_ROWS) requirePublishable(starts, row, BANK)
-  return text.replace(MARKED, (_, start: string, end: string) => `${start}\n${PAGES[page](starts, distant)}\n\n${end}`)
+  return text.replace(MARKED, (_, start: string, end: string) => `${start}\n${PAGES[page](starts)}\n\n${end}`)
 }

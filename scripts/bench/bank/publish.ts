@@ -2,24 +2,21 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { parseOptions, refuse } from '../../options.js'
 import { drawChart } from './chart.js'
-import { DISTANT_FILE, withDistantResults } from './distant-page.js'
 import { CHART_FILE, PAGES, RESULTS_FILE, withResults } from './pages.js'
 import { parseStarts } from './results.js'
 
-parseOptions(`usage: npm run bench publish\nIt reads ${RESULTS_FILE} and ${DISTANT_FILE}.`, {
+parseOptions(`usage: npm run bench publish\nIt reads ${RESULTS_FILE}.`, {
   args: process.argv.slice(3),
   options: {}
 })
 
 try {
   const starts = parseStarts(readFileSync(RESULTS_FILE, 'utf8'))
-  const distant = parseStarts(readFileSync(DISTANT_FILE, 'utf8'))
   const pages = Object.keys(PAGES) as (keyof typeof PAGES)[]
   // Nothing is written unless all can be.
   const texts = new Map<string, string>(
-    pages.map((page) => [page, withResults(page, readFileSync(page, 'utf8'), starts, distant)])
+    pages.map((page) => [page, withResults(page, readFileSync(page, 'utf8'), starts)])
   )
-  texts.set('docs/figures.md', withDistantResults(texts.get('docs/figures.md') as string, distant))
   texts.set(CHART_FILE, drawChart(starts))
   for (const [path, text] of texts) writeFileSync(path, text)
   console.log(`wrote ${[...texts.keys()].join(', ')}`)

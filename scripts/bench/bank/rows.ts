@@ -6,6 +6,7 @@ import { type Cluster, connectInTurn, type User } from '../rival/cluster.js'
 import { CROWD, PAUSE_MS } from '../rival/loads.js'
 import { drawArrivals, offer } from './arrivals.js'
 import type { Layout, Network, Player } from './contest.js'
+import { returning } from './return.js'
 
 export const RIVALS = ['comet-bank', 'cometbft'] as const
 export type Rival = (typeof RIVALS)[number]
@@ -50,8 +51,8 @@ const SQLITE_1_GB = { sqliteAccounts: 5_000_000 }
 
 /** One-way delays: between validators of one region, and to the nodes outside it. */
 export const NEAR_MS = 5
-export const HALFWAY_MS = 50
-export const FAR_MS = 120
+const HALFWAY_MS = 50
+const FAR_MS = 120
 
 const placedAt = (delaysMs: number[], observers = 0): Scene => ({
   isDelayed: true,
@@ -64,7 +65,7 @@ const BANK: Rival[] = ['comet-bank']
 
 const RATE = 'a second'
 const CPU = 'CPU time for one answer, ms'
-export const P99 = '99th percentile, ms'
+const P99 = '99th percentile, ms'
 const SPORADIC_PAUSE_MS = { least: 500, most: 2000 }
 const DISTANT_ANSWERS = 4
 const LONE_TURN_MS = 600
@@ -397,6 +398,14 @@ export const ROWS = {
     ...WITH_ONE_DOWN,
     title: 'Latency from idle, with distant validators, one down',
     playerOf: loneUser(PAUSE_MS, ONE_DOWN)
+  },
+  return: {
+    title: 'Time for a validator to catch up with a busy network',
+    unit: 's',
+    scene: { layout: { size: 4, isThrottled: true } },
+    seconds: 0,
+    playerOf: returning,
+    rivals: BANK
   }
 } satisfies Record<string, Row>
 
@@ -417,6 +426,8 @@ export const MAIN_ROWS: readonly RowName[] = [
   'paused-delay',
   'next-down',
   'paused-down',
+  'far',
+  'return',
   'memory'
 ]
 

@@ -1,8 +1,8 @@
 /** Turns one Linux machine into several: control groups share out its CPU, and a namespace lies behind a narrow link. */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, rmdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 
 export const [NEAR, FAR] = ['10.99.0.1', '10.99.0.2']
 const IS_V1 = existsSync('/sys/fs/cgroup/cpu/cpu.cfs_quota_us')
@@ -15,6 +15,16 @@ function limit(group: string, cores: number, periodUs: number): void {
   const quotaUs = Math.round(cores * periodUs)
   if (IS_V1) writeFileSync(join(group, 'cpu.cfs_period_us'), `${periodUs}`)
   writeFileSync(join(group, IS_V1 ? 'cpu.cfs_quota_us' : 'cpu.max'), IS_V1 ? `${quotaUs}` : `${quotaUs} ${periodUs}`)
+}
+
+function move(pids: readonly (number | string)[], group: string): void {
+  for (const pid of pids) {
+    try {
+      writeFileSync(join(group, 'cgroup.procs'), `${pid}`)
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
+    }
+  }
 }
 
 export class CpuShares {
@@ -30,16 +40,31 @@ export class CpuShares {
     writeFileSync(join(this.#root, IS_V1 ? 'cpu.shares' : 'cpu.weight'), IS_V1 ? '16384' : '1600')
   }
 
+  #groupAt(index: number): string {
+    const group = join(this.#root, `${index}`)
+    mkdirSync(group, { recursive: true })
+    this.#groups[index] = group
+    return group
+  }
+
   /** Returns the words that start a command in a new group. */
   add(): string[] {
-    const group = join(this.#root, `${this.#groups.length}`)
-    mkdirSync(group, { recursive: true })
-    this.#groups.push(group)
-    return ['sh', '-c', 'echo $$ >"$0/cgroup.procs" && exec "$@"', group]
+    return ['sh', '-c', 'echo $$ >"$0/cgroup.procs" && exec "$@"', this.#groupAt(this.#groups.length)]
+  }
+
+  /** Puts running processes into the group with this index. Their later children begin there too. */
+  enter(index: number, pids: readonly number[]): void {
+    move(pids, this.#groupAt(index))
   }
 
   limitEach(cores: number): void {
     for (const group of this.#groups) limit(group, cores, PERIOD_US.node)
+  }
+
+  /** Takes all processes out of their groups. */
+  release(): void {
+    for (const group of this.#groups)
+      move(readFileSync(join(group, 'cgroup.procs'), 'utf8').match(/\d+/g) ?? [], dirname(this.#root))
   }
 
   remove(): void {

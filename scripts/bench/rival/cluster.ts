@@ -29,8 +29,12 @@ export interface Cluster {
   pids(): number[]
   start(node: number): void
   kill(node: number): Promise<void>
-  /** Connects a user who sends one input at a time. The nodes count round and round. Rejects while the node is not ready. */
-  connect(node: number): Promise<User>
+  /**
+   * Connects a user who sends one input at a time. The nodes count round and round. Rejects while the node is not ready.
+   *
+   * @param user numbers the users of a crowd that does not go round all nodes
+   */
+  connect(node: number, user?: number): Promise<User>
   connectCrowd(count: number): Promise<User[]>
   /** Connects users who each send one input at a time over HTTP, to all nodes. */
   connectHttpCrowd?(count: number): Promise<User[]>
@@ -42,6 +46,8 @@ export interface Cluster {
   checkDelay?(): Promise<void>
   /** The newest certificate that the first node has, with the indexes of its signers. */
   certificate(): Promise<{ height: number; signers: number[] }>
+  /** The number of the last block that a node has executed. Rejects if the node does not answer. */
+  executed(node: number): Promise<number>
   stop(): Promise<void>
 }
 
@@ -55,6 +61,8 @@ export interface Site {
   distancesMs?: number[]
   /** So many of the last nodes are observers. Only hp-p2p's networks support it. */
   observers?: number
+  /** The nodes will have CPU quotas, for which their timeouts must allow. */
+  isThrottled?: boolean
   /** The network is frozen while others have their turns. */
   isFrozen?: boolean
   /** Aborts once the measurement is over. */

@@ -59,6 +59,9 @@ const timeoutsFor = (delayMs: number) => ({
 /** A turn may end while an empty block is under way. The default of 3 s would expire in the freeze, and cost a round. */
 const WHILE_FROZEN = { 'consensus.timeout_propose': '120s' }
 
+/** A node with a CPU quota is late like a distant one. */
+const WHILE_THROTTLED = timeoutsFor(100)
+
 /** The `block_id_flag` of a validator that signed the block. */
 const SIGNED = 2
 
@@ -78,7 +81,8 @@ interface CometNetwork extends Omit<Cluster, 'connect' | 'connectCrowd'> {
 }
 
 interface Status {
-  sync_info: { catching_up: boolean }
+  /** A node stores a block just before it executes it. */
+  sync_info: { catching_up: boolean; latest_block_height: string }
 }
 
 interface Commit {
@@ -144,6 +148,7 @@ export async function createCometNetwork(
     configure(join(node.home, 'config/config.toml'), {
       ...SETTINGS,
       ...(site.isFrozen && WHILE_FROZEN),
+      ...(site.isThrottled && WHILE_THROTTLED),
       ...(delayMs === undefined ? {} : timeoutsFor(delayMs + Math.max(0, ...distancesMs))),
       'rpc.laddr': `tcp://${node.rpc}`,
       'p2p.laddr': `tcp://${HOST}:${node.p2p}`,
@@ -197,6 +202,7 @@ export async function createCometNetwork(
         .map((signature) => nodes.findIndex(({ address }) => address === signature.validator_address))
       return { height: Number(height), signers }
     },
+    executed: async (index) => Number((await query<Status>(nodeAt(index).rpc, 'status')).sync_info.latest_block_height),
     stop
   }
 }

@@ -90,6 +90,7 @@ export async function createDevnet(
       const { seq, certificate } = await adminRequest(dirs[0] as string, '/v1/ledgers/latest')
       return { height: seq, signers: keys.flatMap((key, index) => (certificate?.signers.includes(key) ? index : [])) }
     },
+    executed: async (index) => (await adminRequest(dirs[index] as string, '/v1/status')).lastExecution?.seq ?? 0,
     stop: async () => {
       await Promise.all(nodes.map((node) => node.stop()))
     }

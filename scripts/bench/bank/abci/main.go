@@ -68,6 +68,15 @@ func (app *application) run(transaction []byte) (string, error) {
 	return strings.Join(answers, "\n"), nil
 }
 
+// Info tells a node that has started again where to go on. It drops a block that was executed but not committed.
+func (app *application) Info(context.Context, *abci.RequestInfo) (*abci.ResponseInfo, error) {
+	app.tree.Rollback()
+	if app.tree.Version() == 0 {
+		return &abci.ResponseInfo{}, nil
+	}
+	return &abci.ResponseInfo{LastBlockHeight: app.tree.Version(), LastBlockAppHash: app.tree.Hash()}, nil
+}
+
 func (app *application) CheckTx(_ context.Context, request *abci.RequestCheckTx) (*abci.ResponseCheckTx, error) {
 	result, err := resultOf("", app.verifier.Admit(request.Tx))
 	return &abci.ResponseCheckTx{Code: result.Code, Log: result.Log}, err
