@@ -23,7 +23,8 @@ export const OLD_RELEASES = [
   { name: 'release 0.8', wire: 9, format: 6, commit: '09bd261a71f847f273dede54547ec7ef757731a8' },
   { name: 'release 0.9', wire: 10, format: 6, commit: 'e7d63a2f9a65d5c151d74945a524edac9baa879d' },
   { name: 'release 0.10', wire: 10, format: 6, commit: '2621d276e1320ff5f934a11873fafe74988c8afa' },
-  { name: 'release 0.11', wire: 10, format: 6, commit: '5118f68b61e44b01cba70cd3380f6cbf4ab9b7be' }
+  { name: 'release 0.11', wire: 10, format: 6, commit: '5118f68b61e44b01cba70cd3380f6cbf4ab9b7be' },
+  { name: 'release 0.12', wire: 10, format: 6, commit: 'de7320a765cabbf63e1319d9aff1ece512042023' }
 ]
 
 export const PREVIOUS_RELEASE = OLD_RELEASES.at(-1) as (typeof OLD_RELEASES)[number]
