@@ -168,7 +168,6 @@ async function recordCounter(
 ): Promise<void> {
   await makeProject('counter', 'node', 'contract.mjs', COUNTER)
   await (await start('--dir', 'network', '--contract', './counter')).stop()
-  for (const number of [1, 2, 3, 4]) await setInFile(`network/node${number}/cfg/hp.cfg`, { restrict: true })
   const { userUrls, stop } = await start('--dir', 'network')
   await whisper(userUrls[0] as string)
   const events = await useCounter(userUrls[0] as string)

@@ -93,6 +93,7 @@ export class LabNetwork {
           contractid: 'nat-lab',
           peers: peers.filter((peer) => peer !== name).map(addressOf),
           pubmaxcpm: 0,
+          restrict: false,
           ...plan.config,
           ...config
         }

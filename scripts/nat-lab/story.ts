@@ -85,7 +85,7 @@ export class Story {
     await this.#build()
     await this.succeed(founder, 'init', 'project')
     await writeFile(join(this.dir, 'project/bin/contract.mjs'), CONTRACT)
-    await this.succeed(founder, 'new', founder.name, '--binary', 'project', ...(isClosed ? ['--closed'] : []))
+    await this.succeed(founder, 'new', founder.name, '--binary', 'project', ...(isClosed ? [] : ['--open']))
     await this.start(founder, 'run', founder.name)
     for (const machine of newcomers) await this.#join(machine)
     await this.#checkAnswers()

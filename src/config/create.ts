@@ -83,6 +83,8 @@ function newConfig(options: CreateOptions, keys: KeyPair, isOutside: boolean): R
     peers: [],
     unl: options.unl ?? [keys.publicKey],
     ...shown,
+    // The key's own default is off, because an hp.cfg without it belongs to an open network.
+    restrict: true,
     ip: '::',
     pubmaxsize: Math.min(NEW_MESSAGE_BYTES, Number(options.extra?.ledgerbytes) || NEW_MESSAGE_BYTES),
     tcpport: options.tcpport ?? 0,
@@ -170,7 +172,8 @@ export async function describeTaken(dir: string): Promise<string> {
 
 /**
  * Creates a node directory with a fresh key pair: bin, cfg/hp.cfg (0600), hist, state and log. Throws
- * `ConfigError`, and leaves nothing behind, if `dir` exists or an option is wrong.
+ * `ConfigError`, and leaves nothing behind, if `dir` exists or an option is wrong. The node is closed to strangers,
+ * unless `extra.restrict` is false.
  */
 export async function createContractDir(dir: string, options: CreateOptions = {}): Promise<{ publicKey: string }> {
   const { variables = ownVariables() } = options

@@ -223,7 +223,7 @@ const nodeKeys = {
   }),
   restrict: switchKey({
     fallback: false,
-    doc: 'Close the network: admit only the validators, their guests, and the nodes in `observers`.'
+    doc: 'Close the network: admit only the validators, their guests, and the nodes in `observers`. `new` turns it on, and `join` takes it from the network.'
   }),
   observers: publicKeysKey({
     max: 1024,

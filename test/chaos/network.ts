@@ -102,6 +102,7 @@ export class ChaosNetwork {
         extra: {
           contractid: `chaos-${manifest.seed}`,
           ip: HOST,
+          restrict: false,
           announce: [this.#addressOf(proxy)],
           peers: ports.flatMap((other, at) => (at === index ? [] : [this.#addressOf(other.proxy)])),
           roundtime: manifest.roundtimeMs,

@@ -87,7 +87,7 @@ export class Cluster {
         unl,
         binary: contract.binary,
         binargs: options.binargs ?? contract.binargs,
-        extra: { contractid: 'process-test', ip: HOST, peers, pubmaxcpm: 0, ...NEW_PROJECT, ...config }
+        extra: { contractid: 'process-test', ip: HOST, restrict: false, peers, pubmaxcpm: 0, ...NEW_PROJECT, ...config }
       })
       await contract.install(path)
       nodes.push(new NodeProcess(path, pair.publicKey, `ws://${HOST}:${own.pubport}`, own))

@@ -30,7 +30,7 @@ export class ProjectNetwork {
 
   /** Returns the first node's directory. */
   async found(name: string): Promise<string> {
-    await succeed('new', join(this.dir, name), '--binary', this.project, '--closed')
+    await succeed('new', join(this.dir, name), '--binary', this.project)
     return join(this.dir, name)
   }
 

@@ -49,7 +49,7 @@ export async function startReader(page = PAGE) {
     'hp-p2p dev': `--base-port ${base}`,
     'hp-p2p dev notes': `--base-port ${base}`,
     'hp-p2p dev signers': `--base-port ${base}`,
-    'hp-p2p new ../node --binary . --closed': `--pubport ${base} --peerport ${await findFreePort()}`
+    'hp-p2p new ../node --binary .': `--pubport ${base} --peerport ${await findFreePort()}`
   }
   // Chromium finds every name below localhost on this machine.
   const firms = ['North', 'South', 'East', 'West']

@@ -89,7 +89,7 @@ describe('a closed network with a web server', { timeout: 300_000 }, () => {
   let [first, second, observer] = [] as unknown as [NodeProcess, NodeProcess, NodeProcess]
 
   it('refuses a stranger who knows its address', async () => {
-    await succeed('new', join(base, 'first'), '--binary', project, '--closed')
+    await succeed('new', join(base, 'first'), '--binary', project)
     first = await start(join(base, 'first'), { hpport })
     await waitUntil('the newest wire version', async () => {
       return wireOf((await adminRequest(first.dir, '/v1/config')).agreed) === WIRE.newest

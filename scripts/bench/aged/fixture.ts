@@ -51,7 +51,7 @@ export async function makeFixture(dir: string, size: Size): Promise<void> {
   const run = (...args: string[]) => promisify(execFile)(process.execPath, [MAIN, ...args], { cwd: dir })
   await run('init', 'app', '--template', 'node')
   fs.copyFileSync(new URL('contract.mjs', import.meta.url), join(dir, 'app/bin/contract.mjs'))
-  await run('new', 'node', '--binary', 'app')
+  await run('new', 'node', '--binary', 'app', '--open')
   const node = join(dir, 'node')
   const paths = contractPaths(node)
   const seed = (await loadConfig(node)).keys.secretKey.subarray(0, 32)

@@ -27,7 +27,7 @@ import { untilSignal } from '../operator/long-task.js'
 import { adviseOnEntry, adviseOnKey, loadRekey, readAgreed } from '../operator/new-key.js'
 import { loadNode } from '../operator/node-api.js'
 import { describeOwnName, nameOption } from '../operator/node-names.js'
-import { warnIfExposed } from '../operator/open-network.js'
+import { describeKind, warnIfExposed } from '../operator/open-network.js'
 import { findContract, findImportsBehind } from '../operator/own-program.js'
 import { warnIfUnsignedRefused } from '../operator/signed-only.js'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
@@ -45,7 +45,7 @@ interface NewOptions extends PortOptions, GrantOptions, ExecTimeoutOption {
   binary?: string
   binargs?: string
   adapter?: AdapterChoice
-  closed?: boolean
+  open?: boolean
   name?: string
   contractid?: string
   history?: History
@@ -164,7 +164,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     ...(options.exectimeout !== undefined && { exectimeout: options.exectimeout }),
     ...(options.history !== undefined && { history: options.history }),
     ...(options.unsignedinputs && { unsignedinputs: options.unsignedinputs, wireversion: WIRE.newest }),
-    ...(options.closed && { restrict: true }),
+    ...(options.open && { restrict: false }),
     ...(options.contractid !== undefined && { contractid: options.contractid })
   }
   if (whole !== null)
@@ -193,7 +193,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   const config = ready ?? (await loadConfig(dir, { checkFiles: false }))
   const { binary } = config.contract
   const id = identify(config)
-  const remedy = 'make it with --closed, or set "restrict": true in cfg/hp.cfg'
+  const remedy = 'make it without --open, or set "restrict": true in cfg/hp.cfg'
   warnIfExposed(config.contract.settings, config.network.restrict, remedy)
   warnIfUnsignedRefused(config.consensus.signedOnly === true, config.contract.settings)
   if (options.json) return printValue({ dir, ...id, binary })
@@ -208,8 +208,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     ['name', describeOwnName(config.network.name)],
     ['contract', copied ?? built ?? [binary, ...config.contract.args].join(' ')]
   ])
-  if (config.network.restrict)
-    printLine('The network is closed: only validators and their guests can connect as peers.')
+  printLine(`The network is ${describeKind(config.network.restrict)}.`)
   if (project !== null && config.consensus.signedOnly)
     printLine(
       'The network takes only signed inputs (`unsignedinputs` is off). That cannot change after the first start.'
@@ -268,7 +267,7 @@ async function runForgetVotes(dir: string, options: JsonOption): Promise<void> {
 export function addDirectoryCommands(program: Command): void {
   const create = program
     .command('new <dir>')
-    .description('Create a node directory with a fresh key pair.')
+    .description('Create the first node of a closed network, with a fresh key pair.')
     .option(
       '--binary <path>',
       'the contract: your own program or `init` project (copied to bin/), an installed program such as /usr/bin/python3, or bin/NAME for a program that you add later'
@@ -286,7 +285,8 @@ export function addDirectoryCommands(program: Command): void {
     )
   addGrantOptions(addPortOptions(create))
     .addOption(nameOption())
-    .option('--closed', 'admit only invited nodes, so that strangers get no ledgers, state or program')
+    .option('--open', 'make a public network, which anybody may join to read its ledgers, state and program')
+    .addOption(new Option('--closed', 'admit only the nodes that a validator lets in').conflicts('open').hideHelp())
     .option(
       '--history <extent>',
       'ledgers to keep: "full" (default), a number, or a time such as 30d, which erases older data and which invited nodes inherit',

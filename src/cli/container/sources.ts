@@ -37,7 +37,7 @@ export async function foundFrom(project: string, draft: string, options: SourceO
     ...(options.deny ?? []).map((each) => `--deny=${each}`),
     ...(options.history === undefined ? [] : [`--history=${options.history}`])
   ]
-  const words = [join(PACKAGE_DIR, 'dist/cli/bin.cjs'), 'new', draft, `--binary=${project}`, '--closed', ...flags]
+  const words = [join(PACKAGE_DIR, 'dist/cli/bin.cjs'), 'new', draft, `--binary=${project}`, ...flags]
   // Its output describes a key that the node does not keep.
   const child = spawn(process.execPath, words, { stdio: ['ignore', 'ignore', 'inherit'] })
   const [code] = await once(child, 'exit')

@@ -12,6 +12,7 @@ import { describeUndone } from '../deploy/undone.js'
 import { type Field, formatFields, formatMs, formatSeconds, formatTime } from '../terminal/output.js'
 import { describeApproval, describeSupport } from './approvals.js'
 import { createLabeller } from './node-names.js'
+import { describeKind } from './open-network.js'
 import { shortAddress } from './peer-table.js'
 
 const LOOPBACK = /^(wss?:\/\/|\/ip[46]\/)(127\.|\[?::1[\]/])/
@@ -140,6 +141,7 @@ function formatFacts(status: NodeStatus, labelPeers: (text: string) => string, d
       `${quorum.present} of ${quorum.validators} validators in touch, ${quorum.needed} needed to close a ledger`
     ],
     ['survives', formatResilience(status, label)],
+    ['network', describeKind(status.isClosed)],
     ['peers', formatLinks(status)],
     ['users', formatUsers(status)],
     [

@@ -276,7 +276,7 @@ async function fetchAll(
       ...granted,
       ...options.config,
       history: options.history,
-      ...(parts.isClosed && { restrict: true }),
+      restrict: parts.isClosed,
       ...(options.recoveries !== undefined && { recoveries: options.recoveries }),
       peers: [options.address]
     }

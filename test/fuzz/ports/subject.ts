@@ -53,7 +53,16 @@ export class Subject {
       unl: [keys.publicKey],
       binary: contract.binary,
       binargs: contract.binargs,
-      extra: { ...more, ip: HOST, upnp: 'off', mdns: false, relay: 'on', reads: 'on', wireversion: build.wireVersion }
+      extra: {
+        restrict: false,
+        ...more,
+        ip: HOST,
+        upnp: 'off',
+        mdns: false,
+        relay: 'on',
+        reads: 'on',
+        wireversion: build.wireVersion
+      }
     })
     await contract.install(path)
     const node = new NodeProcess(path, keys.publicKey, `ws://${HOST}:${first}`, basic)

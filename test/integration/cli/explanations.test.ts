@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { recordFailure } from '../../../src/cli/operator/last-failure.js'
+import { loadConfig } from '../../../src/config/index.js'
 import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { callCli } from '../../unit/cli/run-cli.js'
@@ -51,9 +52,14 @@ it.each(['0.9.0', '0.3.0'])('doctor names a broken bwrap %s', NEEDS_LINUX, async
   expect(out.split('\n').find((line) => line.includes('[no-sandbox]'))).toContain(bwrap)
 })
 
-it('new confirms that a network is closed', async () => {
-  expect((await callCli(['new', join(base, 'a'), '--closed'])).out).toContain('The network is closed')
-  expect((await callCli(['new', join(base, 'b')])).out).not.toContain('The network is closed')
+it.each([
+  [[], 'closed'],
+  [['--closed'], 'closed'],
+  [['--open'], 'open']
+])('new %j makes a network that is %s, and says so', async (flags, kind) => {
+  const made = join(base, `kind${flags}`)
+  expect((await callCli(['new', made, ...flags])).out).toContain(`The network is ${kind}: `)
+  expect((await loadConfig(made, { checkFiles: false })).network.restrict).toBe(kind === 'closed')
 })
 
 it('client suggests ws:// for a port without TLS', async () => {

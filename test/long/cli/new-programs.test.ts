@@ -128,8 +128,10 @@ describe('new', () => {
 
   it('warns of a web server in an open network', async () => {
     const server = ['--binary', 'contract.sh', '--adapter', 'http']
-    expect((await runNew('open', ...server)).err).toMatch(/^warning: the network is open.*passwords.*--closed/)
-    expect(await runNew('closed', ...server, '--closed')).toMatchObject({ code: 0, err: '' })
+    expect((await runNew('open', ...server, '--open')).err).toMatch(
+      /^warning: the network is open.*passwords.*without --open/
+    )
+    expect(await runNew('closed', ...server)).toMatchObject({ code: 0, err: '' })
     expect((await loadConfig(join(base, 'closed'))).network.restrict).toBe(true)
   })
 
@@ -138,7 +140,7 @@ describe('new', () => {
     await mkdir(join(base, 'web/bin'), { recursive: true })
     await writeFile(join(base, 'web/bin/run'), '#!/bin/sh\n', { mode: 0o755 })
     await writeFile(join(base, 'web/contract.json'), JSON.stringify(keys))
-    expect((await runNew('node', '--binary', 'web', '--closed')).err).toMatch(/403 signed_only.*"onetimeusers": true/)
+    expect((await runNew('node', '--binary', 'web')).err).toMatch(/403 signed_only.*"onetimeusers": true/)
   })
 
   it('says which program of an interpreter is to be put into bin/', async () => {

@@ -42,7 +42,7 @@ async function makeNode(): Promise<string> {
     binary: TRUE,
     peerport,
     pubport,
-    extra: { ip: '127.0.0.1', upnp: 'off', mdns: false }
+    extra: { ip: '127.0.0.1', upnp: 'off', mdns: false, restrict: false }
   })
   return dir
 }

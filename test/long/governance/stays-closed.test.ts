@@ -50,7 +50,7 @@ async function start(dir: string, keys: object = {}, main = MAIN): Promise<NodeP
   return node
 }
 
-async function found(keys: object = {}, flags = ['--closed']): Promise<NodeProcess> {
+async function found(keys: object = {}, flags: string[] = []): Promise<NodeProcess> {
   const dir = newPath()
   await hp('new', dir, '--binary', program, ...flags)
   const node = await start(dir, keys)
@@ -80,7 +80,7 @@ async function admitNewKey(host: NodeProcess): Promise<{ seckeyfile: string }> {
 
 /** Returns a validator, and its address through the founder's relay. */
 async function foundWithRelay({ isRelayOpen = false } = {}): Promise<{ hidden: NodeProcess; address: string }> {
-  const relay = await found({ relay: 'on', reachability: 'public' }, isRelayOpen ? [] : ['--closed'])
+  const relay = await found({ relay: 'on', reachability: 'public' }, isRelayOpen ? ['--open'] : [])
   const hidden = await joinBy([await invite(relay)], {
     reachability: 'private',
     ...(isRelayOpen && { restrict: true })
@@ -255,13 +255,13 @@ describe('a closed network', { timeout: 600_000 }, () => {
 })
 
 it('keeps other accounts out of a node that an edit has closed, and of one that joins it', async () => {
-  const founder = await found({ restrict: true }, [])
+  const founder = await found({ restrict: true }, ['--open'])
   const guest = await joinBy([await invite(founder, '--observer')])
   for (const { dir } of [founder, guest]) expect((await stat(dir)).mode & 0o777).toBe(0o700)
 })
 
 it('leaves a container of an open network open, also while its inviter is down', { timeout: 600_000 }, async () => {
-  const founder = await found({}, [])
+  const founder = await found({}, ['--open'])
   // PowerShell's `>` writes UTF-16.
   const container = await invitedContainer(founder, 'utf16le')
   await container.up()

@@ -58,7 +58,7 @@ async function waitUntilKept(page: Page, version: string): Promise<void> {
 /** North's address is a proxy before its node. */
 async function startFirms(reader: Reader) {
   const { base, origins, type } = reader
-  await type('hp-p2p new ../node --binary . --closed')
+  await type('hp-p2p new ../node --binary .')
   await type('hp-p2p run ../node', 'the node runs as validator')
   await addValidators(reader)
   const front = await startFront(base)
@@ -195,7 +195,7 @@ it('a page that knows no other node says so, and its member can sign out', OPTIO
   await followTo(/^npm install/)
   const front = await startFront(base)
   const [link = ''] = linksIn(await type(`npm run deployment -- add North=http://north.orders.localhost:${front.port}`))
-  await type('hp-p2p new ../node --binary . --closed')
+  await type('hp-p2p new ../node --binary .')
   await type('hp-p2p run ../node', 'the node runs as validator')
   await type('hp-p2p deploy ../node . --wait', 'in force')
   await waitForServed(base, '"network"', '/')

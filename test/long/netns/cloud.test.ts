@@ -10,7 +10,7 @@ describeLab('a first node whose public address is on no interface', () => {
     await internet.addHome('ada', 'cone')
     const { follow } = await startReader(internet)
     const type = (machine: string, command: string, shown = '') => follow({ machine, command, shown })
-    await type('cloud', 'hp-p2p new node --binary /bin/true')
+    await type('cloud', 'hp-p2p new node --binary /bin/true --open')
     await type('cloud', 'hp-p2p run node', '…the node runs…')
     expect(await type('cloud', 'hp-p2p id')).toContain('"announce": ["/ip4/PUBLIC_IP/tcp/22860/ws"]')
 

@@ -58,7 +58,7 @@ describeLab('256 kbit/s, a round trip of 2 s and 2 % loss, to a name with an IPv
     await succeed('init', project)
     await writeFile(join(project, 'bin/contract.mjs'), CONTRACT)
     const ports = ['--pubport', '8080', '--peerport', '22860']
-    await succeed('new', join(dir, 'far'), '--binary', project, ...ports)
+    await succeed('new', join(dir, 'far'), '--binary', project, '--open', ...ports)
     const far = await start('far')
     await far.waitFor('its first ledger', ({ sync, seq }) => sync === 'synced' && seq > 0, 120_000)
 

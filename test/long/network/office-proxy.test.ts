@@ -28,7 +28,7 @@ describe('behind a real proxy', NEEDS_OFFICE, () => {
     const [project, first, second] = [join(dir, 'project'), join(dir, 'first'), join(dir, 'second')]
     const { outside, office, tunnels } = await openOffice(dir, [8080, 22860, 22861])
     expect((await callCli(['init', project])).code).toBe(0)
-    expect((await callCli(['new', first, '--binary', project])).code).toBe(0)
+    expect((await callCli(['new', first, '--binary', project, '--open'])).code).toBe(0)
     await configure(first, { tcpport: 22861 })
     outside.start([...HP, 'run', first]).stdout.resume()
     const statusOf = (node: string) => adminRequest(node, '/v1/status').catch(() => null)

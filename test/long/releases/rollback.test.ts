@@ -173,7 +173,7 @@ async function appendIdleLedgers(dir: string, last: number): Promise<void> {
 
 it('a network that this build has founded and used rolls back to 0.9, and upgrades again', async () => {
   const [project, receiver, folder] = [await makeProject(), await startReceiver(), await makeTempDir()]
-  await today('new', join(folder, 'validator'), '--binary', project, '--closed')
+  await today('new', join(folder, 'validator'), '--binary', project)
   const validator = await adopt(join(folder, 'validator'))
   await start(validator, MAIN)
   const observer = await joinThrough(validator)

@@ -50,7 +50,7 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await writeFile(join(app, 'bin/server.cjs'), SERVER)
     await writeFile(join(app, 'contract.json'), JSON.stringify(CONTRACT))
     await north.receive(app)
-    await north.run(`${INSTALL_PACKAGE}; hp-p2p new node --binary app --closed`)
+    await north.run(`${INSTALL_PACKAGE}; hp-p2p new node --binary app`)
   }, SETUP_MS)
 
   it('changes nothing in a dry run, or if something stands in the way', async () => {
@@ -228,7 +228,7 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
   it("never leads one network's domain to another", async () => {
     const setPorts = (name: string, ports: string) =>
       north.run(`sudo sed -i -E '${ports}' /var/lib/hp-p2p/${name}/cfg/hp.cfg`)
-    await north.run('hp-p2p new shop --binary app --closed; sudo systemctl stop hp-p2p@node')
+    await north.run('hp-p2p new shop --binary app; sudo systemctl stop hp-p2p@node')
     await refuses('sudo hp-p2p service install shop', 'change "peerport": 22860 and "pubport": 8080')
     await north.run("sed -i 's/: 8080/: 8090/; s/: 22860/: 22861/' shop/cfg/hp.cfg; sudo hp-p2p service install shop")
 
@@ -282,7 +282,7 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await writeFile(join(old, 'hp-p2p@.service'), await run('.', 'git', 'show', `${commit}:cfg/hp-p2p@.service`))
     await north.receive(old)
     await north.run(`sudo cp -r old/dist /usr/local/lib/node_modules/hp-p2p; sudo cp old/*.service /etc/systemd/system
-      sudo hp-p2p new /var/lib/hp-p2p/mynode --binary app --closed; sudo chown -R hp-p2p: /var/lib/hp-p2p
+      sudo hp-p2p new /var/lib/hp-p2p/mynode --binary app; sudo chown -R hp-p2p: /var/lib/hp-p2p
       sudo systemctl daemon-reload; sudo systemctl enable --now hp-p2p@mynode`)
     await refuses('hp-p2p service', 'unknown command')
     const { publicKey } = await waitForSync(north, '/var/lib/hp-p2p/mynode')

@@ -74,7 +74,7 @@ describe('a service on a stock kernel', { ...NEEDS_GUEST, timeout: 1_200_000 }, 
 
   it('installs a new project as a service, with the sandbox and a control group', async () => {
     await guest.run('hp-p2p init rows --template python; cp /opt/test/contract.py rows/bin')
-    await guest.run('hp-p2p new node --binary rows --closed')
+    await guest.run('hp-p2p new node --binary rows')
     const printed = await guest.run('sudo hp-p2p service install node')
     expect(printed).toMatch(/^ok +sandbox +bubblewrap/m)
     expect(printed).toMatch(/^ok +processes +a control group/m)

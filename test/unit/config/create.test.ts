@@ -41,11 +41,11 @@ describe('createContractDir', () => {
     expect(config.warnings).toEqual([])
   })
 
-  it.each([{ extra: { restrict: true } }, { variables: { HP_P2P_CFG_RESTRICT: 'true' } }])(
+  it.each([{}, { extra: { restrict: false }, variables: { HP_P2P_CFG_RESTRICT: 'true' } }])(
     "keeps other accounts out of a closed network's node: %j",
     async (options) => {
       await createContractDir(dir, options)
-      await createContractDir(join(base, 'open'))
+      await createContractDir(join(base, 'open'), { extra: { restrict: false } })
       expect([await modeOf(dir), await modeOf(join(base, 'open'))]).toEqual([0o700, await modeOf(join(dir, 'bin'))])
     }
   )

@@ -54,16 +54,16 @@ describe('settings from the environment', () => {
 
   it('overrides hp.cfg, and stays out of it', async () => {
     const [first, second] = ['a'.repeat(64), 'b'.repeat(64)]
-    give({ peers: '[::1]:1, b:2\nc:3', restrict: 'true', pubport: '0', binargs: 'a,b c', recoveries: first })
+    give({ peers: '[::1]:1, b:2\nc:3', restrict: 'false', pubport: '0', binargs: 'a,b c', recoveries: first })
     await createContractDir(dir, { pubport: 9000 })
     await writeRecoveries(dir, [...(await readRecoveries(dir)), second])
     const { network, users, contract, recoveries } = await load()
     expect(network.peers).toEqual(['/ip6/::1/tcp/1/ws', '/dns4/b/tcp/2/ws', '/dns4/c/tcp/3/ws'])
-    expect([network.restrict, users.port, contract.args]).toEqual([true, null, ['a,b', 'c']])
+    expect([network.restrict, users.port, contract.args]).toEqual([false, null, ['a,b', 'c']])
     expect(recoveries).toEqual([second, first])
     const written = JSON.parse(await readFileOfNode())
     expect(written).toMatchObject({ peers: [], pubport: 9000, binargs: [], recoveries: [second] })
-    expect(written).not.toHaveProperty('restrict')
+    expect(written.restrict).toBe(true)
   })
 
   it('refuses every agreed key, and names the variable of each bad value', async () => {

@@ -227,7 +227,7 @@ describe('a volume that may have been left open', () => {
   ])('%s', async (_, extra, answers, isClosed, openNotes) => {
     const said: string[] = []
     const plan = { ...(await Containers.make()).planOf(FOUNDER), say: (words: string) => said.push(words) }
-    await createContractDir(plan.dir, { keys, extra })
+    await createContractDir(plan.dir, { keys, extra: { restrict: undefined, ...extra } })
     const starts = answers?.map((access) => ({ siblings: null, probe: async () => access })) ?? [{}, {}]
     for (const start of starts) await prepareVolume({ ...plan, ...start })
     expect((await loadConfig(plan.dir, { checkFiles: false })).network.restrict).toBe(isClosed)
