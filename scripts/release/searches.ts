@@ -1,6 +1,6 @@
 /** The steps that look for bugs with new seeds. They run nightly and in `test:changed`, and never decide on a release. */
 import { OPERATIONS } from '../../test/chaos/histories/scenario.js'
-import { OLD_RELEASES } from '../../test/helpers/old-release.js'
+import { listReleases } from '../../test/helpers/release.js'
 import { tierOf } from '../../test/helpers/tiers.js'
 import { TEST_FILES, textOf } from '../../test/helpers/used-files.js'
 import { PYTHON, program, ROOT, SANDBOX } from './needs.js'
@@ -21,7 +21,7 @@ const PROPERTIES = TEST_FILES.filter((file) => tierOf(file) !== 'long' && textOf
 
 const WITH_OPERATIONS = ['node-state', 'python-db', 'web-server', 'web-site']
 /** A node's long absence takes most of a run, so each release gives it to the next variant. */
-const WITH_ABSENCE = WITH_OPERATIONS[OLD_RELEASES.length % WITH_OPERATIONS.length]
+const WITH_ABSENCE = WITH_OPERATIONS[listReleases().length % WITH_OPERATIONS.length]
 
 function histories(variant: string, minutes: number): Plan {
   const operations = OPERATIONS.filter((name) => name !== 'absence' || variant === WITH_ABSENCE)

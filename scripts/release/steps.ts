@@ -37,7 +37,7 @@ interface Workers {
   /** Vitest's flag for this does not reach its projects. */
   count: number
   /**
-   * Steps beside each other must not share ports. The tests of release 0.6 always take those after share 0.
+   * Steps beside each other must not share ports.
    * It is left out for tests that listen only in namespaces of their own.
    */
   firstPortShare?: number
@@ -107,8 +107,7 @@ const PLANS: Plan[] = [
     needs: [MICROMAMBA, COMMITTED]
   },
   longTests('load', 30, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
-  longTests('libraries', 35, SERIAL_PARTS.libraries, { count: 1, firstPortShare: 2 }),
-  longTests('releases', 60, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
+  longTests('releases', 40, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
   { ...longTests('containers', 36, SERIAL_PARTS.containers, { count: 2 }), needs: [...LONG_NEEDS, CGROUP_V1] },
   { ...longTests('kernel', 15, SERIAL_PARTS.kernel, { count: 1 }), needs: [...LONG_NEEDS, X64] },
   ...dealOtherFiles(4).map((files, part) =>

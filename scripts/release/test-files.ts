@@ -16,12 +16,12 @@ export const SERIAL_PARTS = {
     'releases/rolling-update-load',
     'releases/rolling-update-adapted'
   ),
-  libraries: named('releases/old-library-tests'),
   releases: named(
     'releases/all-releases',
     'releases/old-adapters',
     'releases/old-client-tests',
-    'releases/old-clients'
+    'releases/old-clients',
+    'releases/old-library-tests'
   ),
   // These two mostly wait, each in a network namespace of its own, so they do run together.
   containers: named('containers/compose', 'containers/kubernetes'),

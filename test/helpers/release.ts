@@ -96,7 +96,9 @@ export function readReleaseFile(name: string, file: string): string {
   return readFileSync(new URL(`${name}/${file}`, RELEASES), 'utf8')
 }
 
-export const readReleaseSurface = (name: string) => JSON.parse(readReleaseFile(name, 'surface.json')) as Surface
+/** Only the newest recorded release has a surface, because only its programs must keep working. */
+export const readReleaseSurface = () =>
+  JSON.parse(readReleaseFile(listReleases().at(-1) as string, 'surface.json')) as Surface
 export const readReleaseSample = (name: string) => JSON.parse(readReleaseFile(name, 'sample.json')) as Sample
 
 /** Puts what a release has written into `dir`: network/, ledgers.hpl, node2.hpb, and what its README lists. */

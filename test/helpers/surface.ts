@@ -9,6 +9,7 @@ import { createConfigSchema } from '../../src/config/index.js'
 import * as library from '../../src/index.js'
 import * as contract from '../../src/sdk/contract.js'
 import * as testing from '../../src/sdk/testing.js'
+import { REMOVED } from './removed-surface.js'
 
 /** The public interface, as test/fixtures/releases records it for each release. */
 export interface Surface {
@@ -146,7 +147,7 @@ export function shapeOf(value: unknown): Shape {
 
 /** Lists the paths at which a value lacks a part of the shape. Additional fields are allowed. */
 export function findMissing(shape: Shape, value: unknown, path = 'answer'): string[] {
-  if (value === undefined) return [`${path} is gone`]
+  if (value === undefined) return REMOVED.fields.some((end) => path.endsWith(end)) ? [] : [`${path} is gone`]
   if (shape === 'null' || value === null) return []
   if (typeof shape === 'string') return typeof value === shape ? [] : [`${path} is no ${shape} any more`]
   if (Array.isArray(shape)) {

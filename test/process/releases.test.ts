@@ -173,13 +173,13 @@ describe.each(listReleases().filter(isInDepth))('the network that release 0.%s h
       expect((await adminRequest(node, '/v1/guests')).map(({ publicKey }) => publicKey)).toEqual(guests)
     }
     const faults: string[] = []
-    for (const { shape, status, ...question } of readReleaseSurface(name).userAnswers ?? []) {
+    for (const { shape, status, ...question } of readReleaseSurface().userAnswers ?? []) {
       const answer = await askOverHttp(network.userUrls[0] as string, question)
       expect(answer.status, JSON.stringify([question, answer.value])).toBe(status)
       faults.push(...findMissing(shape, answer.value, `${question.method} ${question.path}`))
     }
     const place = await readPlace(dir, base)
-    for (const { shape, ...question } of readReleaseSurface(name).answers) {
+    for (const { shape, ...question } of readReleaseSurface().answers) {
       const answer = await sendRequest(node, fillIn(question, place))
       faults.push(...findMissing(shape, answer, `${question.method} ${question.path}`))
     }
@@ -400,7 +400,7 @@ describe.each(since(8).filter((name) => IS_LONG || isInDepth(name)))(
       receiver.respond = (response) => response.writeHead(500).end()
       await send('invoices/filed June')
       await awaitWebhook(node, 'books', { state: 'failing' })
-      for (const { shape, ...question } of readReleaseSurface(name).officeAnswers ?? expect.unreachable()) {
+      for (const { shape, ...question } of readReleaseSurface().officeAnswers ?? expect.unreachable()) {
         const answer = await sendRequest(node, fillIn(question, { receiver: receiver.url, out: base }))
         expect(findMissing(shape, answer, `${question.method} ${question.path}`)).toEqual([])
       }

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { verifyReceipt } from '../../src/client/node.js'
 import { CONFIG_KEYS, type ConfigKey } from '../../src/config/index.js'
 import { listReleases, readReleaseFile, readReleaseSample, readReleaseSurface } from '../helpers/release.js'
+import { REMOVED } from '../helpers/removed-surface.js'
 import { readSurface } from '../helpers/surface.js'
 
 const current = readSurface()
@@ -16,14 +17,14 @@ function valuesOf(fragment: Record<string, unknown>): unknown[] {
   return [...parts, ...ends, ...one, ...(Array.isArray(words) ? words : []), ...fallback]
 }
 
-describe.each(listReleases())('what scripts of release 0.%s use is still there', (name) => {
-  const { commands, exports, config, routes = {} } = readReleaseSurface(name)
-  const { receipt } = readReleaseSample(name)
+describe('what scripts of the previous release use is still there', () => {
+  const { commands, exports, config, routes = {} } = readReleaseSurface()
 
   it.each(Object.entries(commands))('hp-p2p %s', (command, { arguments: words, options }) => {
     const found = current.commands[command]
     expect(found, 'the command').toBeDefined()
     for (const [flags, option] of Object.entries(options)) {
+      if (REMOVED.flags.includes(`${command} ${flags.match(/--[\w-]+/)?.[0]}`)) continue
       expect(found?.options, flags).toHaveProperty([flags, 'takes'], option.takes)
       expect(found?.options[flags]?.choices ?? [], flags).toEqual(expect.arrayContaining(option.choices ?? []))
     }
@@ -36,23 +37,18 @@ describe.each(listReleases())('what scripts of release 0.%s use is still there',
   })
 
   it.each(Object.entries(exports))('import from %s', (entry, names) => {
-    expect(current.exports[entry]).toEqual(expect.arrayContaining(names))
+    const kept = names.filter((name) => !REMOVED.exports.includes(name))
+    expect(current.exports[entry]).toEqual(expect.arrayContaining(kept))
   })
 
   it.each(Object.entries(routes))('%s', (route, parameters) => {
     expect(current.routes?.[route]).toEqual(expect.arrayContaining(parameters))
   })
 
-  if (receipt !== undefined) {
-    it('a saved receipt', () => {
-      const { network, request, answer } = receipt
-      const proven = verifyReceipt(readReleaseFile(name, 'receipt.json'), { network })
-      expect(proven).toMatchObject({ request, answer: { payload: answer } })
-    })
-  }
-
-  it.each(Object.entries(config.properties))('%s in hp.cfg', (key, property) => {
+  const keys = Object.entries(config.properties).filter(([key]) => !REMOVED.configKeys.includes(key))
+  it.each(keys)('%s in hp.cfg', (key, property) => {
     expect(current.config.properties).toHaveProperty([key])
+    if (REMOVED.changedConfigKeys.includes(key)) return
     expect(current.config.properties[key]?.default).toEqual(property.default)
     if (!config.required.includes(key)) expect(current.config.required).not.toContain(key)
     const spec = CONFIG_KEYS[key as ConfigKey]
@@ -62,3 +58,13 @@ describe.each(listReleases())('what scripts of release 0.%s use is still there',
     }
   })
 })
+
+for (const name of listReleases()) {
+  const { receipt } = readReleaseSample(name)
+  if (receipt === undefined) continue
+  it(`a receipt of release 0.${name} still verifies`, () => {
+    const { network, request, answer } = receipt
+    const proven = verifyReceipt(readReleaseFile(name, 'receipt.json'), { network })
+    expect(proven).toMatchObject({ request, answer: { payload: answer } })
+  })
+}

@@ -77,8 +77,7 @@ export class Oracle {
 
   constructor(
     private readonly bare: Site,
-    private readonly adapted: Site,
-    private readonly keepsTimes: boolean
+    private readonly adapted: Site
   ) {}
 
   /** Returns the first difference, because all later ones may follow from it. */
@@ -108,7 +107,6 @@ export class Oracle {
 
   /** @param method POST asks the server for ledgers. GET asks the one for reads, if the bare server has changed a time. */
   async #compareTimes(sinceMs: number, method = 'GET'): Promise<string | null> {
-    if (!this.keepsTimes) return null
     const [before, bare] = [this.#times, await this.#exchangeBareTimes()]
     if (method === 'GET' && isDeepStrictEqual(bare, before)) return null
     const adapted: Times = JSON.parse(String((await this.#askAdapted('/times', method, {})).body))
@@ -199,12 +197,11 @@ export class Oracle {
  * @param dir an empty directory for the node
  * @param main the built hp-p2p under test
  * @param keepreader the adapter's option
- * @param keepsTimes false for a release before 0.9
  */
 export async function withOracle<T>(
   dir: string,
   use: (oracle: Oracle) => Promise<T>,
-  { main = MAIN, keepreader = false, keepsTimes = true } = {}
+  { main = MAIN, keepreader = false } = {}
 ): Promise<T> {
   const json = {
     ...PROJECT,
@@ -221,13 +218,7 @@ export async function withOracle<T>(
     const origin = `http://${HOST}:${port}`
     await waitUntil('the bare server listens', () => ask(origin, 'GET').catch(() => null))
     return await withNodes({ project, dir: join(dir, 'net'), nodes: 1, main }, (network) =>
-      use(
-        new Oracle(
-          { origin, stateDir },
-          { origin: network.originOf(0), stateDir: join(dir, 'net/node1/state') },
-          keepsTimes
-        )
-      )
+      use(new Oracle({ origin, stateDir }, { origin: network.originOf(0), stateDir: join(dir, 'net/node1/state') }))
     )
   } finally {
     process.off('exit', kill)

@@ -1,4 +1,4 @@
-// Users update their clients last. So each recent release's clients must pass their own tests against today's node.
+// Users update their clients last. So the previous release's clients must pass their own tests against today's node.
 
 import { copyFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/util/package.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { MAIN } from '../../helpers/node-process.js'
-import { buildRelease, checkOut, hasCommit, OLD_RELEASES } from '../../helpers/old-release.js'
+import { buildRelease, checkOut, hasCommit, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
 import { runOldTests } from '../../helpers/old-tests.js'
 
 /** The files in which the library, the Python client and the command meet real nodes. */
@@ -30,13 +30,13 @@ async function prepare(commit: string): Promise<string> {
   return dir
 }
 
-for (const { name, commit } of OLD_RELEASES.slice(-2)) {
-  it(`the clients of ${name} pass their tests against today's node`, { timeout: 1_800_000 }, async ({ skip }) => {
-    skip(!hasCommit(commit), 'this copy has no git history')
-    const files = (await runOldTests(await prepare(commit), SETTINGS, LEFT_OUT)).testResults
-    expect(files.map(({ message }) => message)).toEqual(FILES.map(() => ''))
-    const tests = files.flatMap(({ assertionResults }) => assertionResults)
-    expect(tests.filter(({ status }) => status === 'failed')).toEqual([])
-    expect(tests.filter(({ status }) => status === 'passed').length).toBeGreaterThan(15)
-  })
-}
+const { name, commit } = PREVIOUS_RELEASE
+
+it(`the clients of ${name} pass their tests against today's node`, { timeout: 1_800_000 }, async ({ skip }) => {
+  skip(!hasCommit(commit), 'this copy has no git history')
+  const files = (await runOldTests(await prepare(commit), SETTINGS, LEFT_OUT)).testResults
+  expect(files.map(({ message }) => message)).toEqual(FILES.map(() => ''))
+  const tests = files.flatMap(({ assertionResults }) => assertionResults)
+  expect(tests.filter(({ status }) => status === 'failed')).toEqual([])
+  expect(tests.filter(({ status }) => status === 'passed').length).toBeGreaterThan(15)
+})

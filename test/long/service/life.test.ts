@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { VERSION } from '../../../src/base/util/package.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { type Machine, NEEDS_MACHINES } from '../../helpers/machines.js'
-import { buildRelease, OLD_RELEASES, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
+import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
 import { run } from '../../helpers/pack.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { restoreLastNight } from './restore.js'
@@ -275,32 +275,6 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await north.run('sudo hp-p2p service remove')
   })
 
-  it('updates a service that was set up by hand with release 0.6', async () => {
-    const { commit } = OLD_RELEASES.find(({ name }) => name === 'release 0.6') ?? expect.fail()
-    const old = join(await makeTempDir(), 'old')
-    buildRelease(commit, old)
-    await writeFile(join(old, 'hp-p2p@.service'), await run('.', 'git', 'show', `${commit}:cfg/hp-p2p@.service`))
-    await north.receive(old)
-    await north.run(`sudo cp -r old/dist /usr/local/lib/node_modules/hp-p2p; sudo cp old/*.service /etc/systemd/system
-      sudo hp-p2p new /var/lib/hp-p2p/mynode --binary app; sudo chown -R hp-p2p: /var/lib/hp-p2p
-      sudo systemctl daemon-reload; sudo systemctl enable --now hp-p2p@mynode`)
-    await refuses('hp-p2p service', 'unknown command')
-    const { publicKey } = await waitForSync(north, '/var/lib/hp-p2p/mynode')
-    count = JSON.parse(await north.run('curl -fsS -d x http://127.0.0.1:8080/')).count
-
-    const install = INSTALL.replace('node', 'mynode')
-    await north.run(INSTALL_PACKAGE)
-    await refuses(install, 'was installed by hand')
-    expect(await north.run(`sudo rm /etc/systemd/system/hp-p2p@.service; ${install}`)).toContain(
-      'restart hp-p2p@mynode'
-    )
-    expect(await waitForSync(north)).toMatchObject({ publicKey })
-    await expectNextCount()
-    await north.halt('shutdown')
-    await north.boot()
-    await expectNextCount()
-  })
-
   it('updates a service that the previous release has installed', async () => {
     const dir = '/var/lib/hp-p2p/shop'
     const { commit } = PREVIOUS_RELEASE
@@ -309,7 +283,6 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await run('.', 'sh', '-c', `git archive ${commit} cfg | tar -xC ${previous}`)
     await north.receive(previous)
     const installPrevious = 'sudo cp -r previous/{dist,cfg,package.json} /usr/local/lib/node_modules/hp-p2p'
-    await north.attempt('sudo hp-p2p service remove mynode')
     await north.run(`${installPrevious}; hp-p2p new shop --binary app --closed; ${INSTALL.replace('node', 'shop')}`)
     const { publicKey } = await waitForSync(north, dir)
     count = 0
