@@ -39,7 +39,6 @@ jobs:
             search,
             node-26,
             long-load,
-            long-libraries,
             long-releases,
             long-kernel,
             long-1,
