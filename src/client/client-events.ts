@@ -18,7 +18,7 @@ export interface Output {
 export interface ClientEvents {
   /** The client has connected, and may send inputs. */
   open: { url: string; challenge: string }
-  /** All that the contract wrote to this user in one ledger, except the answers to signed requests: see `answersAsOutput`. */
+  /** All that the contract wrote to this user in one ledger, except the answers to signed requests. */
   output: Output
   /** A value that the contract sent to this user with `ledger.send`. */
   message: unknown
@@ -37,7 +37,6 @@ const OPTIONAL_NOTICES = new Set(['input_rate', 'inputs_unread', 'inputs_settled
 export class ClientEmitter extends Emitter<ClientEvents> {
   /** The last ledger that was reported as void or failed. */
   #lostSeq: number | undefined
-  #voidSeq: number | undefined
 
   constructor(private readonly notices: readonly string[]) {
     super(reportUncaught)
@@ -48,14 +47,8 @@ export class ClientEmitter extends Emitter<ClientEvents> {
       // Each batch of such a ledger reports it, and the node does so for unsigned inputs.
       if (notice.seq !== undefined && notice.seq === this.#lostSeq) return
       this.#lostSeq = notice.seq
-      if (notice.notice === 'ledger_void') this.#voidSeq = notice.seq
     }
     if (!OPTIONAL_NOTICES.has(notice.notice) || this.notices.includes(notice.notice)) this.emit('notice', notice)
-  }
-
-  /** True if this is the last ledger that was reported as void. */
-  wasVoid(seq: number): boolean {
-    return seq === this.#voidSeq
   }
 
   emitOutput(output: Output): void {

@@ -29,7 +29,6 @@ import { type ClientOptions, checkKeyPair, type Settings, withDefaults } from '.
 import { afterOf, Reader, type ReadOptions, type ReadResult } from './reading.js'
 import { PendingRequests, sendRequest } from './requests.js'
 import { BatchMaker, type Executed } from './signed/batch.js'
-import { LegacyEvents } from './signed/legacy-events.js'
 import { Outbox } from './signed/outbox.js'
 import {
   lifeOf,
@@ -68,7 +67,6 @@ export class HotPocketClient {
   readonly #maker: BatchMaker
   readonly #outbox: Outbox
   readonly #sends: Sends
-  readonly #legacyEvents: LegacyEvents
   readonly #subscriptions: Subscriptions
   readonly #reader: Reader
   readonly #connector: Connector
@@ -87,10 +85,7 @@ export class HotPocketClient {
       line: this.#line,
       opened: () => this.#sends.reset(),
       receive: (connection, data) => this.#receive(connection, data),
-      lost: (error) => {
-        this.#legacyEvents.flush()
-        this.#requests.lose(error)
-      }
+      lost: (error) => this.#requests.lose(error)
     })
     const { reconnect, patienceMs, maxUnsentBytes } = this.#options
     const connection = () => this.#connector.connection
@@ -104,7 +99,6 @@ export class HotPocketClient {
       maxUnsentBytes,
       lostLedger: (notice) => this.#emitter.emitNotice(notice)
     })
-    this.#legacyEvents = new LegacyEvents(this.#emitter, this.#options)
     LINES.set(this, this.#line)
     const listens = () => this.#emitter.hasListeners('message') || this.#emitter.hasListeners('output')
     const otherNodes = reconnect ? urls.length - 1 : 0
@@ -198,10 +192,7 @@ export class HotPocketClient {
       const isSigned = sign === true || options.receipt === true || options.onTicket !== undefined
       const unsigned = isSigned ? null : () => this.#sendUnsigned(payload, signal)
       const executed = sign === false ? unsigned?.() : undefined
-      return resultOf(
-        await this.#legacyEvents.follow(executed ?? this.#post(payload, false, unsigned, options, signal)),
-        options
-      )
+      return resultOf(await (executed ?? this.#post(payload, false, unsigned, options, signal)), options)
     })
   }
 

@@ -38,8 +38,6 @@ export interface ClientOptions {
    * leaves at once. The default is true.
    */
   keepOrder?: boolean
-  /** With true, the answer to a signed request also comes as an `output` event, as an unsigned one does. */
-  answersAsOutput?: boolean
   /** Closes the client when it is aborted. */
   signal?: AbortSignal
   /** With false, the client ends when it loses its connection. The default is true. */
@@ -78,7 +76,6 @@ export type Settings = Required<Omit<ClientOptions, 'keyPair' | 'signal' | Unset
 const CLIENT_DEFAULTS: Settings = {
   reconnect: true,
   keepOrder: true,
-  answersAsOutput: false,
   minDelayMs: 250,
   maxDelayMs: 30_000,
   connectTimeoutMs: 10_000,

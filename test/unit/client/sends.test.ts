@@ -173,20 +173,12 @@ describe('a request that fits into a message only without a signature', () => {
   })
 })
 
-it.each([true, false])('with answersAsOutput: %s, a signed answer is an output too or not', async (answersAsOutput) => {
-  const client = await connect([await new PaperNodes().start()], { answersAsOutput, notices: ['inputs_settled'] })
+it('a signed answer comes only as the result of its request', async () => {
+  const client = await connect([await new PaperNodes().start()], { notices: ['inputs_settled'] })
   const heard: unknown[] = []
-  client.on('output', ({ bytes }) =>
-    heard.push(
-      ...splitFrames(bytes)
-        .filter(isFrame)
-        .map(({ payload }) => `${Buffer.from(payload)}`)
-    )
-  )
-  client.on('notice', ({ notice, status }) => heard.push(`${notice} ${status}`))
-  expect(await client.request('a')).toBe('A')
-  await until(() => heard.includes('inputs_settled ok'))
-  expect(heard).toEqual([...(answersAsOutput ? ['A'] : []), 'inputs_settled ok'])
+  client.on('output', (output) => heard.push(output))
+  client.on('notice', (notice) => heard.push(notice))
+  expect([await client.request('a'), await client.request('b'), heard]).toEqual(['A', 'B', []])
 })
 
 it.each([
