@@ -18,7 +18,6 @@ import { examineNode } from './diagnosis/running.js'
 import { findSlow } from './diagnosis/slow-validators.js'
 import { findStandstill } from './diagnosis/standstill.js'
 import { isFirstCopy } from './diagnosis/state.js'
-import { toWarnings } from './diagnosis/warnings.js'
 import { operateIntegrations } from './integrations.js'
 import { listLedgers, searchLedgers, showLedger } from './ledger-reads.js'
 import { pendingChanges, viewConfig, viewUnl } from './membership.js'
@@ -136,11 +135,9 @@ function statusOf(node: NodeView): NodeStatus {
       relayed: reach.relays.flatMap(({ addresses }) => addresses),
       confirmed: reach.confirmed ?? []
     },
-    conditions: [],
-    warnings: []
+    conditions: []
   }
-  const conditions = toConditions(runChecks(node, facts, standstill))
-  return { ...facts, conditions, warnings: toWarnings(conditions, webhooks) }
+  return { ...facts, conditions: toConditions(runChecks(node, facts, standstill)) }
 }
 
 function viewExecution({ engine }: NodeView): NodeStatus['lastExecution'] {

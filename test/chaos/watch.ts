@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { LOG_EVENT } from '../../src/base/util/log-events.js'
 import { adminRequest, type NodeStatus } from '../../src/operator/admin-api/index.js'
+import { warningsOf } from '../helpers/warnings.js'
 import type { ChaosNetwork } from './network.js'
 import type { Timeline } from './timeline.js'
 import { Violation } from './violation.js'
@@ -99,7 +100,7 @@ export class Watch {
 
   /** The node does not vote, as its journal is gone. */
   isSilent(node: number): boolean {
-    return this.#statuses[node]?.warnings.some((words) => words.includes('does not vote')) ?? false
+    return warningsOf(this.#statuses[node]).some((words) => words.includes('does not vote'))
   }
 
   fail(what: string): void {
@@ -138,7 +139,8 @@ export class Watch {
     return this.#statuses
       .map((status, node) => {
         if (status === null) return `node ${node} ${this.network.node(node).isRunning ? 'is silent' : 'does not run'}`
-        const { sync, seq, quorum, lastExecution, warnings } = status
+        const { sync, seq, quorum, lastExecution } = status
+        const warnings = warningsOf(status)
         return `node ${node} ${sync} at ${seq}, ${quorum.present} validators, executed ${lastExecution?.seq ?? '-'}${warnings.length > 1 ? ` (${warnings.join('; ')})` : ''}`
       })
       .join(', ')
@@ -170,7 +172,7 @@ export class Watch {
     }
   }
 
-  #see(node: number, { seq, lcl, warnings, conditions = [] }: NodeStatus): void {
+  #see(node: number, { seq, lcl, conditions = [] }: NodeStatus): void {
     this.#tips[node] = seq
     const known = this.#hashes.get(seq)
     if (known === undefined) this.#hashes.set(seq, { hash: lcl, node })
@@ -183,7 +185,7 @@ export class Watch {
       this.#newest = seq
       this.#newestAtMs = nowMs
     }
-    for (const warning of [...warnings, ...conditions.map(({ cause }) => cause)]) {
+    for (const warning of conditions.map(({ cause }) => cause)) {
       const [, key] = /validator ([0-9a-f]{64}) signed two/.exec(warning) ?? []
       if (key !== undefined && !this.excused.has(key)) this.fail(`node ${node} says: ${warning}`)
     }

@@ -2,6 +2,7 @@
  * A new project's network, in which one node meets an accident. `compare` really tries each duty of that node, and holds
  * the outcomes against its status. It knows nothing of the accident, or of the codes of conditions.
  */
+
 import { execFile } from 'node:child_process'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -12,6 +13,7 @@ import { callCli } from './call-cli.js'
 import { Cluster, makeTempDir } from './cluster.js'
 import { MAIN } from './node-process.js'
 import { PATIENCE_MS, waitUntil } from './wait.js'
+import { warningsOf } from './warnings.js'
 import { startReceiver } from './webhook-receiver.js'
 
 export const CONTRACT = `import { readFileSync } from 'node:fs'
@@ -100,7 +102,8 @@ export async function addWebhook({ type, node, receiver }: Site): Promise<void> 
 }
 
 /** Release 0.8 has no conditions, so any warning that mentions a duty counts for it. */
-function isNamed({ conditions, sync, warnings }: NodeStatus, duty: Duty): boolean {
+function isNamed({ conditions, sync }: NodeStatus, duty: Duty): boolean {
+  const warnings = warningsOf({ conditions: conditions?.filter(({ severity }) => severity !== 'note') })
   if (conditions !== undefined) return conditions.some(({ breaks }) => breaks.includes(duty))
   return (duty === 'requests' && sync !== 'synced') || new RegExp(`\\b${duty}?\\b`).test(warnings.join())
 }

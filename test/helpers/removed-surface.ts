@@ -9,5 +9,5 @@ export const REMOVED = {
   /** Keys of hp.cfg that have another default, or take fewer values. */
   changedConfigKeys: [] as string[],
   /** Fields of answers, as the end of their path, such as `.warnings`. */
-  fields: [] as string[]
+  fields: ['.warnings']
 }

@@ -15,6 +15,7 @@ import { findFreePort, HOST } from '../helpers/ports.js'
 import { writeTree } from '../helpers/trees.js'
 import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
+import { warningsOf } from '../helpers/warnings.js'
 
 /** Like a debug page, it shows all that it knows of its process. It prints each request, and keeps none. */
 const SERVER = `
@@ -74,7 +75,7 @@ const call = (node: NodeProcess, path: string, init?: RequestInit) =>
   fetch(node.userUrl.replace('ws', 'http') + path, init)
 const isConnected = async (node: NodeProcess, to: NodeProcess) =>
   (await node.peers()).some(({ publicKey, connected }) => connected && publicKey === to.publicKey)
-const warningsOf = async (node: NodeProcess) => (await node.status())?.warnings.join('\n') ?? ''
+const warningsAt = async (node: NodeProcess) => warningsOf(await node.status()).join('\n')
 
 /** All forms in which a value may hold a text or a hash. */
 function spell(value: unknown): string[] {
@@ -97,7 +98,7 @@ describe('a closed network with a web server', { timeout: 300_000 }, () => {
     const stranger = join(base, 'stranger')
     expect(await fail('join', stranger, `${HOST}:${first.ports.peerport}`)).toMatch(/closed network.*hp-p2p invite/)
     expect(existsSync(stranger)).toBe(false)
-    expect(await warningsOf(first)).not.toContain('passwords')
+    expect(await warningsAt(first)).not.toContain('passwords')
   })
 
   it('takes a validator by an invitation, which survives a failed attempt and serves once', async () => {
@@ -199,7 +200,7 @@ describe('a closed network with a web server', { timeout: 300_000 }, () => {
     await Promise.all(nodes.map((node) => node.stop()))
     first = await start(first.dir, { restrict: false })
     const warning = /the network is open.*passwords.*"restrict": true/
-    expect(await warningsOf(first)).toMatch(warning)
+    expect(await warningsAt(first)).toMatch(warning)
     expect((await callCli(['doctor', first.dir])).stdout).toContain('the network is open')
     expect((await callCli(['deploy', first.dir, project, '--dry-run', '--no-try'])).stderr).toMatch(warning)
     expect(readFileSync(first.logPath, 'utf8')).toContain('the network is open')

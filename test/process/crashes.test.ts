@@ -7,6 +7,7 @@ import { IS_LONG } from '../helpers/long.js'
 import { readState } from '../helpers/state-files.js'
 import { Talker } from '../helpers/talker.js'
 import { PATIENCE_MS } from '../helpers/wait.js'
+import { warningsOf } from '../helpers/warnings.js'
 
 /** The notes in the state are those of the chain, each once; whatever was answered is among them. */
 function expectNotesKept(chain: Chain, talkers: Talker[]): void {
@@ -93,10 +94,10 @@ describe('a network that loses its quorum', async () => {
       user.send('note during the freeze\n')
       const keys = [cluster.node(2), cluster.node(3)].map(({ publicKey }) => publicKey).sort()
       const cause = `3 of 4 validators are needed to close one; in touch, but not voting: ${keys.join(', ')}`
-      const { warnings } = await cluster
+      const found = await cluster
         .node(0)
-        .waitFor('a warning', (status) => status.sync === 'stalled' && status.warnings.join().includes(cause))
-      expect(warnings.join()).toContain('no ledger has closed for')
+        .waitFor('a warning', (status) => status.sync === 'stalled' && warningsOf(status).join().includes(cause))
+      expect(warningsOf(found).join()).toContain('no ledger has closed for')
       expect(user.text).toBe('noted before the freeze\n')
       for (const pid of frozen) process.kill(pid, 'SIGCONT')
       await user.waitForText('noted during the freeze\n')
@@ -105,7 +106,7 @@ describe('a network that loses its quorum', async () => {
       expect(await (await cluster.connect(3)).ask('count\n')).toBe(`${notes.length} notes\n`)
       await expectNotesEverywhere()
       for (const node of cluster.nodes) {
-        await node.waitFor('the end of the warning', (status) => !status.warnings.join().includes('no ledger'))
+        await node.waitFor('the end of the warning', (status) => !warningsOf(status).join().includes('no ledger'))
       }
       await expectNoDoubleVotes(cluster)
     })

@@ -9,6 +9,7 @@ import { callCli } from '../helpers/call-cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import { editConfig } from '../helpers/node-dir.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
+import { warningsOf } from '../helpers/warnings.js'
 
 const cluster = await Cluster.create({ contract: 'echo', nodes: 2 })
 const [node, other] = [cluster.node(0), cluster.node(1)]
@@ -69,8 +70,14 @@ it('the log, status and doctor name the expired certificate', async () => {
 })
 
 it('both nodes warn that only one of them keeps the full history', async () => {
-  await node.waitFor('the warning', ({ warnings }) => warnings.join().includes('only this node keeps the full history'))
-  await other.waitFor('the warning', ({ warnings }) => warnings.join().includes(`only ${node.publicKey.slice(0, 6)}`))
+  await node.waitFor('the warning', (status) =>
+    warningsOf(status).join().includes('only this node keeps the full history')
+  )
+  await other.waitFor('the warning', (status) =>
+    warningsOf(status)
+      .join()
+      .includes(`only ${node.publicKey.slice(0, 6)}`)
+  )
 })
 
 it('doctor names a half-renewed certificate, which would fail the next start', async () => {

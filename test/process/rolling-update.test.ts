@@ -12,6 +12,7 @@ import { buildRelease, hasCommit, OLD_RELEASES, PREVIOUS_RELEASE } from '../help
 import { HOST } from '../helpers/ports.js'
 import { lacking, PAUSE_MS, wireAt } from '../helpers/rolling-update.js'
 import { Talker } from '../helpers/talker.js'
+import { warningsOf } from '../helpers/warnings.js'
 
 const USERS = 3
 /** Busy users take the CPU from the node that is starting, and so prolong each update. */
@@ -63,7 +64,7 @@ it.for(UPDATED)(
     const lagging = `${last.publicKey.slice(0, 16)}… (speaks ${wire})`
     const isWireOlder = wire < WIRE.newest
     if (isWireOlder)
-      await first.waitFor('the old validator’s name', ({ warnings }) => warnings.join().includes(lagging))
+      await first.waitFor('the old validator’s name', (status) => warningsOf(status).join().includes(lagging))
     // A message that the peer cannot read costs 25 points. A busy peer may lose a few to rate limits.
     for (const node of cluster.nodes) expect((await node.peers()).filter(({ score }) => score < -10)).toEqual([])
 

@@ -170,8 +170,6 @@ export interface NodeStatus {
   reach: { state: 'public' | 'private' | 'unknown'; relayed: string[]; confirmed?: string[] }
   /** The worst comes first. */
   conditions: Condition[]
-  /** Some of the conditions as sentences, for scripts that predate `conditions`. */
-  warnings: string[]
 }
 
 export interface PeerRow {

@@ -106,10 +106,10 @@ function listMembers(node: NodeView, admin: AdminSource, activity: Activity, sta
 }
 
 function viewDetails(node: NodeView, admin: AdminSource, checks: DoctorCheck[], names: Details['names']): Details {
-  const { warnings, userUrls } = admin.status()
+  const { userUrls } = admin.status()
   const userCount = node.gateway.server?.users().length ?? 0
   const peers = admin.peers()
   const claims = listClaims(peers, names, (name, key) => `${name} (${key.slice(0, 16)})`)
   if (node.config.network.name) claims[node.publicKey] = node.config.network.name
-  return { checks, warnings, userUrls, peers, names: { ...claims, ...names }, userCount }
+  return { checks, userUrls, peers, names: { ...claims, ...names }, userCount }
 }

@@ -98,7 +98,6 @@ function readProgress(node: NodeView, status: NodeStatus): Reading[] {
       '1 for the current state of this node, as `hp-p2p status` shows it; 0 for the other states.',
       STATES.map((state) => [{ state }, state === sync])
     ],
-    ['warnings', 'Number of `warnings` in `hp-p2p status --json`.', status.warnings.length],
     [
       'unexpected_errors_total',
       'Errors that no part of the node has handled, and that it has survived.',

@@ -90,7 +90,6 @@ export interface Overview
 /** Only a signed-in operator may read this. */
 export interface Details {
   checks: DoctorCheck[]
-  warnings: string[]
   peers: PeerRow[]
   /** The operator's names for nodes. */
   names: Record<PublicKey, string>

@@ -9,6 +9,7 @@ import { checkOneChain } from '../../helpers/chain.js'
 import { Cluster, makeTempDir } from '../../helpers/cluster.js'
 import { MAIN, type NodeProcess } from '../../helpers/node-process.js'
 import { mountFoldingDisk, releaseDisk } from '../../helpers/small-disk.js'
+import { warningsOf } from '../../helpers/warnings.js'
 import { isAlive, until } from '../../unit/contract/helpers.js'
 
 const FORCED = ['env', 'HP_P2P_PORTABLE=1']
@@ -58,7 +59,7 @@ describe('validators of Linux and of the portable way, one without /proc and one
     const node = cluster.node(PORTABLE)
     const words = expect.stringMatching(/portable mode .*not isolated, and their memory and processes are only polled/)
     expect(node.warnings().map(({ msg }) => msg)).toContainEqual(words)
-    expect((await node.status())?.warnings).toContainEqual(words)
+    expect(warningsOf(await node.status())).toContainEqual(words)
     const { checks } = JSON.parse(await command(node, 'doctor', node.dir, '--json')) as DoctorReport
     expect(checks).toContainEqual(expect.objectContaining({ name: 'sandbox', state: 'warning', found: words }))
     if (canHideProc) expect(cluster.node(NO_PROC).warnings()[0]?.msg).toMatch(/\/proc is not mounted.*nothing limits/)

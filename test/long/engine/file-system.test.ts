@@ -6,6 +6,7 @@ import type { DoctorReport } from '../../../src/operator/admin-api/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { Cluster, onCleanup } from '../../helpers/cluster.js'
 import { mountFoldingDisk, releaseDisk } from '../../helpers/small-disk.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 vi.setConfig({ testTimeout: 300_000 })
 
@@ -28,7 +29,7 @@ it('a node whose file system cannot hold the agreed state says so, and does not 
   await cp(kept, node.dir, { recursive: true })
   await cluster.launchAll()
   const isNamed = (words: string) => /last copy failed.*differ by case alone/.test(words)
-  await node.waitFor('the cause', ({ sync, warnings }) => sync === 'diverged' && warnings.some(isNamed), 120_000)
+  await node.waitFor('the cause', (status) => status.sync === 'diverged' && warningsOf(status).some(isNamed), 120_000)
   const { seq } = await cluster.node(0).waitFor('an answer', () => true)
   await cluster.waitForSeq(seq + 5)
   expect(await node.status()).toMatchObject({ sync: 'diverged' })

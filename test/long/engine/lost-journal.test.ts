@@ -6,6 +6,7 @@ import { checkOneChain } from '../../helpers/chain.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { expectNoDoubleVotes } from '../../helpers/double-votes.js'
 import type { User } from '../../helpers/user.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 /** A validator that lost its journal is silent for about a minute, and never for less than this. */
 const SILENT_MS = 50_000
@@ -21,7 +22,7 @@ describe('a validator without its journal', () => {
     await rm(join(node.dir, 'hist', 'journal'))
     const lostMs = Date.now()
     await node.start()
-    await node.waitFor('its silence', ({ warnings }) => /does not vote/.test(warnings.join()))
+    await node.waitFor('its silence', (status) => /does not vote/.test(warningsOf(status).join()))
     await cluster.waitUntilReady()
     expect(node.hasLogged(/does not vote for about a minute: .* journal is gone/)).toBe(true)
     // A second start does not make it forget that it has forgotten.
@@ -70,9 +71,9 @@ describe('a validator without its journal', () => {
     await rm(join(node.dir, 'hist', 'journal'))
     for (const of of cluster.nodes) of.nodeFlags = []
     await cluster.startAll()
-    const { timeAheadMs, warnings } = await node.waitFor('the clocks to be noticed', (status) => status.timeAheadMs > 0)
-    expect(timeAheadMs).toBeGreaterThan(29 * 86_400_000)
-    expect(warnings.join()).toMatch(/agreed time is (29|30) days ahead of the clocks/)
+    const found = await node.waitFor('the clocks to be noticed', (status) => status.timeAheadMs > 0)
+    expect(found.timeAheadMs).toBeGreaterThan(29 * 86_400_000)
+    expect(warningsOf(found).join()).toMatch(/agreed time is (29|30) days ahead of the clocks/)
     const { checks } = await adminRequest(node.dir, '/v1/doctor', { timeoutMs: 60_000 })
     expect(checks).toContainEqual(expect.objectContaining({ name: 'agreed time', state: 'warning' }))
     await cluster.waitUntil('its votes', () => node.hasLogged(/this validator votes again/))

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest'
 import { editConfig } from '../../helpers/node-dir.js'
 import { ProjectNetwork, succeed } from '../../helpers/project-network.js'
 import { waitUntil } from '../../helpers/wait.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 /** `onLedger` is done in the second execution after the order, and only an idle ledger can bring that. */
 const CONTRACT = `import { serve } from './hp-contract.mjs'
@@ -51,11 +52,11 @@ it("a new project's network is quiet, and nothing waits for its idle ledgers", {
   await rest('a pause after the change')
   await network.request(first, 'plan')
   await waitUntil('the bell', async () => (await network.read(second, 'bell')) === 'rung')
-  await first.waitFor('the warning', ({ warnings }) =>
-    /job differs has failed.*not deterministic/.test(warnings.join())
+  await first.waitFor('the warning', (status) =>
+    /job differs has failed.*not deterministic/.test(warningsOf(status).join())
   )
   await rest('a pause after the jobs')
 
   await second.kill()
-  await first.waitFor('the standstill', ({ warnings }) => warnings.join().includes('no ledger has closed'))
+  await first.waitFor('the standstill', (status) => warningsOf(status).join().includes('no ledger has closed'))
 })

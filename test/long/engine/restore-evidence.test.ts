@@ -5,6 +5,7 @@ import { contractPaths } from '../../../src/config/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { findFreePort } from '../../helpers/ports.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 it('the alert after a restore among three validators ends by itself, and the evidence stays', async () => {
   const cluster = await Cluster.create({ nodes: 3, contract: 'obedient.sh' })
@@ -36,14 +37,14 @@ it('the alert after a restore among three validators ends by itself, and the evi
   await rm(restored.dir, { recursive: true })
   await callJson(['restore', backup, restored.dir])
   await restored.start()
-  await witness.waitFor('the warning', ({ warnings }) => warnings.join().includes('signed two'))
+  await witness.waitFor('the warning', (status) => warningsOf(status).join().includes('signed two'))
   await waitForMetric('validators_equivocating', 1)
 
   await absent.start()
   await cluster.waitUntilReady()
   await cluster.closeLedgers(2, await cluster.connect(0), 'count\n')
   for (const node of cluster.nodes) {
-    await node.waitFor('the end of the warning', ({ warnings }) => !warnings.join().includes('signed two'))
+    await node.waitFor('the end of the warning', (status) => !warningsOf(status).join().includes('signed two'))
   }
   await waitForMetric('validators_equivocating', 0)
   await witness.stop()

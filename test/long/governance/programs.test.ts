@@ -8,6 +8,7 @@ import { callCli } from '../../helpers/call-cli.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { HOST } from '../../helpers/ports.js'
 import { pnpmTree, type Tree, writeTree } from '../../helpers/trees.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 const cluster = await Cluster.start({ nodes: 1, contract: 'release.sh', config: { sandbox: 'auto' } })
 const { dir, ports } = cluster.node(0)
@@ -49,7 +50,7 @@ describe('the programs of a running network', { timeout: 600_000 }, () => {
     expect(existsSync(join(dir, 'hist/programs'))).toBe(false)
 
     expect(await callCli(['deploy', dir, project, '--deny', 'sandboxnetwork', ...WAIT])).toMatchObject({ code: 0 })
-    expect((await adminRequest(dir, '/v1/status')).warnings.join()).toContain('asks for more than this node grants')
+    expect(warningsOf(await adminRequest(dir, '/v1/status')).join()).toContain('asks for more than this node grants')
     expect(await runJoin('undecided')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('--grant sandboxnetwork=host')

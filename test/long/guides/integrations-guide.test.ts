@@ -5,6 +5,7 @@ import { hasTool } from '../../../src/cli/project/tools.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { needs } from '../../helpers/needs.js'
 import { PATIENCE_MS, waitUntil } from '../../helpers/wait.js'
+import { warningsOf } from '../../helpers/warnings.js'
 import { startReader } from '../../helpers/web-guide.js'
 import { filesWith, find } from '../../helpers/web-page.js'
 
@@ -54,7 +55,7 @@ it('the example rate needs three of four firms, and no network in the sandbox', 
   expect(steps).toEqual([])
   const config = JSON.parse(readFileSync(path('.devnet/node1/cfg/hp.cfg'), 'utf8'))
   expect(config.sandboxnetwork).not.toBe('host')
-  expect((await adminRequest(path('.devnet/node1'), '/v1/status')).warnings.join()).not.toContain('sandbox')
+  expect(warningsOf(await adminRequest(path('.devnet/node1'), '/v1/status')).join()).not.toContain('sandbox')
   await waitUntil('all four calls', () => new Set(service().match(/^\/\d: \d/gm)).size === 4, { describe: service })
   expect(filesWith('key-of-firm-2', path('.devnet')).trim()).toBe(path('.devnet/node2/cfg/integrations.json'))
 

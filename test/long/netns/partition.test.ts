@@ -3,6 +3,7 @@ import { formatFigures, measureDirectness, measureLedgers } from '../../../scrip
 import { talkAtAll } from '../../../scripts/nat-lab/talk.js'
 import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
 import { checkOneChain } from '../../helpers/chain.js'
+import { warningsOf } from '../../helpers/warnings.js'
 import { createNetwork, describeLab } from '../../netns/setup.js'
 
 const NAMES = ['one', 'two', 'three', 'four']
@@ -39,7 +40,7 @@ describeLab('a partition', () => {
       // A standstill is reported only after many round times.
       const { seq } = await node.waitFor(
         'a standstill',
-        (status) => standsStill(status) && /no ledger has closed/.test(status.warnings.join())
+        (status) => standsStill(status) && /no ledger has closed/.test(warningsOf(status).join())
       )
       expect(seq).toBeLessThanOrEqual(splitSeq + 1)
     }

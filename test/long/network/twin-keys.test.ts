@@ -6,6 +6,7 @@ import { Cluster, onCleanup } from '../../helpers/cluster.js'
 import { onFreePorts } from '../../helpers/node-dir.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 import { findFreePort } from '../../helpers/ports.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 const LEDGERS = 10
 
@@ -34,7 +35,7 @@ describe('a key that two validators use at once', () => {
     await cluster.waitUntil('the warning', async () => {
       await user.ask('meanwhile\n')
       const statuses = await Promise.all(honest.map((node) => node.waitFor('an answer', () => true)))
-      return statuses.every(({ warnings }) => warnings.some((words) => words.includes(original.publicKey)))
+      return statuses.every((status) => warningsOf(status).some((words) => words.includes(original.publicKey)))
     })
     const { seq } = await cluster.node(0).waitFor('an answer', () => true)
     for (let asked = 0; asked < LEDGERS; asked++) expect(await user.ask(`${asked}\n`)).toBe(`${asked}\n`)

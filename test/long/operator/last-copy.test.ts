@@ -8,6 +8,7 @@ import { Section } from '../../helpers/manual.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 import { Rehearsal } from '../../helpers/rehearsal.js'
 import { Talker } from '../../helpers/talker.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 const cluster = await Cluster.start({ nodes: 1, contract: 'obedient.sh', config: { history: 'full', restrict: true } })
 const net = new Rehearsal(cluster)
@@ -43,13 +44,10 @@ it('the removal of the last validator with some answers warns, and its advice br
   const report = async (...command: string[]) => (await callCli([...command, heir.dir])).stdout.replace(/\s+/g, ' ')
   for (const command of [['doctor'], ['ledger', 'verify']]) expect(await report(...command)).toMatch(missing)
   await heir.start()
-  await heir.waitFor('a warning', ({ warnings }) => missing.test(warnings.join()))
+  await heir.waitFor('a warning', (status) => missing.test(warningsOf(status).join()))
   for (const command of ['status', 'doctor']) expect(await report(command)).toMatch(missing)
 
   await callCli(['peers', 'admit', heir.dir, old.publicKey])
-  await heir.waitFor(
-    'the answers',
-    ({ warnings, outputsAwaited }) => !missing.test(warnings.join()) && outputsAwaited === 0
-  )
+  await heir.waitFor('the answers', (status) => !missing.test(warningsOf(status).join()) && status.outputsAwaited === 0)
   expect(await report('ledger', 'verify')).toMatch(/are sound(?!.*Missing)/)
 }, 600_000)

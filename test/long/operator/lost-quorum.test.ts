@@ -10,6 +10,7 @@ import { Cluster } from '../../helpers/cluster.js'
 import { addressOf, joinBy } from '../../helpers/join.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 import { readState } from '../../helpers/state-files.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 const failsWith = (words: string) => ({ code: 1, stderr: expect.stringContaining(words) })
 
@@ -20,7 +21,7 @@ async function ask(node: NodeProcess, input: string, recoveries: string[]): Prom
 }
 
 async function expectTold(node: NodeProcess, words: string): Promise<void> {
-  await node.waitFor('the words', ({ warnings }) => warnings.some((warning) => warning.endsWith(words)))
+  await node.waitFor('the words', (status) => warningsOf(status).some((warning) => warning.endsWith(words)))
   const { checks } = JSON.parse((await callCli(['doctor', node.dir, '--json'])).stdout) as DoctorReport
   expect(JSON.stringify(checks.filter(({ name }) => name === 'recovery'))).toContain(words)
   expect(node.hasLogged(new RegExp(`refuses us.*${words}$`))).toBe(true)

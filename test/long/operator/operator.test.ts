@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import type { DoctorReport } from '../../../src/operator/admin-api/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { Cluster } from '../../helpers/cluster.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 /** What `doctor` says about one thing. */
 async function examine(dir: string, name: string): Promise<DoctorReport['checks'][number] | undefined> {
@@ -17,10 +18,12 @@ describe('what an operator is told', () => {
     const node = cluster.node(0)
     await writeFile(join(node.dir, 'bin', 'exit-code.sh'), '#!/bin/bash\necho broken >&2\nexit 3\n')
     await node.start()
-    const { warnings } = await node.waitFor('some failures', (status) =>
-      status.warnings.some((words) => /[3-9] executions in a row/.test(words))
+    const found = await node.waitFor('some failures', (status) =>
+      warningsOf(status).some((words) => /[3-9] executions in a row/.test(words))
     )
-    expect(warnings.join('\n')).toMatch(/the contract does not work: .*\(exit code 3\).*log\/contract\.stderr\.log/)
+    expect(warningsOf(found).join('\n')).toMatch(
+      /the contract does not work: .*\(exit code 3\).*log\/contract\.stderr\.log/
+    )
     expect(await examine(node.dir, 'contract')).toMatchObject({
       state: 'problem',
       found: expect.stringMatching(/exit code 3/)
@@ -54,7 +57,7 @@ describe('what an operator is told', () => {
     const user = await cluster.connect(0)
     expect(await user.ask('add 1\n')).toBe('1\n')
     const words = expect.stringMatching(/C library .* lacks statx: users without outputs cost more time/)
-    expect((await node.waitFor('an answer', () => true)).warnings).toContainEqual(words)
+    expect(warningsOf(await node.waitFor('an answer', () => true))).toContainEqual(words)
     expect(node.warnings().map(({ msg }) => msg)).toContainEqual(words)
     expect(await examine(node.dir, 'C library')).toMatchObject({ state: 'warning', found: words })
   })

@@ -12,6 +12,7 @@ import { onFreePorts } from '../../helpers/node-dir.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 import { findFreePort } from '../../helpers/ports.js'
 import type { User } from '../../helpers/user.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 async function checkAll(cluster: Cluster, counter: string): Promise<void> {
   await cluster.waitUntilReady()
@@ -149,7 +150,7 @@ describe('a network with backups', async () => {
     }
     await cluster.launchAll()
     for (const node of cluster.nodes) {
-      await node.waitFor('its silence', ({ warnings }) => warnings.some((words) => words.includes('does not vote')))
+      await node.waitFor('its silence', (status) => warningsOf(status).some((words) => words.includes('does not vote')))
     }
     // The nodes may have stopped on different ledgers. Forgetting votes is safe only once all have the newest ledger.
     await cluster.waitForSeq(await cluster.newestSeq())
@@ -175,7 +176,9 @@ describe('a validator that was alone, restored from a backup', () => {
     await rm(node.dir, { recursive: true })
     await callJson(['restore', file, node.dir])
     await cluster.launchAll()
-    const { seq } = await node.waitFor('its word', ({ warnings }) => warnings.some((it) => it.includes('forget-votes')))
+    const { seq } = await node.waitFor('its word', (status) =>
+      warningsOf(status).some((it) => it.includes('forget-votes'))
+    )
     const user = await cluster.connect(0)
     user.send('add 1\n')
     await node.waitFor('an input that waits', ({ pendingInputs }) => pendingInputs === 1)

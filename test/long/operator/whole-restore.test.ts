@@ -9,6 +9,7 @@ import { callCli, callJson } from '../../helpers/call-cli.js'
 import { Cluster, makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_PYTHON } from '../../helpers/needs.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
+import { warningsOf } from '../../helpers/warnings.js'
 
 vi.setConfig({ testTimeout: 400_000 })
 
@@ -46,8 +47,8 @@ it("waits for an observer's newer backup, and goes on from it", async () => {
   const { cluster, archive, startValidators } = await restoreNetwork()
   await startValidators()
   const answer = (await cluster.connect(0)).ask('add 1\n')
-  const { warnings } = await cluster.node(0).waitFor('an input', (it) => it.pendingInputs === 1)
-  expect(warnings.join()).toContain(`may have a newer backup: ${archive.publicKey}`)
+  const found = await cluster.node(0).waitFor('an input', (it) => it.pendingInputs === 1)
+  expect(warningsOf(found).join()).toContain(`may have a newer backup: ${archive.publicKey}`)
   await archive.start()
   expect(await answer).toBe('102\n')
   expect(await (await cluster.connect(2)).ask('add 1\n')).toBe('103\n')
@@ -96,8 +97,8 @@ it('gives a validator that joins, is restored and recovers alone only the advice
   expect((await callCli(['recover', dir, '--unl', publicKey, '--accept', recovery])).stderr).toContain('forget-votes')
   await callJson(['forget-votes', dir])
   await survivor.start()
-  const { warnings } = await survivor.waitFor('a ledger', ({ sync }) => sync === 'synced')
-  expect(warnings.join()).not.toMatch(/only validator|hist\//)
+  const found = await survivor.waitFor('a ledger', ({ sync }) => sync === 'synced')
+  expect(warningsOf(found).join()).not.toMatch(/only validator|hist\//)
 })
 
 const PYTHON_PAGE = `

@@ -34,7 +34,8 @@ async function startOn(release: string, count: number) {
   return { old, renewed, network, client, nodes, node: nodes[0] as string }
 }
 
-const warningsOf = async (node: string) => (await adminRequest(node, '/v1/status')).warnings.join('\n')
+const warningsOf = async (node: string) =>
+  (await adminRequest(node, '/v1/status')).conditions.map(({ cause }) => cause).join('\n')
 
 async function examine(node: string): Promise<string> {
   const { checks } = JSON.parse((await callCli(['doctor', node, '--json'])).stdout) as DoctorReport

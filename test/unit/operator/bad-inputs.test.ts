@@ -3,7 +3,6 @@ import { Failures } from '../../../src/engine/replication/execution/failures.js'
 import { summarize } from '../../../src/operator/admin-api/conditions.js'
 import { excuseBadInputs } from '../../../src/operator/diagnosis/causes.js'
 import { raise, toConditions } from '../../../src/operator/diagnosis/check.js'
-import { toWarnings } from '../../../src/operator/diagnosis/warnings.js'
 
 function judge({ hasWorked = true, idleSeq = 0, differedSeq = 1, isConfirmed = false }) {
   const failures = new Failures()
@@ -16,7 +15,6 @@ function judge({ hasWorked = true, idleSeq = 0, differedSeq = 1, isConfirmed = f
 it("a stranger's three crashes are a note, which the verdict mentions", () => {
   const conditions = judge({})
   expect(conditions).toMatchObject([{ severity: 'note', breaks: [], unready: false }])
-  expect(toWarnings(conditions)).toEqual([])
   expect(summarize(conditions)).toContain('one user may be the cause')
 })
 
@@ -24,6 +22,5 @@ it.each([{ hasWorked: false }, { idleSeq: 6 }, { differedSeq: 5 }, { isConfirmed
   'with %j, they are a problem',
   (scene) => {
     expect(judge(scene)[0]).toMatchObject({ code: 'contract-fails', severity: 'problem' })
-    expect(toWarnings(judge(scene))).toEqual(['crashed'])
   }
 )

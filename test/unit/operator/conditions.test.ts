@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { TROUBLESHOOTING, withConditionTables } from '../../../scripts/condition-tables.js'
-import type { WebhookStatus } from '../../../src/base/model/webhook.js'
 import { formatStatus } from '../../../src/cli/operator/status-text.js'
 import { NodeConditions } from '../../../src/client/conditions.js'
 import { type ClientErrorCode, HotPocketClientError } from '../../../src/client/errors.js'
@@ -19,7 +18,6 @@ import { toPublic } from '../../../src/operator/diagnosis/for-users.js'
 import { examineSync } from '../../../src/operator/diagnosis/progress.js'
 import { examineQuorum } from '../../../src/operator/diagnosis/quorum.js'
 import { examineExposure } from '../../../src/operator/diagnosis/risks.js'
-import { toWarnings } from '../../../src/operator/diagnosis/warnings.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
 import { UserConditions } from '../../../src/users/server/conditions.js'
 import { STATUS } from './admin-api/fake-source.js'
@@ -120,19 +118,4 @@ it('a client learns each condition that breaks its calls, without the cause, and
   client.take({ notice: 'condition', breaks: 'requests', code: 'odd', summary: '\x1b[2J' })
   expect(fail('timeout')).toBe('failed')
   connection.abort()
-})
-
-it('`warnings` stays empty where it was in release 0.8', () => {
-  const codes: Code[] = [
-    'few-open-files',
-    'unreachable',
-    'disk-low',
-    'reads-unconfined',
-    'peer-clock-wrong',
-    'webhook-failing'
-  ]
-  const conditions = toConditions(codes.map((code) => raise(code, code, null, { subject: 'erp' })))
-  const after = (lagMs: number) => toWarnings(conditions, [{ name: 'erp', state: 'failing', lagMs } as WebhookStatus])
-  expect([after(1000), after(60_000)]).toEqual([[], ['webhook-failing']])
-  expect(toWarnings(toConditions([raise('no-sandbox', 'a cause')]))).toEqual(['a cause'])
 })

@@ -7,6 +7,7 @@
  *
  * Even users trust an honest node, which is often down for them. Odd users trust nobody.
  */
+
 import { execFile } from 'node:child_process'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -16,6 +17,7 @@ import { Signer } from '../../../../src/base/crypto/index.js'
 import { bareIdOf } from '../../../../src/base/model/network-id.js'
 import { contractPaths } from '../../../../src/config/index.js'
 import { waitUntil } from '../../../helpers/wait.js'
+import { warningsOf } from '../../../helpers/warnings.js'
 import { Random } from '../../../sim/random.js'
 import type { Build } from '../../build.js'
 import type { Manifest } from '../../manifest.js'
@@ -228,7 +230,7 @@ export class TwinsRun implements Run {
 
   #isThorough(): boolean {
     if (this.#lies < LIES_MIN) return false
-    return HONEST.some((node) => this.#watch.status(node)?.warnings.some((words) => words.includes('signed two')))
+    return HONEST.some((node) => warningsOf(this.#watch.status(node)).some((words) => words.includes('signed two')))
   }
 
   #untilHealed(): Promise<void> {

@@ -44,8 +44,7 @@ export const STATUS: NodeStatus = {
   undoneDeploy: null,
   backup: { last: null, failure: null },
   reach: { state: 'unknown', relayed: [] },
-  conditions: [],
-  warnings: ['a warning']
+  conditions: []
 }
 
 export function summaryOf(seq: number): LedgerSummary {
