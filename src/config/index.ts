@@ -26,6 +26,13 @@ export {
 } from './keys.js'
 export { findInPath, type LoadOptions, loadConfig } from './load.js'
 export { nearestWord } from './nearest.js'
+export {
+  findLostHistory,
+  LOST_HISTORY_REMEDY,
+  markNetwork,
+  refuseLostHistory,
+  requireMarkedNetwork
+} from './network-mark.js'
 export { contractPaths } from './paths.js'
 export { checkPorts, listPorts, tryPort } from './ports.js'
 export {

@@ -12,6 +12,8 @@ export function contractPaths(dir: string) {
     movingConfig: at('cfg', 'hp.cfg.moving'),
     /** The users for whom the node acts, with their keys. */
     integrations: at('cfg', 'integrations.json'),
+    /** The network that the directory belongs to. It must outlast a loss of hist/. */
+    networkMark: at('cfg', 'network-id'),
     hist: at('hist'),
     state: at('state'),
     log: at('log'),

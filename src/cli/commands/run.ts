@@ -22,6 +22,7 @@ import {
   type NodeConfig,
   noteVariables,
   ownVariables,
+  refuseLostHistory,
   variableOf
 } from '../../config/index.js'
 import type { RunningNode } from '../../node/index.js'
@@ -80,7 +81,8 @@ async function closeToOthers({ dir, warnings }: NodeConfig): Promise<void> {
 
 async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeConfig> {
   const config = await loadConfig(dir, { variables: ownVariables() })
-  // The lock comes first: the directory may belong to another user, or its running node may hold the ports.
+  await refuseLostHistory(dir)
+  // The lock comes next: the directory may belong to another user, or its running node may hold the ports.
   await (await acquireNodeLock(dir)).release()
   await ensureContractDirs(dir)
   const { bin, cfg, ledgers } = contractPaths(dir)

@@ -11,9 +11,10 @@ import type { Logger } from 'pino'
 import { networkIdOf } from '../../base/codec/index.js'
 import type { Genesis, Hash } from '../../base/model/index.js'
 import { clearSetgid } from '../../base/system/setgid.js'
+import { isReadOnly } from '../../base/util/durable-file.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { SetAside } from '../../base/util/set-aside.js'
-import { contractPaths, type NodeConfig } from '../../config/index.js'
+import { contractPaths, markNetwork, type NodeConfig, requireMarkedNetwork } from '../../config/index.js'
 import { type AbstentionReason, abstentionAfterLoss } from '../../consensus/abstention.js'
 import type { LedgerTip } from '../../consensus/close-ledger.js'
 import type { ContractRunner } from '../../contract/index.js'
@@ -74,10 +75,14 @@ export async function openDisk(
     levelFiles: platform.levelFiles
   })
   lifecycle.onStop('ledger store', () => ledgers.close())
+  const stored = ledgers.getGenesis()
+  // A config that a program has built itself has no cfg/.
+  const hasCfg = config.settings !== undefined
+  if (hasCfg) await requireMarkedNetwork(config.dir, stored && networkIdOf(stored))
   await ledgers.markFormat()
   const aside = new SetAside(paths.ledgers, log)
   // Every node must tell the contract the same id, whatever its hp.cfg says now.
-  const { contractId } = ledgers.getGenesis() ?? config
+  const { contractId } = stored ?? config
   const runner = platform.createRunner({ ...config, contractId }, log)
   // Starting the runner kills any contract that a killed node left running, so that it cannot write into the state.
   await runner.start()
@@ -88,7 +93,7 @@ export async function openDisk(
     isGuarded: true
   })
   lifecycle.onStop('state store', () => state.close())
-  const isFirstStart = ledgers.getGenesis() === null
+  const isFirstStart = stored === null
   const genesis = await loadOrCreateGenesis(config, ledgers, state, log)
   const networkId = networkIdOf(genesis)
   // This comes before the journal is parsed, because a damaged journal aborts the start and the operator then moves it
@@ -101,6 +106,7 @@ export async function openDisk(
   // The genesis is stored last. A node that is killed earlier starts as a new node, and does not conclude that it lost
   // its journal.
   if (isFirstStart) await ledgers.putGenesis(genesis)
+  if (hasCfg) await markIfWritable(config.dir, networkId, log)
   await ledgers.older.noteSetting(config.history)
   const agreed = await ledgers.configAt(ledgers.tip().seq + 1)
   if (agreed === null) throw new NodeError('the config in force is not in the ledger store')
@@ -114,6 +120,16 @@ export async function openDisk(
   if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', mayVoteFrom: knownFrom })
   const opened = { aside, ledgers, chain, recoveries, state, runner, genesis, networkId }
   return { ...opened, journal, journalFile: file, journalRecords: records, tip, knownFrom, abstentionReasons }
+}
+
+/** Configuration management may keep cfg/ read-only, and must then supply the mark too. */
+async function markIfWritable(dir: string, networkId: Hash, log: Logger): Promise<void> {
+  await markNetwork(dir, networkId).catch((error: unknown) => {
+    if (!isReadOnly(error)) throw error
+    log.warn(
+      `${contractPaths(dir).networkMark} cannot be written: put ${networkId} into it, so that the node founds no second network if hist/ is lost`
+    )
+  })
 }
 
 function logKeyAccess({ contract }: NodeConfig, log: Logger): void {

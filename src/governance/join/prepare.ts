@@ -38,6 +38,7 @@ import {
   createContractDir,
   describeTaken,
   loadConfig,
+  markNetwork,
   readGivenKey
 } from '../../config/index.js'
 import { describeJoinGap } from '../../engine/peers/gap.js'
@@ -402,6 +403,7 @@ async function storeStart(
   const isCandidate = parts.claim !== undefined && !options.invitation?.isForObserver
   return await withOpen(createLedgerStore(dir, { log, recoveries }), async (store) => {
     await store.putGenesis(genesis)
+    await markNetwork(dir, networkIdOf(genesis))
     if (parts.claim !== undefined && isCandidate)
       await saveClaim(store, { ...parts.claim, expiresMs: renewExpiry(parts.claim.expiresMs) })
     if (parts.isClosed) await saveInviter(store, parts.peer, parts.network.peer(parts.peer).seq ?? 0, parts.relay)

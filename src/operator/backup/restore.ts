@@ -24,6 +24,7 @@ import {
   ensureContractDirs,
   isContractDir,
   loadConfig,
+  markNetwork,
   settleRestoredKey
 } from '../../config/index.js'
 import { withLedgerStore, withStateStore } from '../../engine/replication/stopped.js'
@@ -266,6 +267,7 @@ class Restore {
       await store.putMeta(RESTORED_META, Buffer.from(JSON.stringify(manifest.observers)))
       const unl = (await store.configAt(store.tip().seq + 1))?.unl ?? []
       const { networkId, stateRoot } = manifest
+      await markNetwork(this.#dir, networkId)
       const { seq, timeMs } = agreeing
       notes.push(...warnings, ...(await findProgramFaults(this.#dir, store, seq, this.#options)))
       const place = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }

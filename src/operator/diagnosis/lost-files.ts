@@ -5,7 +5,7 @@ import { relative } from 'node:path'
 import { ifThere, isReachable } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { contractPaths } from '../../config/index.js'
+import { contractPaths, findLostHistory, LOST_HISTORY_REMEDY } from '../../config/index.js'
 import { genesisFileOf } from '../../storage/ledger/index.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
@@ -49,10 +49,12 @@ function examineLostLedgers({ chain, engine, ledgers }: NodeView): DoctorCheck[]
 }
 
 /**
- * For a stopped node. The copy of the genesis shows that it has had ledgers. This is only a warning, because removing
- * them is also how a node with peers gets rid of a damaged store.
+ * For a stopped node. If the copy of the genesis is left, this is only a warning, because removing the ledgers
+ * is also how a node with peers gets rid of a damaged store.
  */
 export async function examineMissingStore(dir: string): Promise<DoctorCheck[]> {
+  const lost = await findLostHistory(dir)
+  if (lost !== null) return [raise('ledgers-lost', lost, LOST_HISTORY_REMEDY)]
   const { ledgers } = contractPaths(dir)
   // Other checks report a store that cannot be read.
   const isGone = await ifThere(readdir(ledgers)).then(

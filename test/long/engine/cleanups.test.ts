@@ -185,7 +185,8 @@ it.each([
   const [cfg, other] = [join(node.dir, 'cfg'), join(dir, 'other')]
   await run('new', other, '--binary', project)
   for (const each of [node.dir, other]) await run('integration', 'add', each, 'erp')
-  const readKeys = () => fs.readdirSync(cfg).map((name) => JSON.parse(fs.readFileSync(join(cfg, name), 'utf8')))
+  const readKeys = () =>
+    ['hp.cfg', 'integrations.json'].map((name) => JSON.parse(fs.readFileSync(join(cfg, name), 'utf8')))
   const before = readKeys()
   harm(cfg, other)
   const { conditions } = JSON.parse(await run('status', node.dir, '--json'))

@@ -1,0 +1,95 @@
+/** A directory founds a network once, whatever becomes of its hist/. */
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { expect, it } from 'vitest'
+import { contractPaths, createContractDir, loadConfig } from '../../../src/config/index.js'
+import { Lifecycle } from '../../../src/engine/lifecycle/lifecycle.js'
+import { openDisk } from '../../../src/engine/replication/disk.js'
+import { withLedgerStore } from '../../../src/engine/replication/stopped.js'
+import { backupDirectory, restoreBackup } from '../../../src/operator/backup/index.js'
+import { callCli } from '../../helpers/call-cli.js'
+import { runCli } from '../../helpers/cli.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { TRUE } from '../../helpers/needs.js'
+
+const log = pino({ level: 'silent' })
+const REFUSAL = /hist has no ledgers, but this directory already belongs to a network.*mount its volume/
+
+/** Opens the stores as a start does, and returns the network's id. */
+async function start(dir: string): Promise<string> {
+  const lifecycle = new Lifecycle(dir, log)
+  try {
+    return (await openDisk(await loadConfig(dir), log, lifecycle)).networkId
+  } finally {
+    await lifecycle.stop()
+  }
+}
+
+async function found() {
+  const paths = contractPaths(join(await makeTempDir(), 'node'))
+  await createContractDir(paths.dir, { binary: TRUE, extra: { sandbox: 'off' } })
+  return { ...paths, networkId: await start(paths.dir) }
+}
+
+function unmount(hist: string): () => void {
+  fs.renameSync(hist, `${hist}.volume`)
+  fs.mkdirSync(hist, 0o700)
+  return () => {
+    fs.rmSync(hist, { recursive: true })
+    fs.renameSync(`${hist}.volume`, hist)
+  }
+}
+
+it('refuses an empty hist/ without writing into it, and starts once that is mounted again', async () => {
+  const { dir, hist, networkId } = await found()
+  const mount = unmount(hist)
+  expect(await runCli(['run', dir])).toMatchObject({ code: 1, stderr: expect.stringMatching(REFUSAL) })
+  expect(fs.readdirSync(hist)).toEqual([])
+  fs.rmSync(join(dir, 'log/last-failure'))
+  const { stderr } = await callCli(['status', dir])
+  expect(stderr).toMatch(REFUSAL)
+  expect(stderr).not.toContain('start it with')
+  expect(await callCli(['doctor', dir])).toMatchObject({ code: 1, stdout: expect.stringContaining('[ledgers-lost]') })
+  mount()
+  expect(await start(dir)).toBe(networkId)
+})
+
+it.each([
+  ['a command has made an empty store', (dir: string) => withLedgerStore(dir, async () => {})],
+  ['a cleanup has emptied the mark', (dir: string) => fs.truncateSync(contractPaths(dir).networkMark)]
+])('refuses it also if %s', async (_, change) => {
+  const { dir, hist } = await found()
+  unmount(hist)
+  await change(dir)
+  await expect(start(dir)).rejects.toThrow(REFUSAL)
+})
+
+it('protects a directory of an earlier release from its next start on', async () => {
+  const { dir, hist, networkMark, networkId } = await found()
+  fs.rmSync(networkMark)
+  expect(await start(dir)).toBe(networkId)
+  unmount(hist)
+  await expect(start(dir)).rejects.toThrow(REFUSAL)
+})
+
+it('protects a restored directory before its first start, and saves no private file for that', async () => {
+  const { dir } = await found()
+  expect(await backupDirectory(dir, `${dir}.hpb`)).not.toHaveProperty('privateEntries')
+  const restored = contractPaths((await restoreBackup(`${dir}.hpb`, `${dir}.restored`)).dir)
+  unmount(restored.hist)
+  await expect(start(restored.dir)).rejects.toThrow(REFUSAL)
+})
+
+it("refuses another network's hist/", async () => {
+  const [own, other] = [await found(), await found()]
+  fs.rmSync(own.hist, { recursive: true })
+  fs.renameSync(other.hist, own.hist)
+  await expect(start(own.dir)).rejects.toThrow(`has the ledgers of network ${other.networkId}`)
+})
+
+it('stays in its network if only the ledger store is lost', async () => {
+  const { dir, ledgers, networkId } = await found()
+  fs.rmSync(ledgers, { recursive: true })
+  expect(await start(dir)).toBe(networkId)
+})
