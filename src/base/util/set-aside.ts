@@ -4,11 +4,20 @@ import { dirname, join } from 'node:path'
 import type { Logger } from 'pino'
 import { syncDir } from './durable-file.js'
 import { listIfThere, makeDirs, removeAll, withOpen } from './files.js'
+import { Pacer } from './pacer.js'
 
 export const SET_ASIDE_FOLDER = 'set-aside'
-/** These bounds apply to each kind, so that many small repairs never displace dropped ledgers. */
 export const ENTRIES_MAX = 32
 export const BYTES_MAX = 256 * 1024 * 1024
+/** A file or folder takes about this much, however little it holds. */
+const BLOCK_BYTES = 4096
+
+/** Each kind has its own bounds, so that many small repairs never displace dropped ledgers. */
+export interface Bounds {
+  entries: number
+  /** For the entries between the first and the newest. */
+  bytes: number
+}
 
 export type SetAsideKind =
   | 'dropped-ledgers'
@@ -26,8 +35,9 @@ export type SetAsideKind =
   | 'delivered'
   | 'last-run'
 
-/** Only a person causes these, so they cannot pile up by themselves, and each entry may hold data that no peer has. */
-const NEVER_PRUNED: readonly SetAsideKind[] = ['abandoned-ledgers', 'state-added']
+/** Only a command abandons ledgers, so they cannot pile up by themselves, and no peer may have them. */
+const boundsOf = (kind: SetAsideKind): Bounds =>
+  kind === 'abandoned-ledgers' ? { entries: Infinity, bytes: Infinity } : { entries: ENTRIES_MAX, bytes: BYTES_MAX }
 
 type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 
@@ -52,8 +62,12 @@ export class SetAside {
   }
 
   /** Makes an entry that is a folder, into which `fill` moves files. Returns its path. */
-  gather(kind: SetAsideKind, why: string, fill: (folder: string) => Promise<void>): Promise<string> {
-    return this.#add(kind, why, (entry) => makeDirs(entry, 0o700).then(() => fill(entry)))
+  gather(kind: SetAsideKind, why: string, fill: (folder: string) => Promise<void>, bounds?: Bounds): Promise<string> {
+    return this.#add(kind, why, (entry) => makeDirs(entry, 0o700).then(() => fill(entry)), bounds)
+  }
+
+  has(entry: string): boolean {
+    return fs.existsSync(join(this.#folder, entry))
   }
 
   /** Writes a copy, which is durable when this returns. */
@@ -82,7 +96,7 @@ export class SetAside {
     }
   }
 
-  async #add(kind: SetAsideKind, why: string, fill: (entry: string) => Promise<void>): Promise<string> {
+  async #add(kind: SetAsideKind, why: string, fill: (entry: string) => Promise<void>, bounds = boundsOf(kind)) {
     await makeDirs(this.#folder, 0o700)
     const numbers = await this.#listNumbers(kind)
     const entry = this.#pathOf(kind, (numbers.at(-1) ?? 0) + 1)
@@ -91,8 +105,8 @@ export class SetAside {
     await syncDir(dirname(this.#folder))
     this.#log.warn({ setAside: entry }, `${why}; the old data is kept in ${entry}`)
     // The first entry always stays. After a repair that fails again and again, it alone holds the original.
-    const between = NEVER_PRUNED.includes(kind) ? [] : numbers.slice(1).map((number) => this.#pathOf(kind, number))
-    await prune(between).catch((error: unknown) => this.#warnOfLeftover(error))
+    const between = numbers.slice(1).map((number) => this.#pathOf(kind, number))
+    await prune(between, bounds).catch((error: unknown) => this.#warnOfLeftover(error))
     return entry
   }
 
@@ -114,16 +128,25 @@ export class SetAside {
 }
 
 /** @param between the entries between the first and the newest of a kind, oldest first */
-async function prune(between: string[]): Promise<void> {
+async function prune(between: string[], bounds: Bounds): Promise<void> {
+  const pacer = new Pacer()
   let bytes = 0
   for (const [index, entry] of between.reverse().entries()) {
-    bytes += measure(entry)
-    if (index >= ENTRIES_MAX - 2 || bytes > BYTES_MAX) await removeAll(entry)
+    for (const size of listSizes(entry)) {
+      bytes += size
+      if (pacer.due()) await pacer.pause()
+    }
+    if (index >= bounds.entries - 2 || bytes > bounds.bytes) await removeAll(entry)
   }
 }
 
-function measure(path: string): number {
-  const stat = fs.lstatSync(path, { throwIfNoEntry: false })
-  if (stat?.isDirectory() !== true) return stat?.size ?? 0
-  return fs.readdirSync(path).reduce((sum, name) => sum + measure(join(path, name)), 0)
+/** Yields the size of everything at or below a path that this user can read. */
+export function* listSizes(path: string): Generator<number> {
+  try {
+    const stat = fs.lstatSync(path)
+    yield Math.max(stat.size, BLOCK_BYTES)
+    if (stat.isDirectory()) for (const name of fs.readdirSync(path)) yield* listSizes(join(path, name))
+  } catch {
+    // The node could not delete it either.
+  }
 }

@@ -163,6 +163,8 @@ export interface StateRepairStatus {
   /** True if only peers can restore the state. `lostFile` names the cause, if that is known. */
   isDamaged: boolean
   lostFile: string | null
+  /** True while nothing is executed because something else keeps changing the state directory. */
+  isDisturbed: boolean
   /** The last check of the state's files. */
   lastPass: { endMs: number; isWhole: boolean } | null
 }

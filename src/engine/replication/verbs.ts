@@ -138,8 +138,9 @@ function describeContract(runner: ContractStatus): ContractStatus {
   return { sandbox, capabilities, diskBytes, lacksWorld, worldLack, lateWrite, lostWrite }
 }
 
-function describeRepair({ copy, copyFailure, isDamaged, lostFile, lastPass }: StateRepairStatus): StateRepairStatus {
-  return { copy, copyFailure, isDamaged, lostFile, lastPass }
+function describeRepair(repair: StateRepairStatus): StateRepairStatus {
+  const { copy, copyFailure, isDamaged, lostFile, isDisturbed, lastPass } = repair
+  return { copy, copyFailure, isDamaged, lostFile, isDisturbed, lastPass }
 }
 
 function withGetters<Values>(getters: { [Name in keyof Values]: () => Values[Name] }): Values {

@@ -191,6 +191,9 @@ const STATE = {
     'wait'),
   'state-changed': warning('state files', 'something other than the contract has changed state/',
     'exclude state/ from cleanups, and bring data in by requests or in the state/ of a new project: see "Files changed in state/" in docs/recovery.md'),
+  'state-keeps-changing': problem('state files', 'the node executes nothing, because something else keeps changing state/',
+    'stop the program that writes there, or give it another folder. The node then goes on by itself',
+    { breaks: ['requests', 'votes'] }),
   'state-damaged': warning('state', 'a file of the state is damaged or unreadable',
     'check the disk for faults; the node repairs its copy from peers'),
 }

@@ -33,6 +33,7 @@ export function markConsequences(checks: DoctorCheck[], isIsolated: boolean, spa
     ['disk-low', ['disk-limit-near', 'no-room-for-reads']],
     ['no-sandbox', canConfine ? ['reads-unconfined', 'no-process-limit'] : []],
     ['clock-wrong', isClockRefused ? ['webhook-failing'] : []],
+    ['state-keeps-changing', ['state-changed', 'catching-up', 'not-voting', ...CALLS, ...QUORUM]],
     ['program-missing', [...CALLS, 'not-voting']],
     ['interpreter-missing', [...CALLS, 'results-differ', 'diverged', 'state-copying']],
     ['contract-fails', [...CALLS, 'grant-missing']],

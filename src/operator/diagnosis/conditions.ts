@@ -30,7 +30,7 @@ import { examineSurroundings } from './sandbox.js'
 import { examineSavedKeys } from './saved-keys.js'
 import { examineSetup } from './setup-warnings.js'
 import { findStandstill } from './standstill.js'
-import { examineOutsideChange, examineState } from './state.js'
+import { examineDisturbance, examineOutsideChange, examineState } from './state.js'
 import { examineStrayErrors } from './stray-errors.js'
 import { examineSharing, examineWebhooks } from './webhooks.js'
 
@@ -55,6 +55,7 @@ export function runChecks(node: NodeView, status: NodeStatus, standstill = findS
     ...examineStrayErrors(node.strayErrors),
     ...(status.backup ? [examineBackups(status.backup), ...examineCopies(status.backup)] : []),
     examineState(node),
+    ...examineDisturbance(node),
     ...examineOutsideChange(node),
     ...examineLimits(node, status.backup),
     ...excuseBadInputs(examineProgram(node, status), node.engine.status.failsOnInputsSince, status.lastDifference?.seq),

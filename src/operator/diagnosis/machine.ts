@@ -11,13 +11,17 @@ import { measureDisk } from '../../base/system/disk-room.js'
 import { withOpen } from '../../base/util/files.js'
 import { formatBytes } from '../../base/util/format.js'
 import { openFilesMax } from '../../base/util/rates/open-files.js'
+import { listSizes, SET_ASIDE_FOLDER } from '../../base/util/set-aside.js'
 import { messageOf } from '../../base/util/thrown.js'
 import type { DoctorCheck } from '../admin-api/index.js'
+import { CATALOGUE } from './catalogue.js'
 import { adviseOnFiles, check, raise } from './check.js'
 
 const MIB = 1024 * 1024
 const SPACE = { little: 1024 * MIB, none: 64 * MIB }
 const INODES = { little: 10_000, none: 100 }
+/** The share of the used space from which hist/set-aside is worth a look, and how many of its files a check measures. */
+const SET_ASIDE = { share: 0.05, files: 10_000 }
 const SYNCS = 15
 /** Each ledger waits for several consecutive syncs. */
 const SYNC_SLOW_MS = 15
@@ -65,7 +69,7 @@ export function examineSpace(folder: string): DoctorCheck[] {
     const { freeBytes, totalBytes, freeInodes, inodes } = measureDisk(folder)
     if (totalBytes === Infinity)
       return [check('disk space', 'note', 'not known: this file system does not report its size')]
-    return [examineBytes(freeBytes, totalBytes), ...examineInodes(freeInodes, inodes)]
+    return [examineBytes(folder, freeBytes, totalBytes), ...examineInodes(freeInodes, inodes)]
   } catch (error) {
     return [check('disk space', 'note', `not known (${messageOf(error)})`)]
   }
@@ -81,10 +85,24 @@ function judgeRoom(left: number, all: number, { little, none }: typeof SPACE): '
   return left < Math.min(little, all * 0.4) || left < all / 20 ? 'warning' : null
 }
 
-function examineBytes(left: number, all: number): DoctorCheck {
+function examineBytes(folder: string, left: number, all: number): DoctorCheck {
   const found = `${formatBytes(left)} of ${formatBytes(all)} are free`
   const state = judgeRoom(left, all, SPACE)
-  return state === null ? check('disk space', 'ok', found) : raise('disk-low', found, null, { state })
+  if (state === null) return check('disk space', 'ok', found)
+  const aside = join(folder, SET_ASIDE_FOLDER)
+  const bytes = measureSetAside(aside)
+  if (bytes < (all - left) * SET_ASIDE.share) return raise('disk-low', found, null, { state })
+  const advice = `move away what you need from ${aside} and delete the rest, which the node never reads. Otherwise ${CATALOGUE['disk-low'].remedy}`
+  return raise('disk-low', `${found}, and ${aside} takes at least ${formatBytes(bytes)}`, advice, { state })
+}
+
+function measureSetAside(folder: string): number {
+  let [bytes, files] = [0, 0]
+  for (const size of listSizes(folder)) {
+    bytes += size
+    if (++files === SET_ASIDE.files) break
+  }
+  return bytes
 }
 
 /** Reports nothing if enough inodes are free, or if the file system allocates them on demand. */

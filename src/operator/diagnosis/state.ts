@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { describeSpan } from '../../base/util/duration.js'
-import { abbreviate } from '../../base/util/format.js'
+import { abbreviate, formatCount } from '../../base/util/format.js'
 import { SET_ASIDE_FOLDER } from '../../base/util/set-aside.js'
 import { contractPaths } from '../../config/index.js'
 import { FILE_SYSTEM_ADVICE, StateError, type SyncProgress } from '../../storage/state/index.js'
@@ -28,12 +28,25 @@ export function describeDiverged(node: StateView): string | null {
   const { copyFailure, lostFile } = node.engine.status.stateRepair
   const lack = copyFailure === null ? diverged : `${diverged}; the last copy failed: ${copyFailure.message}`
   if (!hasLostState(node)) return lack
+  if (node.state.newerFiles.length > 0)
+    return `something else has written ${nameFiles(node.state.newerFiles)} since the last execution, and the node's own copy of the state is not the agreed one either; ${lack}`
   const what = lostFile === null ? 'the state' : `${JSON.stringify(lostFile)} of the state`
   return `${what} is damaged on the disk of ${node.config.dir}, and this node has no intact copy: check that disk for faults; ${lack}`
 }
 
+const FILES_NAMED = 10
+
+function nameFiles(files: readonly string[]): string {
+  const named = files.slice(0, FILES_NAMED).map((file) => JSON.stringify(file))
+  return (
+    named.join(', ') + (files.length > FILES_NAMED ? ` and ${formatCount(files.length - FILES_NAMED, 'other')}` : '')
+  )
+}
+
 /** This loses no write, so it comes before the advice to go back to a backup. */
 const PUT_BACK = 'stop the node, put the old files back into state/, and start it again'
+const MOVE_AWAY =
+  'stop the node, move the added files out of state/, put back any that were changed, and start it again'
 const RESTORE = '`hp-p2p restore` a backup into a new directory, and keep this one, which has the later ledgers'
 
 /** Returns the remedy for a state that differs from the agreed state. */
@@ -45,7 +58,8 @@ function adviceOnState(node: NodeView): string {
   const alone = 'this node is the only validator, so probably no peer has the agreed state'
   if (hasLostState(node)) {
     const when = isOnly ? `${alone}:` : 'the node copies it from peers; if none has it,'
-    return `${when} ${PUT_BACK}, which loses nothing. Only if no copy has their latest content, ${RESTORE}`
+    const remedy = node.state.newerFiles.length > 0 ? MOVE_AWAY : PUT_BACK
+    return `${when} ${remedy}, which loses nothing. Only if no copy has their latest content, ${RESTORE}`
   }
   if (!isOnly) return 'the node copies it from peers; if this keeps happening, the contract is not deterministic'
   const own =
@@ -78,13 +92,20 @@ export function examineState(node: NodeView): DoctorCheck {
   return raise('state-damaged', `${root}; a file could not be read when they were checked ${ago}`, advice)
 }
 
+export function examineDisturbance({ engine, state }: StateView): DoctorCheck[] {
+  if (!engine.status.stateRepair.isDisturbed) return []
+  const cause = 'the node executes only after a pause in the changes to state/, and none comes'
+  return [raise('state-keeps-changing', state.outsideChange === null ? cause : `${cause}: ${state.outsideChange.what}`)]
+}
+
 export function examineOutsideChange(node: NodeView): DoctorCheck[] {
   const { state, config, chain } = node
   if (state.outsideChange === null) return []
   const { what, atMs, keptIn } = state.outsideChange
   const parts = [`something other than the contract has changed state/, as of ${new Date(atMs).toISOString()}: ${what}`]
   const folders = keptIn.map((name) => join(contractPaths(config.dir).hist, SET_ASIDE_FOLDER, name))
-  if (folders.length > 0) parts.push(`those files are kept in ${folders.join(' and ')}`)
+  if (folders.length > 0)
+    parts.push(`those files are kept in ${folders.join(' and ')}, until many later ones displace them`)
   if (hasLostState(node)) {
     parts.push('the node cannot undo that, because its own copy is damaged too')
     return [raise('state-changed', parts.join('; '), `if no peer has the state, ${PUT_BACK}`)]

@@ -205,6 +205,11 @@ export class StateStore {
     return this.#guard?.changes.recent ?? null
   }
 
+  /** What may have spoilt the state directory while the snapshot is damaged too. The paths begin with `state/`. */
+  get newerFiles(): readonly string[] {
+    return this.isIntact ? [] : this.#directory.newerFiles
+  }
+
   /**
    * Call this before an execution on the committed state `root`, until it returns false: whoever has changed something
    * may not have finished. Unless something has changed, it reads only the stat data of entries that no watch covers.
@@ -550,4 +555,4 @@ export class StateStore {
 /** What higher layers get of a running node's store. They cannot scan, commit or roll back. */
 export type SharedState = Pick<StateStore, 'committedRoot' | 'committedTree' | 'committedSize' | 'scannedTree'> &
   Pick<StateStore, 'pin' | 'reader' | 'metaDir' | 'snapshotDir' | 'isIntact'> &
-  Pick<StateStore, 'watchCapacity' | 'shortcomings' | 'showsMappedWrites' | 'outsideChange'>
+  Pick<StateStore, 'watchCapacity' | 'shortcomings' | 'showsMappedWrites' | 'outsideChange' | 'newerFiles'>

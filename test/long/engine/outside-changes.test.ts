@@ -2,7 +2,7 @@
 
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { BY_HAND, expectReported, startArchive, tamper, waitUntilIdle } from '../../helpers/archive.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 import '../../integration/storage/state/outside-changes.test.js'
@@ -97,4 +97,41 @@ it("keeps a server's save that comes after its ledger, also when a file is added
     /Z: "state\/import" was added; those files/
   )
   expect(fs.readdirSync(join(node.dir, 'hist/set-aside'))).toEqual(['state-added-1'])
+})
+
+it('says that requests fail while another program keeps writing, and goes on when that ends', async () => {
+  const { cluster, file } = await startArchive('resident', 1)
+  const node = cluster.node(0)
+  await file('january')
+  await waitUntilIdle(cluster)
+  const writer = setInterval(() => fs.appendFileSync(join(node.dir, 'state/app.log'), 'line\n'), 20)
+  onTestFinished(() => clearInterval(writer))
+  const isReported = ({ code }: { code: string }) => code === 'state-keeps-changing'
+  const waiting = file('february')
+  const { conditions } = await node.waitFor('the report', ({ conditions = [] }) => conditions.some(isReported))
+  expect(conditions?.find(isReported)).toMatchObject({
+    breaks: expect.arrayContaining(['requests']),
+    cause: expect.stringContaining('"state/app.log"')
+  })
+  clearInterval(writer)
+  await waiting
+  expect(await file('march')).toContain('january=paid march=paid')
+  expect((await conditionsOf(node)).some(isReported)).toBe(false)
+})
+
+it('names the file that must go if the only validator has got it in both copies', async () => {
+  const { cluster, file } = await startArchive('resident', 1)
+  const node = cluster.node(0)
+  await file('january')
+  await node.stop()
+  for (const copy of ['state', 'hist/state/snapshot']) fs.writeFileSync(join(node.dir, copy, '.DS_Store'), '')
+  await node.start()
+  const isNamed = ({ cause }: { cause: string }) => cause.includes('"state/.DS_Store"')
+  const { conditions } = await node.waitFor('the name', ({ conditions = [] }) => conditions.some(isNamed))
+  expect(conditions?.find(isNamed)?.remedy).toContain('move the added files out of state/')
+  expect(JSON.stringify(conditions)).not.toContain('check that disk')
+  await node.stop()
+  fs.rmSync(join(node.dir, 'state/.DS_Store'))
+  await cluster.startAll()
+  expect(await file('march')).toBe('january=paid march=paid seed=paid')
 })

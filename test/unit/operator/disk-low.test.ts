@@ -1,7 +1,9 @@
 import fs from 'node:fs'
+import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { reserveOf } from '../../../src/base/system/disk-reserve.js'
 import { examineSpace } from '../../../src/operator/diagnosis/machine.js'
+import { quickDir } from '../../helpers/quick-dir.js'
 
 /** Returns how bad each finding is. The path does not exist, so the system cannot correct the block size. */
 function examine(bytes: number, freeBytes: number, files = 0, ffree = 0): string[] {
@@ -22,4 +24,18 @@ it.each([90, 5000, 1e7])('disk-low judges %d inodes by how many are taken', (all
   expect(examine(1e11, 1e11, all, all * 0.8)).toEqual([])
   expect(examine(1e11, 1e11, all, all * 0.04)).toHaveLength(1)
   expect(examine(1e11, 1e11, all, 5)).toEqual(['problem'])
+})
+
+it('disk-low names what was set aside before it advises deleting history', () => {
+  const hist = fs.mkdtempSync(join(quickDir(), 'hist-'))
+  onTestFinished(() => fs.rmSync(hist, { recursive: true }))
+  const facts = { ...fs.statfsSync(hist), blocks: 1000, bfree: 10, bavail: 10 }
+  const statfs = vi.spyOn(fs, 'statfsSync').mockReturnValue(facts)
+  onTestFinished(() => statfs.mockRestore())
+  expect(JSON.stringify(examineSpace(hist))).not.toContain('set-aside')
+  fs.mkdirSync(join(hist, 'set-aside/state-added-1'), { recursive: true })
+  fs.writeFileSync(join(hist, 'set-aside/state-added-1/export'), Buffer.alloc(1_000_000))
+  const [low] = examineSpace(hist)
+  expect(low?.found).toContain(`${hist}/set-aside takes at least`)
+  expect(low?.advice).toMatch(/set-aside.*`history`/)
 })

@@ -62,6 +62,8 @@ export class StateRepair {
   lostFile: string | null = null
   /** The last pass over the state directory. It is not whole if a file could not be read. */
   lastPass: { endMs: number; isWhole: boolean } | null = null
+  /** True while nothing is executed because something else keeps changing the state directory. */
+  isDisturbed = false
   readonly #options: StateRepairOptions
   /** How far the running copy was when it began to fetch content, and when, by performance.now(). */
   #content: { doneBytes: number; sinceMs: number } | null = null
@@ -106,17 +108,23 @@ export class StateRepair {
    * @returns false when the changes go on, or that state has to be copied first
    */
   async undoOutsideChanges(root: Hash): Promise<boolean> {
+    const outcome = await this.#awaitUnchanged(root)
+    this.isDisturbed = outcome === 'changing'
+    return outcome === 'unchanged'
+  }
+
+  async #awaitUnchanged(root: Hash): Promise<'unchanged' | 'changing' | 'damaged'> {
     const { state, signal } = this.#options
     for (let tries = 0; tries < INTERFERENCE.tries && !signal.aborted; tries++) {
       let isChanged = false
       const undo = async () => {
         isChanged = await state.undoOutsideChanges(root)
       }
-      if (!(await this.#restore(undo))) return false
-      if (!isChanged) return true
+      if (!(await this.#restore(undo))) return 'damaged'
+      if (!isChanged) return 'unchanged'
       await pause(INTERFERENCE.pauseMs, signal)
     }
-    return false
+    return 'changing'
   }
 
   async #restore(restore: () => Promise<unknown>): Promise<boolean> {

@@ -29,6 +29,11 @@ export class WriteLease {
     this.endedNs = endedMs > Date.now() + LEASE_MS ? 0n : BigInt(Math.ceil(endedMs)) * 1_000_000n
   }
 
+  /** The last moment at which the node or its contract may have written, in ns since the epoch. 0 if that is not known. */
+  get untilNs(): bigint {
+    return BigInt(Math.ceil(readTime(this.#file) ?? 0)) * 1_000_000n
+  }
+
   get isHeld(): boolean {
     return this.#timer !== undefined
   }

@@ -1,15 +1,17 @@
 /**
  * Keeps and reports what somebody other than the contract has done to the state directory. A person may have put a file
- * there on purpose, so it is moved to hist/set-aside, never deleted. state-directory.ts finds the changes and undoes them.
+ * there on purpose, so it is moved to hist/set-aside. A script may do so without end, so the oldest entries there go once
+ * they exceed their bounds. state-directory.ts finds the changes and undoes them.
  */
 
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
+import { measureSizedDisk } from '../../../base/system/disk-room.js'
 import { replaceFile } from '../../../base/util/durable-file.js'
 import { formatCount } from '../../../base/util/format.js'
-import { SetAside } from '../../../base/util/set-aside.js'
+import { type Bounds, BYTES_MAX, SetAside } from '../../../base/util/set-aside.js'
 import { errorCodeOf, messageOf } from '../../../base/util/thrown.js'
 import { isDenied, isNotAFile, StateError } from '../disk/errors.js'
 import type { Stranger } from '../scan/scanner.js'
@@ -21,12 +23,17 @@ const NAME_LENGTH_MAX = 200
 /** A long cleanup takes several checks. Those that follow each other within this time make one report. */
 const ONE_REPORT_MS = 2000
 const FOLDERS_NAMED = 4
+/**
+ * An added file may be the only copy, and an import that takes minutes makes an entry at each check. So these bounds are as
+ * wide as the disk can bear.
+ */
+const ADDED = { entries: 1000, shareOfDisk: 0.1 }
 
 const OutsideChange = v.object({
   atMs: v.number(),
   /** Such as `"state/a" and 2 others were deleted`. */
   what: v.string(),
-  /** The first entries of hist/set-aside that hold what was added or edited. */
+  /** The last entries of hist/set-aside that hold what was added or edited. */
   keptIn: v.array(v.string())
 })
 export type OutsideChange = v.InferOutput<typeof OutsideChange>
@@ -90,7 +97,8 @@ export class OutsideChanges {
       count(isThere ? 'edited' : 'deleted', change.path)
     }
     this.#tally = tally
-    this.#last = { atMs: Date.now(), what: describe(tally), keptIn: keptIn.slice(0, FOLDERS_NAMED) }
+    const stillKept = keptIn.filter((entry) => this.#aside.has(entry))
+    this.#last = { atMs: Date.now(), what: describe(tally), keptIn: stillKept.slice(-FOLDERS_NAMED) }
     this.#log.warn(`state/ was changed by something other than the contract, which the node undoes: ${this.#last.what}`)
     await replaceFile(this.#file, JSON.stringify(this.#last), { durable: false }).catch((error: unknown) =>
       this.#log.warn(`a restart will forget that change: ${messageOf(error)}`)
@@ -100,10 +108,16 @@ export class OutsideChanges {
 
   async #moveAside(kind: 'state-added' | 'state-edited', strangers: readonly Stranger[]): Promise<string> {
     const why = `files were ${kind === 'state-added' ? 'added to' : 'edited in'} state/ from outside`
-    const entry = await this.#aside.gather(kind, why, async (folder) => {
+    const fill = async (folder: string) => {
       for (const stranger of strangers) await this.#move(stranger, folder)
-    })
-    return path.basename(entry)
+    }
+    const bounds = kind === 'state-added' ? this.#boundsOfAdded() : undefined
+    return path.basename(await this.#aside.gather(kind, why, fill, bounds))
+  }
+
+  #boundsOfAdded(): Bounds {
+    const disk = measureSizedDisk(path.dirname(this.#file))
+    return { entries: ADDED.entries, bytes: disk === null ? BYTES_MAX : disk.totalBytes * ADDED.shareOfDisk }
   }
 
   async #move({ file, rel }: Stranger, folder: string): Promise<void> {

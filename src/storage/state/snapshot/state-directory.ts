@@ -26,7 +26,15 @@ import type { ScanIndex } from '../scan/index-file.js'
 import { noteRestored, OwnWrites } from '../scan/own-writes.js'
 import { PageHashes } from '../scan/page-hashes.js'
 import { Scanner, type ScanOptions, type ScanStats } from '../scan/scanner.js'
-import { distrust, findTracked, hasSameStat, isTrusted, type TrackedDir } from '../scan/tracked.js'
+import {
+  distrust,
+  findTracked,
+  hasSameStat,
+  isTrackedDir,
+  isTrusted,
+  type TrackedDir,
+  visitWritten
+} from '../scan/tracked.js'
 import type { Watcher } from '../scan/watcher.js'
 import { planChanges } from '../tree/changes.js'
 import { type DirNode, rootOf, sameNode } from '../tree/tree.js'
@@ -62,6 +70,11 @@ export interface StateDirectoryOptions {
 
 /** Calls must not overlap, which `StateStore` ensures. */
 export class StateDirectory {
+  /**
+   * The files that are newer than the last write of the node or its contract, as of the last scan without an intact
+   * snapshot. No tree tells then what the directory must hold, so only a person can judge them.
+   */
+  newerFiles: readonly string[] = []
   readonly #options: StateDirectoryOptions
   readonly #dir: string
   readonly #snapshot: Snapshot
@@ -173,7 +186,9 @@ export class StateDirectory {
   async tryScan(isSpare: boolean): Promise<Hash | undefined> {
     await this.evictStrangers()
     try {
-      return await this.#scanAll()
+      const root = await this.#scanAll()
+      this.newerFiles = this.#snapshot.isIntact ? [] : await this.#listNewerFiles()
+      return root
     } catch (error) {
       if (!(error instanceof StateError) || (error.code === 'io' && !isUnreadable(error))) throw error
       if (error.code === 'disk-full' && !isSpare) throw error
@@ -183,6 +198,17 @@ export class StateDirectory {
       )
       return undefined
     }
+  }
+
+  /** Goes by mtimes, because a copy of the node's directory has new ctimes throughout. */
+  async #listNewerFiles(): Promise<string[]> {
+    const untilNs = this.#options.guard?.lease.untilNs ?? 0n
+    const files: string[] = []
+    if (untilNs === 0n || this.#tracked === undefined) return files
+    await visitWritten(undefined, this.#tracked, 'state', (file, each) => {
+      if (!isTrackedDir(each) && each.mtimeNs > untilNs) files.push(file)
+    })
+    return files
   }
 
   /** Rescans the directory after `tree` was written, and throws if the file system has altered it. */

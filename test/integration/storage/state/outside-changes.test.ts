@@ -2,7 +2,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import fc from 'fast-check'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { measureDisk } from '../../../../src/base/system/disk-room.js'
 import { ENTRIES_MAX } from '../../../../src/base/util/set-aside.js'
 import { StateRepair } from '../../../../src/engine/replication/execution/state-repair.js'
 import { hashState, type StateStore } from '../../../../src/storage/state/index.js'
@@ -247,7 +248,45 @@ describe('a change of the state directory from outside', { timeout: 120_000 }, (
     expect(site.aside).toMatchObject({ 'state-added-1/media/file': 'file - mine' })
   })
 
-  it('never prunes what was added', async () => {
+  it('leaves most of the disk free if a script rewrites one file again and again', async () => {
+    const { statfsSync } = fs
+    const statfs = vi.spyOn(fs, 'statfsSync').mockImplementation((at) => ({ ...statfsSync(at), blocks: 1000 }))
+    onTestFinished(() => statfs.mockRestore())
+    const size = measureDisk(site.box.dir).totalBytes / 25
+    for (let index = 0; index < 24; index++) {
+      site.box.write('export', makeBytes(size, index))
+      await site.store.undoOutsideChanges(site.store.committedRoot)
+    }
+    const kept = ['state-added-1', 'state-added-22', 'state-added-23', 'state-added-24']
+    expect(fs.readdirSync(path.join(site.box.dir, 'set-aside')).sort()).toEqual(kept)
+    expect(kept).toEqual(expect.arrayContaining(site.store.outsideChange?.keptIn ?? ['none']))
+  })
+
+  it('is named if both copies have got it while the node was stopped', async () => {
+    const { committedRoot, snapshotDir } = site.store
+    const reopen = async (change: () => void) => {
+      await site.store.close()
+      await nextTick()
+      change()
+      site.store = await site.box.open({ isGuarded: true })
+      return await site.store.recover(committedRoot)
+    }
+    const mark = () => {
+      for (const dir of [at(''), at('dir'), snapshotDir]) fs.writeFileSync(path.join(dir, '.DS_Store'), '')
+    }
+    const strays = ['state/.DS_Store', 'state/dir/.DS_Store']
+    for (const change of [mark, () => {}]) {
+      expect(await reopen(change)).toBe('unknown')
+      expect(site.store.newerFiles).toEqual(strays)
+    }
+    const remove = () => {
+      for (const file of strays) fs.rmSync(path.join(at('..'), file))
+    }
+    expect(await reopen(remove)).toBe('restored')
+    expect(site.store.newerFiles).toEqual([])
+  })
+
+  it('keeps each part of an import that takes many checks', async () => {
     for (let index = 0; index < ENTRIES_MAX + 3; index++) {
       site.box.write('import', `part ${index}`)
       await site.store.undoOutsideChanges(site.store.committedRoot)
