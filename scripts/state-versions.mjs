@@ -1,5 +1,5 @@
 // Programs carry their own copies of the libraries and the adapter, so each copy states its version in its last line.
-// src/governance/programs/known-faults.ts reads that line. Bundlers keep a comment that begins with `//!`.
+// The node reads the adapter's (src/adapters/release.ts). Bundlers keep a comment that begins with `//!`.
 import { appendFileSync, readFileSync } from 'node:fs'
 import { OPTION_ROWS } from '../dist/adapters/options.js'
 

@@ -16,7 +16,7 @@ const dependenciesOf =
 
 const isQuickTest: DependsOn = (file) => tierOf(file) === 'quick'
 
-const SQLITE_TESTS = TEST_FILES.filter((path) => /^test\/libraries\/(sqlite-|editions)/.test(path))
+const SQLITE_TESTS = TEST_FILES.filter((path) => /^test\/libraries\/sqlite-/.test(path))
 
 /** The prefix is below /tmp, because the user nobody must be able to read it. */
 const onNode = (version: string, command: string): string =>

@@ -61,7 +61,7 @@ export const SETTING_KEYS: ReadonlyMap<string, KeySpec<unknown>> = new Map<strin
         max: 3_600_000,
         unit: 'milliseconds',
         fallback: 100,
-        doc: 'The milliseconds that one request may take, from 100 to below the network’s `exectimeout`. The default is 2000 with a contract library, unless the project’s edition has none. Otherwise only the limit of the whole execution applies.'
+        doc: 'The milliseconds that one request may take, from 100 to below the network’s `exectimeout`. The default is 2000 with a contract library. Otherwise only the limit of the whole execution applies.'
       }),
       fallback: undefined
     }

@@ -142,7 +142,7 @@ export async function openOfflineLedgers(
     throw error
   }
   return {
-    ledger: (ref) => showLedger(store, ref, dir),
+    ledger: (ref) => showLedger(store, ref),
     ledgers: (from, count) => listLedgers(store, from, count),
     searchLedgers: (search) => searchLedgers(store, search),
     searchRequests: (search) => searchRequests(store, dir, search),

@@ -23,6 +23,7 @@ import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
 import { resolveBinary } from '../contract/binary.js'
 import { CONTRACT_PATH } from '../contract/process/command.js'
 import { readDeployments, traceRollbacks } from '../governance/deploy/history.js'
+import { checkStoredProgram } from '../governance/deploy/outdated.js'
 import { checkBudget } from '../governance/programs/budget.js'
 import { findDeployedBinary } from '../governance/programs/command.js'
 import { checkReplaceable } from '../governance/programs/folders.js'
@@ -71,7 +72,7 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<strin
   await checkBin(config.dir)
   if (hash === ORIGINAL_PROGRAM) {
     await requireOriginal(config.dir)
-    await checkReadsState(node, hash)
+    await refuseOutdated(node, hash)
     return []
   }
   const manifest = await programs.fetcher.program(hash, signal).catch(refuse)
@@ -84,15 +85,14 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<strin
   } catch {
     throw new AdminError('bad-request', `the program starts with ${command}, which this node cannot run: install it`)
   }
-  await checkReadsState(node, hash)
+  await refuseOutdated(node, hash)
   return variables.notes
 }
 
-async function checkReadsState({ chain, programs }: NodeView, hash: Hash): Promise<void> {
+async function refuseOutdated({ chain, config }: NodeView, hash: Hash): Promise<void> {
   // Approving the program in force withdraws a pending approval, which must always be possible.
   if (hash === (chain.agreed.program ?? ORIGINAL_PROGRAM)) return
-  await programs.faults.examine(hash)
-  const refusal = programs.faults.checkProgram(hash)
+  const refusal = await checkStoredProgram(config.dir, hash)
   if (refusal !== null) throw new AdminError('bad-request', refusal)
 }
 

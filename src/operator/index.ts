@@ -34,7 +34,7 @@ type QuorumView = Omit<NodeView, keyof Users | 'lateness'>
 export function watchQuorum(node: QuorumView): () => CutOff | null {
   node.approvals.guardWith(
     (approval, carried) =>
-      (approval.kind === 'program' ? node.programs.faults.checkProgram(approval.hash) : null) ??
+      (approval.kind === 'program' ? node.programs.checkApproval(approval.hash) : null) ??
       checkProposalSafety(node, approval, carried)
   )
   node.nonVotingReasons.connect(node)

@@ -1,10 +1,8 @@
 /** Reads stored ledgers for the admin API and for programs that embed a node, and explains why a ledger is missing. */
 
 import { isFrame, splitFrames } from '../base/codec/frames.js'
-import { findEditionIn } from '../base/compat/edition.js'
 import { workOf } from '../base/model/retry.js'
 import { describeSpan } from '../base/util/duration.js'
-import { contractPaths } from '../config/index.js'
 import {
   describeRanges,
   type LedgerSummary,
@@ -31,25 +29,18 @@ async function completeHash(store: SharedLedgers, prefix: string): Promise<strin
   throw new AdminError('bad-request', `several ledgers begin with ${prefix}: ${[hash, ...others].join(', ')}`)
 }
 
-async function isFormerProgram(dir: string): Promise<boolean> {
-  const edition = await findEditionIn(contractPaths(dir).bin)
-  return edition === '0.3' || edition === '0.4'
-}
-
 /**
  * Returns null if the latest ledger is requested and the node has no complete ledger yet.
  *
- * @param dir the node's directory, whose program decides on the form of the contents
  * @throws AdminError 'not-found' with the reason why any other ledger is missing
  */
-export async function showLedger(store: SharedLedgers, ref: LedgerRef, dir?: string): Promise<LedgerView | null> {
-  const isFormer = dir !== undefined && (await isFormerProgram(dir))
-  if (ref === 'latest') return await view(store, store.tip().seq, unwrapFrames, isFormer)
+export async function showLedger(store: SharedLedgers, ref: LedgerRef): Promise<LedgerView | null> {
+  if (ref === 'latest') return await view(store, store.tip().seq, unwrapFrames)
   if (typeof ref === 'string' && /^[0-9a-f]{6,63}$/.test(ref))
-    return await showLedger(store, await completeHash(store, ref), dir)
+    return await showLedger(store, await completeHash(store, ref))
   const earlier = store.earlier()
   for (const { last } of [...earlier, { last: Number.POSITIVE_INFINITY }]) {
-    const found = await view(await store.rangeOf(last), ref, unwrapFrames, isFormer)
+    const found = await view(await store.rangeOf(last), ref, unwrapFrames)
     if (found !== null) return found
   }
   const [first, last] = [store.first(), store.tip().seq]

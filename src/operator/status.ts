@@ -51,7 +51,7 @@ export function createAdminSource(node: NodeView): AdminSource {
     state: () => viewState(node),
     stateRoot: (root) => findStateRoot(node.ledgers, root),
     doctor: () => examineNode(node, statusOf(node)),
-    ledger: (ref) => showLedger(node.ledgers, ref, node.config.dir),
+    ledger: (ref) => showLedger(node.ledgers, ref),
     ledgers: (from, count) => listLedgers(node.ledgers, from, count),
     searchLedgers: (search) => searchLedgers(node.ledgers, search),
     searchRequests: (search) => searchRequests(node.ledgers, node.config.dir, search),

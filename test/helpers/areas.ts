@@ -42,7 +42,7 @@ export const isNamedBy = (start: string, name: string): boolean =>
 const INSTALLS = 'installed-package step:newest-node step:oldest-node'
 const UPGRADES = 'all-releases releases.test rolling-update update-from- rollback'
 const CHECK = 'cli/check cli/replay cli/debug/ advice'
-const ADAPTER = `adapters adapted- old-adapters old-programs writing-reads differential oracle spinning-thread cli/debug/
+const ADAPTER = `adapters adapted- old-adapters writing-reads differential oracle spinning-thread cli/debug/
   advice new-programs long-budget failed-deploy step:differential step:drawn-servers step:histories-web`
 const ADAPTED = `${ADAPTER} ${CHECK}`
 const REPLICATED = `engine/ storage/ sim/ chaos crashes histories attempts never-back-in-time cut-off soak ${UPGRADES}
@@ -172,7 +172,7 @@ export const AREAS: Area[] = [
   ),
   // A test of `check` or `replay` that runs an adapted program says so.
   area('src/adapters/', ADAPTER, /adapter/i),
-  area('src/governance/', GOVERNED, PARSED, 'accidents old-programs', 'netns/', MEMBERSHIP),
+  area('src/governance/', GOVERNED, PARSED, 'accidents', 'netns/', MEMBERSHIP),
   area(
     'src/users/webhooks/ src/users/integrations/',
     'users/webhooks users/integrations tokens integrations-guide clean-stop rollback all-releases releases.test step:verdicts step:histories',

@@ -1,7 +1,7 @@
 /** What the previous release had, and this one lacks on purpose. CHANGELOG.md has the upgrade step for each entry. */
 export const REMOVED = {
   /** The command and the flag's long name, such as `init --edition`. */
-  flags: [] as string[],
+  flags: ['init --edition'],
   /** Names that the package exported. */
   exports: [] as string[],
   /** Keys of hp.cfg. A file that has one must still load. */

@@ -1,133 +1,84 @@
-// A program of release 0.3 must get the same from today's library in that edition as from the release's own library.
+// Only one edition can be deployed, but stored ledgers and states were made with the others.
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { buildSync } from 'esbuild'
-import { beforeAll, describe, expect, it } from 'vitest'
-import { editionOf, withEdition } from '../../src/base/compat/library-source.js'
+import { transformSync } from 'esbuild'
+import { expect, it } from 'vitest'
+import { findEditionIn } from '../../src/base/compat/edition.js'
+import { isOldLibrary } from '../../src/base/compat/old-libraries.js'
+import type { ConsensusConfig } from '../../src/base/model/index.js'
 import { PACKAGE_DIR } from '../../src/base/util/package.js'
+import { findBudget } from '../../src/contract/run/marks.js'
 import { makeTempDir } from '../helpers/cluster.js'
-import { startCodeContract } from '../helpers/code-contract.js'
 import { ContractDriver } from '../helpers/library-suite.js'
-import { NEEDS_LINUX, needs } from '../helpers/needs.js'
-import { checkOut, hasCommit, OLD_RELEASES } from '../helpers/old-release.js'
+import { needs } from '../helpers/needs.js'
+import { checkOut, hasCommit, PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { needsLanguage } from '../helpers/projects.js'
-import { SQLITE_BUILDS } from '../helpers/sqlite-builds.js'
+import { listReleases, unpackRelease } from '../helpers/release.js'
+import { writeTree } from '../helpers/trees.js'
 
-const COMMIT = OLD_RELEASES.find(({ name }) => name === 'release 0.3')?.commit as string
-const FILES = { node: 'contract.js', python: 'hp_contract.py', go: 'hp.go' }
+const readOwn = (name: string): string => readFileSync(join(PACKAGE_DIR, 'dist/sdk', name), 'utf8')
+const CONFIG = { wireVersion: 10, execTimeoutMs: 30_000 } as ConsensusConfig
+const NEEDS_HISTORY = needs('the git history', hasCommit(PREVIOUS_RELEASE.commit))
 
-const old = await makeTempDir()
-if (hasCommit(COMMIT)) {
-  checkOut(COMMIT, ['src/sdk'], old)
-  const [entry, outfile] = [join(old, 'src/sdk/contract.ts'), join(old, 'src/sdk/contract.js')]
-  buildSync({ entryPoints: [entry], outfile, bundle: true, platform: 'node', format: 'esm' })
-}
+it('a node of the previous release finds the same budget for each library', NEEDS_HISTORY, async () => {
+  const dir = await makeTempDir()
+  checkOut(PREVIOUS_RELEASE.commit, ['src', 'package.json'], dir)
+  const previous = {
+    ...(await import(join(dir, 'src/base/compat/edition.ts'))),
+    ...(await import(join(dir, 'src/contract/run/marks.ts')))
+  } as { findEditionIn: typeof findEditionIn; findBudget: typeof findBudget }
+  const budgetsOf = (bin: string) =>
+    Promise.all(
+      [previous, { findBudget, findEditionIn }].map(
+        async (node) => (await node.findBudget(CONFIG, [], () => node.findEditionIn(bin)))?.ms
+      )
+    )
+  const minified = transformSync(readOwn('contract.js'), { minify: true, format: 'esm' }).code
+  for (const library of [readOwn('contract.js'), minified, readOwn('hp_contract.py')])
+    expect(await budgetsOf(writeTree(await makeTempDir(), { library }))).toEqual([2000, 2000])
+  // Release 0.1 had no library.
+  for (const release of listReleases().slice(1)) {
+    await unpackRelease(release, join(dir, release))
+    const ms = release === '2' || release === '5' ? 30_000 : 2000
+    expect(await budgetsOf(join(dir, release, 'project/bin')), release).toEqual([ms, ms])
+  }
+})
 
-/** Runs `use` with the release's library, with today's in the edition that `init` finds for that, and with today's as it is. */
-async function compare<Result>(language: keyof typeof FILES, use: (library: string) => Promise<Result>) {
-  const original = readFileSync(join(old, 'src/sdk', FILES[language]), 'utf8')
-  const today = readFileSync(join(PACKAGE_DIR, 'dist/sdk', FILES[language]), 'utf8')
-  expect([editionOf(original), editionOf(today)]).toEqual(['0.3', '0.6'])
-  const before = await use(original)
-  expect(await use(withEdition(today, '0.3'))).toEqual(before)
-  expect(await use(today)).not.toEqual(before)
-  return before
-}
-
-const add = (value: unknown) => `db.execute("insert into t values (${value})")`
-const ROWS = 'return db.execute("select a from t order by a").fetchall()'
-const BODIES = {
-  python: [
-    add(1),
-    `with db: ${add(-1)}\ndb.rollback()\n${add(2)}\n${ROWS}`,
-    `${add(-2)}; db.commit(); ${add(-3)}; db.rollback(); db.rollback()\n${ROWS}`,
-    `with db: ${add(-4)}\nif db.in_transaction: db.rollback()\n${ROWS}`,
-    `db.executescript("create table u(a); insert into t values (-5)"); db.commit(); db.rollback()\n${ROWS}`,
-    `${add(3)}\ntry:\n with db: ${add(-6)}; db.commit(); 1 / 0\nexcept ZeroDivisionError: pass\n${ROWS}`,
-    `with db: ${add(4)}\ndb.commit(); db.close()`,
-    ROWS,
-    'ledger.state.set("a", {5: 2, 3: {None: 1}}); return ledger.state.get("a")',
-    'return db.execute("select ?", (float("nan"),)).fetchall()',
-    'db.create_function("one", 0, lambda: 1); db.row_factory = lambda _, row: {"first": row[0]}',
-    'return db.execute("select one()").fetchall()'
-  ],
-  node: [
-    ...[
-      'new Date(NaN)',
-      '[() => 1, Symbol()]',
-      'Symbol()',
-      'new Error("x")',
-      'new (class { #a })()',
-      'NaN',
-      'new Map()'
-    ].map((value) => `ledger.state.set('a', ${value}); return ledger.state.get('a')`),
-    ...['NaN', '"a\\ud83d"', 'new Date(0)', '{}'].map(
-      (value) => `return db.prepare('select hex(?) as a').get(${value})`
-    ),
-    "db.function('one', () => 1)",
-    "return db.prepare('select one() as a').get()"
-  ]
-}
-/** `node:sqlite` threw for such an integer, and today gives it whole. */
-const ROUNDED = "return db.prepare('select 9007199254740993 as a').get().a + 2"
-
-const MESSAGES = ['[9007199254740993]', '[1e999]', '["\\ud83d"]', '["Caf\xe9"]', 'Caf\xe9'].map((text) =>
-  Buffer.from(text, 'latin1')
-)
-/** These answer what they make of a message. */
-const READERS = {
-  node: `import { serve } from './hp-contract.mjs'
-serve((request) => (request.text[0] === '[' ? request.json().map(String) : [request.text]))`,
-  python: `from hp_contract import serve
-serve(lambda request, _: ascii(request.json()) if request.text[0] == "[" else [request.text])`,
-  go: `package main
-import "contract/hp"
+/** The Go library of release 0.3 has written this store. The values of `half` and `huge` came from a json.RawMessage. */
+const STORE_OF_0_3 = [
+  'kv1 1\n',
+  '0\n',
+  'half\t["\\ud83d"]\n',
+  'huge\t[1e999]\n',
+  'long\t18446744073709551615\n',
+  'order\t{"Name":"Caf\\ufffd <1>","Total":9007199254740993,"Price":1e+21}\n'
+].join('')
+const READER = `package main
+import ("contract/hp"; "encoding/json"; "fmt")
 func main() {
-	hp.Serve(func(request *hp.Request, _ *hp.Ledger) (any, error) {
-		if request.Text[0] != '[' { return []string{request.Text}, nil }
-		var value any
-		err := request.JSON(&value)
-		return value, err
+	hp.Serve(func(request *hp.Request, ledger *hp.Ledger) (any, error) {
+		var order struct { Name string; Total int64; Price float64 }
+		var long any
+		var half, huge json.RawMessage
+		ledger.State.Get("order", &order)
+		ledger.State.Get("long", &long)
+		ledger.State.Get("half", &half)
+		ledger.State.Get("huge", &huge)
+		return fmt.Sprintf("%v %v %s %s", order, long, half, huge), nil
 	})
 }`
-}
-const LAYOUTS = {
-  node: { library: 'hp-contract.mjs', main: 'main.mjs', argv: ['node', 'main.mjs'] },
-  python: { library: 'hp_contract.py', main: 'main.py', argv: ['python3', '-B', 'main.py'] },
-  go: { library: 'hp/hp.go', main: 'main.go', argv: ['./contract'] }
-}
 
-describe('edition 0.3', { timeout: 300_000, ...needs('the git history', hasCommit(COMMIT)), ...NEEDS_LINUX }, () => {
-  for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }) => !name.includes('conda'))) {
-    describe(`on ${name}`, wanted, () => {
-      let interpreter: readonly string[] = []
-      beforeAll(async () => {
-        interpreter = await install()
-      }, 600_000)
-
-      it('keeps, undoes and refuses what that release did', async () => {
-        const bodies = [...BODIES[language], ...(name === 'better-sqlite3' ? [ROUNDED] : [])]
-        const answers = await compare(language, (library) =>
-          startCodeContract({ language, interpreter, library, migrations: ['create table t(a)'] }).run(...bodies)
-        )
-        if (language === 'python') expect(answers[7]).toEqual([[1], [2], [3], [4]])
-      })
-    })
-  }
-
-  for (const language of ['node', 'python', 'go'] as const) {
-    it(`reads messages in ${language} as that release did`, needsLanguage(language), async () => {
-      const { library, main, argv } = LAYOUTS[language]
-      await compare(language, async (text) => {
-        const dir = await makeTempDir()
-        for (const folder of ['state', 'hp']) mkdirSync(join(dir, folder))
-        const files = { [library]: text, [main]: READERS[language], 'go.mod': 'module contract\ngo 1.19\n' }
-        for (const [path, content] of Object.entries(files)) writeFileSync(join(dir, path), content)
-        if (language === 'go') execFileSync('go', ['build', '-buildvcs=false'], { cwd: dir })
-        const answers = await new ContractDriver(dir, argv, true).send(MESSAGES)
-        return answers.map(({ kind, payload }) => `${kind} ${payload}`)
-      })
-    })
-  }
+it('a compiled Go program states its edition, and reads a state of edition 0.3', needsLanguage('go'), async () => {
+  const dir = writeTree(await makeTempDir(), {
+    'go.mod': 'module contract\ngo 1.19\n',
+    'hp/hp.go': readOwn('hp.go'),
+    'main.go': READER,
+    'state/kv.tree/root': STORE_OF_0_3
+  })
+  execFileSync('go', ['build', '-buildvcs=false', '-ldflags=-s -w', '-o', 'bin/contract'], { cwd: dir })
+  expect([await findEditionIn(join(dir, 'bin')), await isOldLibrary(join(dir, 'bin/contract'))]).toEqual(['0.6', false])
+  expect(await new ContractDriver(dir, ['./bin/contract'], true).run(['get'])).toEqual([
+    '{Caf\ufffd <1> 9007199254740993 1e+21} 18446744073709551615 ["\\ud83d"] [1e999]'
+  ])
 })

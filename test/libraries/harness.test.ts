@@ -3,10 +3,8 @@ import { createHash } from 'node:crypto'
 import { cpSync, mkdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { withEdition } from '../../src/base/compat/library-source.js'
 import { PACKAGE_DIR } from '../../src/base/util/package.js'
 import { renderLibraries } from '../../src/cli/project/libraries.js'
-import { resolveUser } from '../../src/cli/user/named-user.js'
 import { seal, unseal } from '../../src/client/seal.js'
 import type { TestUser } from '../../src/sdk/testing.js'
 import { makeTempDir } from '../helpers/cluster.js'
@@ -21,8 +19,6 @@ const write = (path: string, text: string): string => {
   return join(project, path)
 }
 for (const [path, text] of await renderLibraries(['node', 'python'])) write(path, text)
-for (const [path, text] of await renderLibraries(['node', 'python'])) write(`former/${path}`, withEdition(text, '0.5'))
-const FORMER_KEY = createHash('sha256').update('user alice').digest('hex')
 const CONTRACT = join(project, 'bin/contract.mjs')
 const { startNetwork }: typeof import('../../src/sdk/testing.js') = await import(
   join(PACKAGE_DIR, 'dist/sdk/testing.js')
@@ -70,15 +66,7 @@ describe('the test harness for Node.js', () => {
     expect(alice.key).toBe('d3b046ba2870e361e3feced4779973ae86e7dc9f0dcf1ec563b77e028a6c2121')
   })
 
-  it('gives a project of an earlier edition the keys of release 0.5', async () => {
-    const source = "import { serve } from './hp-contract.mjs'\nserve(({ user }) => user)"
-    const alice = (await startNetwork(write('former/bin/contract.mjs', source))).user('alice')
-    expect([alice.key, await alice.request('')]).toEqual([FORMER_KEY, FORMER_KEY])
-    expect(() => alice.keyPair).toThrow('--edition 0.6')
-    expect(await resolveUser('alice', '0.5')).toBe(FORMER_KEY)
-  })
-
-  it('serves named users in the order of release 0.5', async () => {
+  it('serves named users in the order of their seeds', async () => {
     const source = "import { serve } from './hp-contract.mjs'\nlet count = 0\nserve(() => count++)"
     const network = await startNetwork(write('bin/order.mjs', source))
     const oldKeyOf = (name: string) => createHash('sha256').update(`user ${name}`).digest('hex')
@@ -298,11 +286,4 @@ it('the test harness for Python passes its tests', needsLanguage('python'), () =
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
   expect(String(stderr)).toMatch(/Ran 18 tests.*OK/s)
   expect(status).toBe(0)
-})
-
-it('the test harness for Python gives an earlier edition the keys of release 0.5', needsLanguage('python'), () => {
-  write('former/bin/contract.py', 'from hp_contract import serve\nserve(lambda request, ledger: request.user)')
-  const script = "from hp_testing import Network\nprint(Network('bin/contract.py').user('alice').request('who'))"
-  const { stdout } = spawnSync('python3', ['-B', '-c', script], { cwd: join(project, 'former') })
-  expect(String(stdout)).toBe(`${FORMER_KEY}\n`)
 })

@@ -314,20 +314,6 @@ for (const library of LIBRARIES) {
       expect(notes()).toEqual(['faults/ring\t[1360,0,0]', 'paused/ring\t1360'])
     })
 
-    it('of edition 0.5 may have a time that looks like a delay', async () => {
-      const dir = await makeProject()
-      for (const name of ['suite.mjs', 'suite.py', 'suite', 'hp-contract.mjs', 'hp_contract.py']) {
-        if (!existsSync(join(programs, name))) continue
-        const text = readFileSync(join(programs, name), 'latin1').replace(/(?<=hp-p2p edition )0\.\d/g, '0.5')
-        writeFileSync(join(dir, name), text, { encoding: 'latin1', mode: 0o755 })
-      }
-      const contract = new ContractDriver(dir, [...library.interpreter, join(dir, library.program)], true)
-      contract.time = 2_000_000_000
-      await contract.run([schedule('ring/a', 3600)])
-      await contract.run([])
-      expect(contract.events).toBe('rung "a 3600"\n')
-    })
-
     it('that release 0.5 has stored go on', async () => {
       const dir = await makeProject()
       mkdirSync(join(dir, 'state/hp-jobs'))

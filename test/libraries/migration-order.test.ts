@@ -284,10 +284,3 @@ describe("a bundler's renaming", () => {
     expect((await deploy([call(3), call(2), call(4)])).log).toEqual([2, 3, 4])
   })
 })
-
-it('does not repeat the promise of an older library that a step does not run again', () => {
-  const line = `ledger ${'f'.repeat(16)}: migration 2 has changed since it ran, and does not run again\n`
-  expect(findProgramFaults(line, 'f'.repeat(64))).toMatchObject([
-    { found: expect.stringContaining('runs an old step again'), remedy: expect.stringContaining('--libraries') }
-  ])
-})

@@ -30,11 +30,8 @@ describe('a failure of onLedger', () => {
     })
   }
 
-  it("is recognised in the words of older libraries, and not in a program's own", () => {
-    for (const name of ['onLedger', 'on_ledger', 'OnLedger']) {
-      expect(faultsIn(`a\n${name}: the contract failed on this request\n`)).toMatchObject([{ kind: 'error' }])
-      expect(faultsIn(`${name}: swept 3 rows\n`)).toEqual([])
-    }
+  it("is not seen in a program's own words", () => {
+    expect(faultsIn('onLedger: the contract failed on this request\n')).toEqual([])
   })
 })
 

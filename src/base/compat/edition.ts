@@ -1,6 +1,6 @@
 /**
- * Finds a program's edition: the release that it was written for, as its contract library or adapter shows. Like a Rust
- * edition, it keeps old programs working: where two releases differ, the node treats a program as its release did.
+ * Finds the edition of a program's contract library, on which its default budget depends (protocols/retries.md). Only
+ * edition 0.6 can be deployed, but stored ledgers are executed with the budget of their time.
  *
  * A library may be bundled, minified or compiled, so it is recognised by string constants. The result depends only on
  * the program's files, and is therefore the same on all nodes.
@@ -8,16 +8,18 @@
 import { statSync } from 'node:fs'
 import { BoundedMap } from '../util/collections/index.js'
 import { findTexts, listFilesBelow } from '../util/file-texts.js'
-import { fits, OLD_LIBRARIES, STORE, textsOf } from './old-libraries.js'
 
-export const EDITIONS = ['0.3', '0.4', '0.5', '0.6'] as const
+const EDITIONS = ['0.3', '0.4', '0.5', '0.6'] as const
 export type Edition = (typeof EDITIONS)[number]
 
 /** What a library states from release 0.6 on. It is joined here, so that this file does not state an edition. */
 export const statementOf = (edition: string): string => ['hp-p2p edition', edition].join(' ')
 
-const UNSTATED = OLD_LIBRARIES.filter(({ runsAs }) => runsAs !== undefined)
-const TEXTS = [...EDITIONS.map(statementOf), ...textsOf(UNSTATED)]
+/** Every contract library since release 0.3 has this text. */
+export const STORE = 'kv.tree'
+/** Of the libraries that state no edition, only that of release 0.5 has this text. */
+const JOBS = 'hp-jobs'
+const TEXTS = [...EDITIONS.map(statementOf), STORE, JOBS]
 
 /** Returns null for a program without a library. */
 export async function findEdition(files: Iterable<string>): Promise<Edition | null> {
@@ -28,7 +30,7 @@ export async function findEdition(files: Iterable<string>): Promise<Edition | nu
     if (!texts.has(STORE)) continue
     const stated = EDITIONS.find((edition) => texts.has(statementOf(edition)))
     if (stated !== undefined) return stated
-    if (found !== '0.5') found = UNSTATED.find((row) => fits(row, (text) => texts.has(text)))?.runsAs ?? found
+    if (found !== '0.5') found = texts.has(JOBS) ? '0.5' : '0.4'
   }
   return found
 }

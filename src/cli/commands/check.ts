@@ -41,7 +41,6 @@ import { type AdapterFlags, adapterOption, adapterOptionsOption, binargsOption }
 import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.js'
 import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.js'
 import { listIncludable } from '../project/include.js'
-import { findProjectEdition } from '../project/libraries.js'
 import { CheckProgress } from '../terminal/check-progress.js'
 import { printable, printableLines, printLine, printNote, printValue } from '../terminal/output.js'
 import { resolveUser } from '../user/named-user.js'
@@ -141,10 +140,9 @@ function formatRuns(report: CheckReport, settings: unknown): string[] {
 }
 
 /** Returns the key of each input's user, or none if no user is named. An input before all `--user`s has the first. */
-async function findSenders(inputs: Input[], { root }: Prepared, users: string[] = []): Promise<string[]> {
-  const edition = root === undefined || users.length === 0 ? null : await findProjectEdition(root)
+async function findSenders(inputs: Input[], users: string[] = []): Promise<string[]> {
   const keys = new Map<string | undefined, string>()
-  for (const user of new Set(users)) keys.set(user, await resolveUser(user, edition))
+  for (const user of new Set(users)) keys.set(user, await resolveUser(user))
   return inputs.flatMap(({ user = users[0] }) => keys.get(user) ?? [])
 }
 
@@ -228,7 +226,7 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
     inWorkFolder('check', async (workDir): Promise<Report> => {
       const seed = await prepare(named, isHotPocket, workDir, signal, options)
       const sent = given.length > 0 ? given : ofLastUser(seed.sample)
-      const senders = await findSenders(sent, seed, options.user)
+      const senders = await findSenders(sent, options.user)
       const copies = new SpareCopies(workDir)
       const subject = subjectOf(seed, senders, copies)
       settings = seed.keys?.binsettings

@@ -5,7 +5,6 @@
 import { cp, readdir, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { EDITIONS, type Edition, NEWEST_EDITION } from '../../base/compat/library-source.js'
 import { makeDurable } from '../../base/util/durable-file.js'
 import { makeDirs, removeAll } from '../../base/util/files.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
@@ -14,7 +13,7 @@ import { errorCodeOf } from '../../base/util/thrown.js'
 import { findInPath } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { EXAMPLES, GALLERY, listExamples } from '../project/build.js'
-import { updateLibraries } from '../project/libraries.js'
+import { CHANGED_CALLS, updateLibraries } from '../project/libraries.js'
 import { listSome } from '../project/prepare.js'
 import { renderProject, TEMPLATES, type Template, type TemplateName } from '../project/templates.js'
 import { hasTool } from '../project/tools.js'
@@ -25,7 +24,6 @@ interface InitOptions {
   withClient?: boolean
   example?: string
   libraries?: boolean
-  edition?: Edition
   json?: boolean
 }
 
@@ -71,22 +69,18 @@ async function copyExample(dir: string, example: string, json: boolean): Promise
   printLine('  hp-p2p dev')
 }
 
-async function renewLibraries(dir: string, json: boolean, chosen?: Edition): Promise<void> {
-  const { files, edition } = await updateLibraries(dir, chosen)
+async function renewLibraries(dir: string, json: boolean): Promise<void> {
+  const { files, wasOutdated } = await updateLibraries(dir)
   if (files.length === 0)
     throw new CliError(`${dir} has no library where \`init\` puts one: copy it by hand from a new project`)
-  if (json) return printValue({ dir: resolve(dir), files: files.sort(), edition })
+  if (wasOutdated) printNote(CHANGED_CALLS)
+  if (json) return printValue({ dir: resolve(dir), files: files.sort() })
   printLine(`Wrote this release's ${listSome([...new Set(files.map((path) => path.split('/', 2).join('/')))])}.`)
-  if (edition === undefined || edition === NEWEST_EDITION) return
-  printLine(`The library has edition ${edition}, so the program behaves as it did under that release.`)
-  printLine(`To move on, read "Editions" in docs/updating.md of hp-p2p, and add --edition ${NEWEST_EDITION}.`)
 }
 
 async function runInit(dir: string, options: InitOptions): Promise<void> {
   const { template, withClient = false, example, libraries, json = false } = options
-  if (libraries) return await renewLibraries(dir, json, options.edition)
-  if (options.edition !== undefined)
-    throw new CliError('--edition needs --libraries: a new project has the newest edition')
+  if (libraries) return await renewLibraries(dir, json)
   if (example !== undefined) return await copyExample(dir, example, json)
   const files = await renderProject(nameOf(dir), template, withClient)
   await writeProject(dir, [...files.keys()], async () => {
@@ -138,11 +132,6 @@ export function addInitCommand(program: Command): void {
         'withClient',
         'example'
       ])
-    )
-    .addOption(
-      new Option('--edition <release>', 'with --libraries, behave as this release did (default: as before)').choices(
-        EDITIONS
-      )
     )
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p init orders --template web\n  hp-p2p init counter --template python')

@@ -240,7 +240,7 @@ async function runShow(first: string, second: string, options: JsonOption): Prom
       `there is no ledger ${ref} in ${dir}: \`hp-p2p ledger ls ${shellWord(dir)}\` lists the stored ledgers`
     )
   if (options.json) return printValue(ledger)
-  printLine(formatLedger({ ...ledger, ...ledger.readable }, await readFullNetworkId(dir, ledger.networkId)))
+  printLine(formatLedger(ledger, await readFullNetworkId(dir, ledger.networkId)))
 }
 
 /** A node that cannot tell its progress verifies all the same. */

@@ -37,11 +37,3 @@ export function printDataChanges(changes: DataChange[]): void {
       'warning: rolling back to the old program will not restore what is changed or deleted: make a backup first'
     )
 }
-
-/** For a list of migrations that is out of order. An older library then runs a step twice, as its checksums show. */
-export function warnOfRepeats(changes: DataChange[]): void {
-  for (const { step, of } of changes.flatMap((change) => (change.of === 'migrations' ? change.repeats : [])))
-    printNote(
-      `warning: migration ${step} has the text of migration ${of}, and this deploy would run it a second time: unless you mean that, move it back to place ${of}`
-    )
-}

@@ -19,13 +19,12 @@ import { statOrNull } from '../../base/util/files.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import { describeGrantCost, formatNeeds, loadConfig, readRecoveries } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import { findStoredFaults } from '../../governance/deploy/fault-watch.js'
 import { findLastDeploy, hasRun, isUndone, traceRollbacks, withoutUndone } from '../../governance/deploy/history.js'
+import { checkStoredProgram } from '../../governance/deploy/outdated.js'
 import { ProgramStore } from '../../governance/deploy/store.js'
 import { checkBudget, raiseByConfigSet } from '../../governance/programs/budget.js'
 import { CLOSING_ADVICE } from '../../governance/programs/exposure.js'
 import { copyFiles } from '../../governance/programs/files.js'
-import { type FaultyFile, findFaults } from '../../governance/programs/known-faults.js'
 import {
   type ContractManifest,
   describeTooNew,
@@ -62,8 +61,7 @@ import { inWorkFolder } from '../work-folder.js'
 import { awaitFirstRun, awaitTrial } from './await-execution.js'
 import { describeChanges, findChanges } from './changes.js'
 import { finishDryRun, showTextChanges, tryOnCopy } from './dry-run.js'
-import { refuseDestructive, warnOfFaults, warnOfProgramFaults } from './faults.js'
-import { warnOfOldMigrations } from './old-migrations.js'
+import { warnOfProgramFaults } from './faults.js'
 import { refuseUndone } from './undone.js'
 
 export interface DeployOptions extends ApprovalOptions, CommandOptions, Pick<GrantOptions, 'deny'> {
@@ -77,8 +75,6 @@ export interface DeployOptions extends ApprovalOptions, CommandOptions, Pick<Gra
 interface Target {
   hash: Hash
   program: ProgramView
-  /** Missing for a program that is named by its hash. */
-  faulty?: FaultyFile[]
   /** Puts the files into a node's store. A node fetches a program that is named by its hash. */
   store?: (dir: string) => Promise<void>
   wantsSignedOnly?: boolean | undefined
@@ -143,7 +139,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
     )
   const secretKeys = known === null ? await readSecretKeys(dirs) : []
   const destination = { dir, inForce: { hash: inForce, files: current.files }, wireVersion, lacksWorld }
-  const { hash, faulty, trial } = await untilSignal((signal) =>
+  const { hash, trial } = await untilSignal((signal) =>
     inWorkFolder('deploy', async (workDir) => {
       const target =
         known === null
@@ -168,10 +164,10 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       warnIfExposed(target.program.settings, (await adminRequest(dir, '/v1/status')).isClosed, CLOSING_ADVICE)
       await warnOfLongBudget(dir, target.program)
       // Deploying the program in force withdraws an approval, which no check may prevent.
-      for (const each of target.hash === inForce ? [] : dirs) {
-        refuseDestructive(target.faulty ?? (await asOwnerOf(each, () => findStoredFaults(each, target.hash))), each)
-        await requireDecision(each, target.program, options)
-      }
+      for (const each of target.hash === inForce ? [] : dirs) await requireDecision(each, target.program, options)
+      // A node checks this before it approves, which a dry run does not reach.
+      const outdated = options.dryRun && known !== null && known !== inForce && (await checkStoredProgram(dir, known))
+      if (outdated) throw new CliError(outdated)
       for (const each of options.dryRun ? [] : dirs) {
         await asOwnerOf(each, async () => target.store?.(each))
         signal.throwIfAborted()
@@ -184,16 +180,11 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       return { ...target, trial }
     })
   )
-  const foundEarly = faulty ?? (await findStoredFaults(dir, hash))
-  warnOfFaults(foundEarly, dir)
   if (options.dryRun) return finishDryRun(trial, options.json === true)
-  if (known === null && hash !== inForce) await warnOfOldMigrations(dir, hash)
   // A trial of this program that is under way counts as this deploy.
   const afterSeq = (deployments.at(-1) as Deployment).seq - (hash === inForce ? 1 : 0)
   const check = (each: string) => refuseUndone(each, hash, afterSeq)
   await submitApproval(dirs, { kind: 'program', hash }, options, check)
-  // The node may have fetched the files only now.
-  if (faulty === undefined && foundEarly.length === 0) warnOfFaults(await findStoredFaults(dir, hash), dir)
   if (options.wait === undefined) return
   const made = (await adminRequest(dir, '/v1/programs')).deployments.findLast((each) => each.hash === hash)
   await (made?.trial === undefined ? awaitFirstRun(dirs, waitMsOf(options)) : awaitTrial(dirs, made, waitMsOf(options)))
@@ -316,9 +307,7 @@ async function prepare(
     await refuseNewerFormat(dir)
     await new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root))
   }
-  const paths = whole.files.filter(({ link }) => link === undefined).map(({ path }) => path)
-  const faulty = await findFaults(paths, sourceOf)
-  return { hash: manifestHash(manifest), program: manifest, faulty, store, wantsSignedOnly }
+  return { hash: manifestHash(manifest), program: manifest, store, wantsSignedOnly }
 }
 
 /**

@@ -13,7 +13,7 @@ import { adminExportState, adminRequest, type ProgramView } from '../../operator
 import type { TrialReport } from '../debug/try-program.js'
 import { CliError } from '../errors.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
-import { printDataChanges, warnOfRepeats } from './data-changes.js'
+import { printDataChanges } from './data-changes.js'
 import { warnOfProgramFaults } from './faults.js'
 import { describeTextChanges } from './text-diff.js'
 
@@ -85,7 +85,6 @@ export function finishDryRun(report: TrialReport | null, isJson: boolean): void 
   }
   for (const line of selectLastWords(report?.lines ?? [])) printNote(`  ${printable(line)}`)
   warnOfProgramFaults(report?.faults)
-  if (report?.faults?.some(({ kind }) => kind === 'migration')) warnOfRepeats(report.changes ?? [])
   if (isJson) return
   if (report === null) printLine('The program was not run, so nothing but its files and settings is checked.')
   if (report?.verdict === 'unknown') printLine('Not checked: whether the program works, and what it does to the data.')

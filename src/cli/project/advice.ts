@@ -6,7 +6,6 @@ import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { tryParseJson } from '../../base/util/json.js'
 import { isJsonObject } from '../../config/index.js'
-import { UPDATE_LIBRARY } from '../../contract/run/hints.js'
 import { NO_NETWORK } from '../../contract/sandbox/hidden.js'
 import type { Listing } from '../../governance/programs/listing.js'
 import { type ContractFile, hasBelow, type ProgramCommand } from '../../governance/programs/manifest.js'
@@ -65,10 +64,10 @@ const OF_RESIDENT_LIBRARY = 'the state is not migrated yet'
 const LIBRARY_FILE = /\/(hp-contract\.mjs|hp_contract\.py|hp-p2p\/dist\/sdk\/contract\.js)$/
 const SEARCHED_BYTES = 64 * 1024 * 1024
 
-/** A resident program with an older library fails every ledger, and a deploy should not be what shows it. */
+/** A resident program whose library cannot be resident fails every ledger, and a deploy should not be what shows it. */
 export async function adviseOnLibrary(command: ProgramCommand, { files, sources }: Listing): Promise<string | null> {
   if (!command.settings?.includes('resident=true')) return null
-  let old: string | null = null
+  let note: string | null = null
   for (const { path, link } of files) {
     const isNamed = [command.binary, ...command.args].includes(path) || LIBRARY_FILE.test(path)
     if (!isNamed || link !== undefined) continue
@@ -77,11 +76,9 @@ export async function adviseOnLibrary(command: ProgramCommand, { files, sources 
     const bytes = await readFile(source)
     if (bytes.includes(OF_RESIDENT_LIBRARY)) return null
     if (!bytes.includes(OF_ANY_LIBRARY)) continue
-    old = bytes.includes('fdlist interface must')
-      ? `${path} has the library of release 0.2, which cannot be resident: ${UPDATE_LIBRARY}`
-      : `${path} comes from a template that cannot be resident: remove "resident" from contract.json`
+    note = `${path} comes from a template that cannot be resident: remove "resident" from contract.json`
   }
-  return old
+  return note
 }
 
 /** The node explains only an execution that fails. A library catches a handler's error, so the execution succeeds. */

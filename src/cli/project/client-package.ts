@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { ifThere } from '../../base/util/files.js'
 import { tryParseJson } from '../../base/util/json.js'
 import { CliError } from '../errors.js'
-import { writePackage } from './libraries.js'
+import { printNote } from '../terminal/output.js'
+import { CHANGED_CALLS, writePackage } from './libraries.js'
 
 /** The whole package has a command, and must not be overwritten either. */
 async function holdsClientPackage(folder: string): Promise<boolean> {
@@ -18,5 +19,5 @@ export async function writeClientPackage(folder: string): Promise<void> {
   const names = (await ifThere(readdir(folder))) ?? []
   if (names.length > 0 && !(await holdsClientPackage(folder)))
     throw new CliError(`${folder} holds other files: name a new folder, such as ${join(folder, 'vendor', 'hp-p2p')}`)
-  await writePackage(folder)
+  if ((await writePackage(folder)).wasOutdated) printNote(CHANGED_CALLS)
 }

@@ -1,7 +1,6 @@
 /**
- * Chooses the agreed settings with which `new` creates a network for a program. A project gets the defaults of its edition,
- * the release that it was written for. All founders of one network must get the same settings, so these depend only on the
- * project's files.
+ * Chooses the agreed settings with which `new` creates a network for a program. All founders of one network must get the
+ * same settings, so these depend only on the project's files.
  */
 import { basename, join } from 'node:path'
 import { findEdition } from '../../base/compat/edition.js'
@@ -11,7 +10,6 @@ import { findTexts, listFilesBelow } from '../../base/util/file-texts.js'
 import { DEFAULT_CONTRACT_ID } from '../../config/index.js'
 import { unwrap } from './adapters/wrap.js'
 import { readContractJson } from './contract-json.js'
-import { findProjectEdition } from './libraries.js'
 import type { Program } from './prepare.js'
 
 const HOOKS = ['onLedger', 'on_ledger', 'OnLedger']
@@ -38,16 +36,13 @@ export async function foundingKeysOf(project: string | null, { manifest, sourceO
   // An adapter runs nothing in a ledger without requests.
   if (unwrap(manifest).adapter !== null) return keys
   const files = manifest.files.filter(({ link }) => link === undefined).map(({ path }) => sourceOf(path))
-  const edition = (await findProjectEdition(project)) ?? (await findEdition(files))
   const brisk = (reason: string) => {
     notes.push(
       `note: an idle network will close a ledger each second, because ${reason}. If nothing depends on that, set "roundtime": ${QUIET_ROUNDTIME_MS} in cfg/hp.cfg before the first start`
     )
     return { ...keys, roundtime: BRISK_ROUNDTIME_MS }
   }
-  if (edition === null) return brisk('a program without a contract library may count on it')
-  if (edition === '0.3' || edition === '0.4')
-    return { ...brisk('the program was written for a release that did so'), contractid: DEFAULT_CONTRACT_ID }
-  const usesHook = edition !== '0.5' && (await mayUseOnLedger(project, build !== undefined))
+  if ((await findEdition(files)) === null) return brisk('a program without a contract library may count on it')
+  const usesHook = await mayUseOnLedger(project, build !== undefined)
   return usesHook ? brisk('the program uses onLedger, and not scheduled jobs') : keys
 }

@@ -1,11 +1,10 @@
 /** The files of this package that projects hold as copies. A copy needs no registry, and is the same on every node. */
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { EDITIONS, type Edition, editionOf, withEdition } from '../../base/compat/library-source.js'
+import { isOldLibrary } from '../../base/compat/old-libraries.js'
 import { makeDurable, replaceFile } from '../../base/util/durable-file.js'
 import { exists, makeDirs } from '../../base/util/files.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
-import { CliError } from '../errors.js'
 
 /** Each file's text, by its place in the project. */
 export type ProjectFiles = Map<string, string>
@@ -26,10 +25,6 @@ const COPIES = {
   go: { 'hp/hp.go': 'dist/sdk/hp.go' },
   page: { 'public/hp-client.js': 'dist/program/hp-client.js', 'public/hp-seal.js': 'dist/program/hp-seal.js' }
 }
-
-const PACKAGED_CONTRACT = 'dist/sdk/contract.js'
-/** The files that record an edition: the release that the project was written for (base/compat/library-source.ts). */
-const CONTRACT_LIBRARIES = ['bin/hp-contract.mjs', 'bin/hp_contract.py', 'hp/hp.go', `${VENDORED}/${PACKAGED_CONTRACT}`]
 
 export type LibraryName = keyof typeof COPIES | 'package'
 
@@ -72,56 +67,32 @@ async function findLibraries(project: string): Promise<LibraryName[]> {
   return names
 }
 
-async function readEdition(path: string): Promise<Edition> {
-  const stated = editionOf((await exists(path)) ? await readFile(path, 'utf8') : '')
-  const edition = EDITIONS.find((each) => each === stated)
-  if (edition === undefined)
-    throw new CliError(`${path} has edition ${stated}, which this release does not know: use a newer hp-p2p`)
-  return edition
+/** The paths of the copies that were written, and whether one has replaced a library that may behave differently. */
+interface Written {
+  files: string[]
+  wasOutdated: boolean
 }
 
-/** Returns the edition of the project's copy of a contract library, or null if it has none where `init` puts one. */
-export async function findProjectEdition(project: string): Promise<Edition | null> {
-  for (const path of CONTRACT_LIBRARIES)
-    if (await exists(join(project, path))) return await readEdition(join(project, path))
-  return null
+/** Gives a project this release's copies of the libraries that it uses. */
+export async function updateLibraries(project: string): Promise<Written> {
+  return await writeCopies(project, await renderLibraries(await findLibraries(project)))
 }
 
-/**
- * Gives a project this release's copies of the libraries that it uses. Each keeps its edition, unless one is chosen.
- * Returns their paths, and the oldest of their editions.
- */
-export async function updateLibraries(
-  project: string,
-  chosen?: Edition
-): Promise<{ files: string[]; edition: Edition | undefined }> {
-  const files = await renderLibraries(await findLibraries(project))
-  const editions: Edition[] = []
+export async function writePackage(folder: string): Promise<Written> {
+  return await writeCopies(folder, await renderPackage(''))
+}
+
+async function writeCopies(project: string, files: ProjectFiles): Promise<Written> {
+  let wasOutdated = false
   for (const [path, text] of files) {
-    if (!CONTRACT_LIBRARIES.includes(path)) continue
-    const edition = chosen ?? (await readEdition(join(project, path)))
-    files.set(path, withEdition(text, edition))
-    editions.push(edition)
-  }
-  await writeCopies(project, files, CONTRACT_LIBRARIES)
-  return { files: [...files.keys()], edition: EDITIONS.find((each) => editions.includes(each)) }
-}
-
-/** Writes the package into `folder`. A contract may be built from the copy that is there, which so keeps its edition. */
-export async function writePackage(folder: string): Promise<void> {
-  const files = await renderPackage('')
-  const old = join(folder, PACKAGED_CONTRACT)
-  if (await exists(old))
-    files.set(PACKAGED_CONTRACT, withEdition(files.get(PACKAGED_CONTRACT) as string, await readEdition(old)))
-  await writeCopies(folder, files, [PACKAGED_CONTRACT])
-}
-
-async function writeCopies(project: string, files: ProjectFiles, withEditions: string[]): Promise<void> {
-  for (const [path, text] of files) {
+    wasOutdated ||= await isOldLibrary(join(project, path))
     await makeDirs(dirname(join(project, path)))
-    // Only the old copy tells the edition, so it stays until the new one is whole. A link is replaced, not followed.
-    const durable = withEditions.includes(path)
-    await replaceFile(join(project, path), text, { durable, concurrent: true, mode: 0o666 })
+    // A link is replaced, not followed.
+    await replaceFile(join(project, path), text, { durable: false, concurrent: true, mode: 0o666 })
   }
   await makeDurable(...[...files.keys()].map((path) => join(project, path)))
+  return { files: [...files.keys()], wasOutdated }
 }
+
+export const CHANGED_CALLS =
+  "warning: the contract library was outdated, and some of its calls may behave differently now: read CHANGELOG.md of hp-p2p, and run the project's tests before you deploy"

@@ -12,6 +12,7 @@ import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { findCoveredData } from '../../adapters/local.js'
 import { type AdapterName, describeIdleOptions } from '../../adapters/options.js'
+import { checkLibraries } from '../../base/compat/old-libraries.js'
 import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/util/files.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { toSettings } from '../../config/index.js'
@@ -265,8 +266,10 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
       `requirements.txt names ${listSome(required)}, and nodes get only bin/: run \`pip install --target bin -r requirements.txt\``
     )
   notes.push(...adviseOnBareName(command, listing.files))
-  const outdated = await adviseOnLibrary(command, listing)
-  if (outdated !== null) notes.push(outdated)
+  const outdated = await checkLibraries(listing.sources)
+  if (outdated !== null) throw new CliError(outdated)
+  const notResident = await adviseOnLibrary(command, listing)
+  if (notResident !== null) notes.push(notResident)
   const initialState = isDeploy ? null : await findInitialState(root, json, notes)
   if (options.nodeDir !== undefined) notes.push(...(await adviseOnIgnoredState(root, json, options.nodeDir)))
   const faults = initialState === null ? [] : await findInitialStateFaults(initialState)

@@ -73,9 +73,6 @@ export const OPTION_GROUPS: Record<string, Record<string, string[]>> = {
     'config set': ['--force'],
     'ledger verify': ['--recovery']
   },
-  'For a project of an earlier release:': {
-    init: ['--libraries', '--edition']
-  },
   'For HotPocket:': {
     check: ['--interface'],
     new: ['--hotpocket', '--hpport'],

@@ -1,16 +1,15 @@
 /** Reads the value of `check --user`. A check signs nothing, so it needs only the user's public key. */
 
-import type { Edition } from '../../base/compat/library-source.js'
 import type { PublicKey } from '../../base/model/index.js'
 import { statOrNull } from '../../base/util/files.js'
 import { readKeyFile } from '../../client/key-file.js'
-import { formerKeyOf, keyPairOf } from '../../sdk/testing/keys.js'
+import { keyPairOf } from '../../sdk/testing/keys.js'
 import { usageError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
 
-/** A name has the key that the test harness gives it in a project that was written for the release `edition`. */
-export async function resolveUser(text: string, edition: Edition | null): Promise<PublicKey> {
+/** A name has the key that the test harness gives it. */
+export async function resolveUser(text: string): Promise<PublicKey> {
   const key = readHex32(text)
   if (key !== null) return key
   if (/[./]/.test(text) && (await statOrNull(text))?.isFile()) {
@@ -20,8 +19,7 @@ export async function resolveUser(text: string, edition: Edition | null): Promis
   // A mistyped path or a part of a key must not pass for a name.
   if (/\/|\.key$|^$|^[0-9a-f]{8,}$/i.test(text))
     throw usageError(`--user ${text}: give a full public key, a key file that exists, or a name such as alice`)
-  const isFormer = edition === '0.3' || edition === '0.4' || edition === '0.5'
-  const publicKey = isFormer ? formerKeyOf(text) : keyPairOf(text).publicKey
+  const { publicKey } = keyPairOf(text)
   printNote(printable(`the user ${text} has the key ${publicKey}`))
   return publicKey
 }

@@ -14,11 +14,7 @@ const WRITE_IN_BIN = /(?:Read-only file system|EROFS).{0,300}\bbin\//i
 const NO_SERVER = /\[adapter\] (The start fails: )?the server ended with 0 before/
 const FLASK_DEBUGGER = /\* Debugger is active!/
 /** A library says this when it does not understand its standard input. */
-const OLD_LIBRARY = /a node with the fdlist interface must start this contract/
 const NO_LIBRARY = /a node must start this contract/
-
-export const UPDATE_LIBRARY =
-  'run `hp-p2p init . --libraries` in the project, or remove "resident" from its contract.json'
 
 const SHOWN_MAX = 12
 /** Blank lines and the frames of a Node.js stack trace, which would push the error's message out of the shown lines. */
@@ -41,8 +37,6 @@ export function explainProgram(stderr: string): string | null {
     return "A package's compiled part is missing, or was built for another system or version of Node.js: install it with those of the nodes."
   if (NO_CODE_RANGE.test(stderr))
     return 'Node.js could not start within the memory limit. Version 24 reserves about 600 MiB, although it uses far less: set contractmemory in hp.cfg to 1073741824.'
-  if (OLD_LIBRARY.test(stderr))
-    return `The library does not support this start mode. One of release 0.2 cannot be resident: ${UPDATE_LIBRARY}.`
   if (NO_LIBRARY.test(stderr))
     return 'The library does not support this start mode. Those for Rust and C cannot be resident: remove "resident" from contract.json.'
   if (NO_DATABASE.test(stderr) || WRITE_IN_BIN.test(stderr))

@@ -1,8 +1,7 @@
 /**
  * Finds the faults that a contract library only prints and survives: a failed job or `onLedger`, and migrations that no
- * longer fit the state. They are read from standard error, so that they change no agreed result, and so that programs
- * with the library of an older release are covered too. The libraries print these lines last, which puts them into the
- * log's tail.
+ * longer fit the state. They are read from standard error, so that they change no agreed result. The libraries print these
+ * lines last, which puts them into the log's tail.
  *
  * Users' text gets into the log too, in an error or because the program prints it. So a library begins each such line
  * with the ledger's hash. That hash covers the ledger's inputs, and no user can know it when writing one.
@@ -13,16 +12,11 @@ import type { ProgramFault } from '../../base/model/program-fault.js'
 /** What the libraries say in place of an error's own text, which they print before it. */
 const UNEXPECTED = 'the contract failed on this request'
 const ON_LEDGER = /^(onLedger|on_ledger|OnLedger) is undone: (.{0,300})/m
-/** The libraries up to release 0.4 name no ledger. So only this fixed text counts, and only as the very last line. */
-const OLD_ON_LEDGER = new RegExp(`(?:^|\\n)(onLedger|on_ledger|OnLedger): ${UNEXPECTED}\\n$`)
 const JOB =
   /^job [\w./:-]{1,200} has failed(?:, as have others)?, and is tried again every (?:few seconds|minute|ten minutes)$/m
 const CAUSE = /^the cause: (it [a-z ]{1,60})$/m
-/** Only the libraries up to release 0.7 add the last words, which are untrue of a step that has moved. */
-const EDITED = /^migration (\d{1,9}) has changed since it ran\b(, and does not run again)?/m
+const EDITED = /^migration (\d{1,9}) has changed since it ran\b/m
 const UNLISTED = /^migration (\d{1,9}) has run, but this program does not list it\b/m
-const RUNS_MOVED = ". This program's library runs an old step again if it has moved to the end"
-const RENEW = ', and update the library with `hp-p2p init . --libraries`'
 const HASH_DIGITS = 16
 
 /** @param printed the end of an execution's standard error */
@@ -31,7 +25,7 @@ export function findProgramFaults(printed: string, ledger: Hash): ProgramFault[]
   // The program's own output may have left a line open.
   const [, ...tagged] = printed.split(`ledger ${ledger.slice(0, HASH_DIGITS)}: `)
   const reported = tagged.map((text) => /^.*/.exec(text)?.[0]).join('\n')
-  const [, name, refusal = UNEXPECTED] = ON_LEDGER.exec(reported) ?? OLD_ON_LEDGER.exec(printed) ?? []
+  const [, name, refusal = UNEXPECTED] = ON_LEDGER.exec(reported) ?? []
   if (name !== undefined && refusal === UNEXPECTED)
     faults.push({
       kind: 'error',
@@ -54,12 +48,13 @@ export function findProgramFaults(printed: string, ledger: Hash): ProgramFault[]
         ? 'if this lasts, repair the validators that log/contract.stderr.log names as rejected or silent'
         : 'correct the program, or let it unschedule the job; `hp-p2p query --jobs` lists all jobs, and a node keeps errors in log/contract.stderr.log'
     })
-  const [, edited, isOldLibrary] = EDITED.exec(reported) ?? []
+  const [, edited] = EDITED.exec(reported) ?? []
   if (edited !== undefined)
     faults.push({
       kind: 'migration',
-      found: `migration ${edited} has changed since it ran, or another step has taken its place, and what stands there now is skipped${isOldLibrary ? RUNS_MOVED : ''}`,
-      remedy: `list the steps that have run first, as they were, and new ones after them${isOldLibrary ? RENEW : ''} (see "Migrations" in docs/data.md)`
+      found: `migration ${edited} has changed since it ran, or another step has taken its place, and what stands there now is skipped`,
+      remedy:
+        'list the steps that have run first, as they were, and new ones after them (see "Migrations" in docs/data.md)'
     })
   const [, unlisted] = UNLISTED.exec(reported) ?? []
   if (unlisted !== undefined)

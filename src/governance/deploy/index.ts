@@ -1,10 +1,11 @@
 /**
  * Wires up the components of program deployment when the node starts: the store on disk, the transfer between peers,
- * the scan for known faults, and `Programs`, which installs the agreed program. protocols/deploy.md has the rules.
+ * and `Programs`, which installs the agreed program. protocols/deploy.md has the rules.
  */
 
 import type { Logger } from 'pino'
 import type { Hash } from '../../base/model/index.js'
+import { messageOf } from '../../base/util/thrown.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { AgreedChain } from '../../engine/api/engine.js'
 import type { Network } from '../../network/index.js'
@@ -13,8 +14,8 @@ import type { SharedState } from '../../storage/state/index.js'
 import { serveSettings } from '../join/settings.js'
 import { commandOf } from '../programs/published.js'
 import { eraseOriginalData, eraseStoredData } from './erase-seed-data.js'
-import { FaultWatch } from './fault-watch.js'
 import { readDeployments, selectKept } from './history.js'
+import { checkStoredProgram } from './outdated.js'
 import { Programs } from './programs.js'
 import { ProgramStore } from './store.js'
 import { ProgramFetcher, servePrograms } from './transfer.js'
@@ -57,12 +58,12 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
     for (const hash of await eraseStoredData(store, { ...use, deployments: await readDeployments(ledgers) }))
       log.info(`the unused program ${hash} is erased, because it holds seed data`)
   }
-  const faults = new FaultWatch(config.dir, log)
-  faults.rescan()
-  // A stored approval is held back until its program is examined.
-  if (approvals.program !== undefined) await faults.examine(approvals.program)
+  // A new approval is checked when it is given, but a stored one may be older than that check.
+  const hash = approvals.program
+  const reason = hash === undefined ? null : await checkStoredProgram(config.dir, hash).catch(messageOf)
+  const outdated = hash === undefined || reason === null ? undefined : { hash, reason }
   const originalBinary = commandOf(config).binary
-  const programs = new Programs({ store, fetcher, faults, originalBinary, findNeeded, eraseSeedData, signal, log })
+  const programs = new Programs({ store, fetcher, outdated, originalBinary, findNeeded, eraseSeedData, signal, log })
   await serveSettings(network, () => programs.settingsOr(config.contract.settings))
   return programs
 }

@@ -16,14 +16,14 @@ import { messageOf } from '../../base/util/thrown.js'
 import type { DeployedProgram } from '../../contract/index.js'
 import { findDeployedBinary } from '../programs/command.js'
 import type { ContractManifest } from '../programs/manifest.js'
-import type { FaultWatch } from './fault-watch.js'
 import type { ProgramStore } from './store.js'
 import type { ProgramFetcher } from './transfer.js'
 
 export interface ProgramsOptions {
   store: ProgramStore
   fetcher: ProgramFetcher
-  faults: FaultWatch
+  /** The approval that the node had stored at its start, if that program is too old to be deployed. */
+  outdated?: { hash: Hash; reason: string } | undefined
   /** The executable of the original program. */
   originalBinary: string
   /** Lists the programs that the store must keep, with the time of a ledger that the list takes into account. */
@@ -43,7 +43,6 @@ export interface Installed {
 export class Programs {
   readonly store: ProgramStore
   readonly fetcher: ProgramFetcher
-  readonly faults: FaultWatch
   readonly #options: ProgramsOptions
   /** Null while bin/ is unchecked or incomplete. */
   #installed: Installed | null = null
@@ -62,12 +61,17 @@ export class Programs {
     this.#options = options
     this.store = options.store
     this.fetcher = options.fetcher
-    this.faults = options.faults
   }
 
   /** Why the needed program is not in bin/, or null. */
   get problem(): string | null {
     return this.#problem
+  }
+
+  /** Why this node's approval of a program must not be proposed, or null. */
+  checkApproval(hash: Hash): string | null {
+    const { outdated } = this.#options
+    return outdated?.hash === hash ? outdated.reason : null
   }
 
   /** The settings of the deployed program in bin/, or else `original`. */
@@ -188,7 +192,6 @@ export class Programs {
     try {
       await this.#switching
       this.#installed = next
-      this.faults.rescan()
     } finally {
       this.#switching = null
     }

@@ -149,8 +149,6 @@ const PROGRAM = {
     "check that validator's signing key and its `hp-p2p logs`, and stop no other validator meanwhile"),
   'program-fault': warning('program', 'a job, `onLedger` or a migration fails',
     'read `hp-p2p logs`, and deploy a corrected program'),
-  'library-bug': warning('program', 'the program contains a library with a known bug',
-    'deploy it with the current library'),
   'grant-missing': warning('program', 'the program asks for more than the node grants',
     'see "Grant what a program asks for" in docs/operation.md'),
   'program-unpublished': problem('program', 'joining nodes cannot get the program from this node',

@@ -8,7 +8,6 @@ import { contractPaths, NETWORK_ENDS_READS } from '../../config/index.js'
 import { findWatchObstacle } from '../../contract/run/read-room.js'
 import type { FailureStreak } from '../../engine/api/status.js'
 import { findProgram } from '../../governance/deploy/store.js'
-import type { FaultReport } from '../../governance/programs/known-faults.js'
 import { findMissingExecutable, findOtherNodejs } from '../../governance/programs/other-nodejs.js'
 import { checkOriginal } from '../../governance/programs/published.js'
 import { describeExecution } from '../admin-api/execution-words.js'
@@ -18,11 +17,6 @@ import type { NodeView } from '../node-view.js'
 import { CATALOGUE } from './catalogue.js'
 import { check, raise } from './check.js'
 import { adviseOnSandbox, examineCalls } from './failing-calls.js'
-
-export const toFaultChecks = (reports: FaultReport[]): DoctorCheck[] =>
-  reports.map(({ found, remedy, isDestructive }) =>
-    raise('library-bug', found, remedy, { state: isDestructive ? 'problem' : 'warning' })
-  )
 
 /** The check of Node.js names the node's version, which an operator would take for the program's too. */
 async function examineInterpreter({ config, chain }: NodeView): Promise<DoctorCheck[]> {
@@ -167,8 +161,7 @@ export function examineProgram(node: NodeView, status: NodeStatus): DoctorCheck[
     ...(unmet === null ? [] : [raise('grant-missing', unmet)]),
     ...examineCalls(node, 'requests'),
     ...examineReads(node),
-    ...examineFaults(node, status),
-    ...toFaultChecks(node.programs.faults.reports)
+    ...examineFaults(node, status)
   ]
 }
 

@@ -27,7 +27,6 @@ import { adviseOnRemovedNodejs, examineProgramFiles } from './program.js'
 /** `quick` omits the checks that load the disk. */
 export async function examineNode(node: NodeView, status: NodeStatus, { quick = false } = {}): Promise<DoctorReport> {
   const { dir } = node.config
-  if (!quick) await node.programs.faults.settled()
   // `examineSecret` looks closer.
   const checks = runChecks(node, status).filter(({ code }) => code !== 'key-exposed')
   if (status.sync === 'forked') return { running: true, checks }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { networkIdOf } from '../../base/codec/index.js'
-import type { ConsensusConfig, Hash } from '../../base/model/index.js'
+import type { ConsensusConfig } from '../../base/model/index.js'
 import { DirectoryError } from '../../base/system/directory-error.js'
 import { refuseNewerFormat, withCommandLock } from '../../base/system/directory-lock.js'
 import { checkHistory } from '../../base/system/directory-owner.js'
@@ -19,7 +19,6 @@ import { makeUniqueDir } from '../../base/util/unique-dir.js'
 import { ConfigError, checkPorts, contractPaths, loadConfig, type NodeConfig } from '../../config/index.js'
 import { withLedgerStore } from '../../engine/replication/stopped.js'
 import { createRunner } from '../../engine/run/runner.js'
-import { examineBin } from '../../governance/deploy/fault-watch.js'
 import { type LedgerStore, LedgerStoreError } from '../../storage/ledger/index.js'
 import { describeLacks, findLacks } from '../../storage/state/index.js'
 import type { DoctorCheck, DoctorReport } from '../admin-api/index.js'
@@ -38,7 +37,6 @@ import { examineGaps, examineStoredOutputs } from './history.js'
 import { examineLedgers } from './ledgers.js'
 import { examineMissingStore } from './lost-files.js'
 import { examineDiskSpeed, examineMachine } from './machine.js'
-import { toFaultChecks } from './program.js'
 import { examineCertificate } from './risks.js'
 import { examineSurroundings } from './sandbox.js'
 import { examineStoredChanges, examineStoredSizes } from './stored-limits.js'
@@ -50,19 +48,18 @@ const NOT_CHECKED = [
   check('contract', 'note', 'not checked: only a running node executes it')
 ]
 
-/** What was read from the ledger store. `program` is the deployed program in force. */
+/** What was read from the ledger store. */
 interface Stored {
   networkId?: string
-  program?: Hash | undefined
 }
 
 /** Examines a node directory whose node does not answer, and the machine. */
 export async function examineDirectory(dir: string, lastFailure = ''): Promise<DoctorReport> {
   const checks: DoctorCheck[] = []
   const config = await examineConfig(dir, checks)
-  const { running, program } = await examineLocked(dir, config, checks)
+  const { running } = await examineLocked(dir, config, checks)
   if (!running && lastFailure !== '') checks.unshift(reportFailure(lastFailure))
-  checks.push(...NOT_CHECKED, ...toFaultChecks(await examineBin(dir, program)))
+  checks.push(...NOT_CHECKED)
   checks.push(...(await tryFileSystem(await findDataDir(dir))), ...(await examineFilesAndMachine(dir)))
   return { running, checks }
 }
@@ -211,7 +208,7 @@ async function examineStore(dir: string, config: NodeConfig | null, checks: Doct
       const agreed = await store.configAt(store.tip().seq + 1)
       checks.push(chain, ...(await examineStoredOutputs(store)), ...examineGaps(store), ...examineRole(agreed, config))
       checks.push(...(await examineStoredChanges(store)))
-      return { networkId: networkIdOf(genesis), program: agreed?.program }
+      return { networkId: networkIdOf(genesis) }
     })
   } catch (error) {
     if (!(error instanceof LedgerStoreError)) throw error

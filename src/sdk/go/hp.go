@@ -10,13 +10,9 @@ import (
 	"time"
 )
 
-// The release that the program was written for. It decides where two releases give the same call different meanings.
-// `hp-p2p init --libraries` keeps this line as it is, and its option `--edition` changes it.
-// Nodes look for the text in a program, so it is a variable, which the compiler keeps.
+// Nodes look for this text in a program, to find its default budget (protocols/retries.md). It is a variable that Serve
+// uses, so that the linker keeps it.
 var edition = "hp-p2p edition 0.6"
-
-var isEdition03 = edition[len(edition)-3:] == "0.3"
-var isBeforeEdition06 = edition[len(edition)-3:] < "0.6"
 
 // The library keeps a ledger within these limits, so that only the request that would exceed one fails, and not the whole
 // ledger. They are a network's defaults. If your network has other limits, set the variables before you call Serve.

@@ -98,7 +98,7 @@ func ServeWith(handle Handler, options Options) {
 	case isRead && given.User != nil:
 		serveOnce(given.facts, given.NPL, given.User, handle, options)
 	default:
-		fmt.Fprintln(os.Stderr, "a node with the fdlist interface must start this contract: try `hp-p2p dev`")
+		fmt.Fprintf(os.Stderr, "%s: a node with the fdlist interface must start this contract: try `hp-p2p dev`\n", edition)
 		os.Exit(1)
 	}
 }

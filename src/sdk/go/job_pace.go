@@ -41,7 +41,7 @@ func newJobPace(m *marks, input string) *jobPace {
 			p.ticks = append(p.ticks, line)
 		}
 	}
-	// Nodes of release 0.6 measure nothing, so their ticks would never allow more than the first few runs.
+	// Stored ledgers may have ticks without measurements, which would never allow more than the first few runs.
 	p.isOn = len(p.ticks) > 0 || (input == "" && m.Marks != 0 && m.AllJobs == 0)
 	return p
 }

@@ -92,7 +92,7 @@ func (l *Ledger) Schedule(name string, at time.Time, every time.Duration) {
 	if every != 0 && (interval < minute || every%time.Second != 0) {
 		panic(Refusal("a job's interval must be whole seconds, and at least 60"))
 	}
-	if every == 0 && first > 0 && first < maxDelay && j.now >= 2*maxDelay && !isBeforeEdition06 {
+	if every == 0 && first > 0 && first < maxDelay && j.now >= 2*maxDelay {
 		panic(Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it"))
 	}
 	if every != 0 && first <= j.now {

@@ -26,7 +26,7 @@ func toJSON(value any) []byte {
 	if bytes.Contains(data, []byte("{}")) || bytes.Contains(data, []byte(`\ufffd`)) {
 		refuseLossy(reflect.ValueOf(value))
 	}
-	if !isEdition03 && !utf8.Valid(data) {
+	if !utf8.Valid(data) {
 		panic(textNotUTF8)
 	}
 	return data
@@ -50,7 +50,7 @@ func refuseLossy(value reflect.Value) {
 	}
 	switch value.Kind() {
 	case reflect.String:
-		if !isEdition03 && !utf8.ValidString(value.String()) {
+		if !utf8.ValidString(value.String()) {
 			panic(textNotUTF8)
 		}
 	case reflect.Pointer, reflect.Interface:
@@ -73,7 +73,7 @@ func refuseLossy(value reflect.Value) {
 				continue
 			} else if inner := reflect.Indirect(value.Field(index)); !field.Anonymous || inner.Kind() != reflect.Struct {
 				refuseLossy(value.Field(index))
-			} else if !isEdition03 {
+			} else {
 				// An embedded struct, such as a mutex, may well have nothing to show.
 				for at := 0; at < inner.NumField(); at++ {
 					if inner.Type().Field(at).Tag.Get("json") != "-" {
@@ -143,9 +143,6 @@ func inspectJSON(data []byte) (hasLongInteger bool, err error) {
 
 // fromJSON is json.Unmarshal for valid JSON, except that it changes no text, and no integer that goes into an `any`.
 func fromJSON(data []byte, target any) error {
-	if isEdition03 {
-		return json.Unmarshal(data, target)
-	}
 	hasLongInteger, err := inspectJSON(data)
 	if _, isRaw := target.(*json.RawMessage); err != nil && !(isRaw && err == errLoneSurrogate) {
 		return err

@@ -19,7 +19,7 @@ type Request struct {
 func (r *Request) JSON(target any) error {
 	data := bytes.TrimPrefix(r.Bytes, byteOrderMark)
 	// JSON in UTF-16 has zeros between its letters, and is often valid as UTF-8.
-	if zero := bytes.IndexByte(r.Bytes, 0); !isEdition03 && (!utf8.Valid(data) || zero == 0 || zero == 1) {
+	if zero := bytes.IndexByte(r.Bytes, 0); !utf8.Valid(data) || zero == 0 || zero == 1 {
 		return Refusal("the message is not UTF-8")
 	}
 	if isTooDeep(data) {

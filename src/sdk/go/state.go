@@ -5,6 +5,7 @@
 package hp
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -38,7 +39,11 @@ func (s *State) Get(key string, target any) bool {
 	if value == "" {
 		return false
 	}
-	if err := fromJSON(checkStored(key, value), target); err != nil {
+	data := checkStored(key, value)
+	// The state may hold JSON that no other Go value can, such as 1e999. It must stay within reach.
+	if raw, isRaw := target.(*json.RawMessage); isRaw {
+		*raw = bytes.TrimSpace(data)
+	} else if err := fromJSON(data, target); err != nil {
 		panic(fmt.Errorf("the value of the key %q cannot be read: %w", key, err))
 	}
 	return true

@@ -14,7 +14,6 @@ import { DatabaseFile } from './database-file.js'
 import { Handle } from './db/handle.js'
 import { Link } from './db/link.js'
 import { checkForeignKeys, DbSession } from './db/session.js'
-import { IS_EDITION_0_3 } from './edition.js'
 import { connect } from './sqlite-driver.js'
 import type { Writes } from './write-frame.js'
 
@@ -102,8 +101,7 @@ export class Transaction {
   endRequest(isKept: boolean): void {
     if (!isKept) this.#session?.undo()
     this.#session = undefined
-    // In edition 0.3, a function that a request has added lasts for the whole ledger.
-    if (!IS_EDITION_0_3) this.#handle = undefined
+    this.#handle = undefined
   }
 
   /** @param leaveToNode sends changed pages in a `write` frame, if the node accepts one */

@@ -13,6 +13,6 @@ export function describeRequest(user: string, id: string | null, payload: string
 
 export function logError(error: unknown, what: string, ledgerHash: string): void {
   console.error(`${new Date().toISOString()} ${what} failed in ledger ${ledgerHash}:`)
-  // A user's text must not be the log's last line, where older libraries report to the node.
+  // A node of release 0.12 takes the log's last line for the library's report, so that must not be a user's text.
   console.error(typeof error === 'string' ? `${error}\n` : error)
 }

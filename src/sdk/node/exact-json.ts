@@ -6,7 +6,6 @@
  * The contract library, the client and the commands share this file, so it imports nothing from Node.js. docs/data.md
  * has the rules.
  */
-import { IS_EDITION_0_3 } from './edition.js'
 
 /**
  * In the state, a carriage return follows the digits of a bigint and the brace of a Buffer, so that both come back with
@@ -38,15 +37,14 @@ function hidesContent(value: object): boolean {
 function refuseLossy(holder: Fields, key: string, part: unknown): void {
   if (typeof part === 'number' && !Number.isFinite(part)) throw new RangeError(`JSON cannot hold ${part}`)
   if (part instanceof Promise) throw new TypeError('JSON cannot hold a Promise: await it first')
-  const isStrict = !IS_EDITION_0_3
-  if (isStrict && part === null && holder[key] instanceof Date) throw new RangeError('JSON cannot hold an invalid Date')
+  if (part === null && holder[key] instanceof Date) throw new RangeError('JSON cannot hold an invalid Date')
   // An object's methods are no part of its value, but anywhere else a function would become null.
-  if (key === '' || (isStrict && Array.isArray(holder))) {
+  if (key === '' || Array.isArray(holder)) {
     if (typeof part === 'function') throw new TypeError('JSON cannot hold a function: call it first')
-    if (isStrict && typeof part === 'symbol') throw new TypeError('JSON cannot hold a symbol: make text of it')
+    if (typeof part === 'symbol') throw new TypeError('JSON cannot hold a symbol: make text of it')
   }
   if (!isObject(part)) return
-  if (LOSSY.some((kind) => part instanceof kind) || ArrayBuffer.isView(part) || (isStrict && hidesContent(part))) {
+  if (LOSSY.some((kind) => part instanceof kind) || ArrayBuffer.isView(part) || hidesContent(part)) {
     const name = part.constructor?.name || 'generator'
     throw new TypeError(`JSON cannot hold a ${name}: make an array, an object or text of it`)
   }
@@ -103,7 +101,7 @@ const losesDigits = (token: string): boolean => token.length > 15 && INTEGER.tes
 const losesValue = (token: string): boolean =>
   losesDigits(token) || (token.length > 15 && INTEGER.test(token) && BigInt(Number(token)) !== BigInt(token))
 
-/** The result looks to a program like the object that JSON makes of a Buffer too, which older libraries gave. */
+/** The result looks to a program like the object that JSON makes of a Buffer too, which a state may hold in its place. */
 function toBuffer({ type, data }: Fields): Uint8Array {
   const buffer: Uint8Array = Object(globalThis).Buffer.from(data)
   return Object.defineProperties(buffer, { type: { value: type }, data: { value: data } })
@@ -136,7 +134,7 @@ function rebuild(json: string, hasMarks: boolean, needsBigInt: typeof losesDigit
       items.push(JSON.parse(json.slice(found.index, next.lastIndex)))
     } else {
       const word = token.trimEnd()
-      const isBig = (!IS_EDITION_0_3 && needsBigInt(word)) || (hasMarks && word !== token && INTEGER.test(word))
+      const isBig = needsBigInt(word) || (hasMarks && word !== token && INTEGER.test(word))
       items.push(isBig ? BigInt(word) : JSON.parse(word))
     }
   }

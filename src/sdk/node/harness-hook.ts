@@ -1,5 +1,5 @@
 /** Lets the test harness run a program's own copy of the library, which may lie in a bundle. */
-import { IS_BEFORE_EDITION_0_6 } from './edition.js'
+import { EDITION } from './edition.js'
 import { type Contract, Execution, type Job } from './execution.js'
 import { Tree } from './tree.js'
 
@@ -10,14 +10,13 @@ export type Execute = (job: Job, instead?: Partial<Parts>) => Promise<Map<string
 
 /** The harness sets this global while it imports a contract. */
 export interface HarnessGlobals {
-  /** Libraries up to release 0.5 do not give `hasRealKeys`, which says that the program's edition has them in tests. */
-  hpTestHarness?: (execute: Execute, parts: Parts, hasRealKeys?: boolean) => void
+  hpTestHarness?: (execute: Execute, parts: Parts, edition: string) => void
 }
 
 /** Returns false outside of a test. */
 export function offerToHarness(parts: Parts): boolean {
   const { hpTestHarness } = globalThis as HarnessGlobals
   const execute: Execute = (job, instead) => new Execution(job, { ...parts, ...instead, tree: new Tree() }).run()
-  hpTestHarness?.(execute, parts, !IS_BEFORE_EDITION_0_6)
+  hpTestHarness?.(execute, parts, EDITION)
   return hpTestHarness !== undefined
 }

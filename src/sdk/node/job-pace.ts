@@ -34,7 +34,7 @@ export class JobPace {
   /** @param input what the clock has sent in this ledger */
   constructor(input: string) {
     this.#ticks = input.split('\n').filter((line) => line.startsWith('pace'))
-    // Nodes of release 0.6 measure nothing, so their ticks would never allow more than the first few runs.
+    // Stored ledgers may have ticks without measurements, which would never allow more than the first few runs.
     this.#isOn = input === '' ? marks.facts.marks !== undefined && !marks.facts.allJobs : this.#ticks.length > 0
   }
 

@@ -11,14 +11,13 @@
  *
  * Invariants:
  * - Each `job/` key has exactly one `due/` key, and a `failed/` key only while its last try has failed.
- * - `skipMissed` has a key of its own, because older libraries, which a deploy may bring back, cannot read a longer entry.
+ * - `skipMissed` has a key of its own, so that an entry has one form in all stored states.
  * - Jobs run in the order of their `due/` keys, and no request runs while one of them is due. The jobs of a paused
  *   function (job-breaker.ts) do not count as due.
  * - Jobs cannot keep each other due for ever, so requests get their turn.
  * - The libraries for Python and Go write the same bytes, except that Go has no shorter pauses for the party line.
  */
 import { type Job, type Ledger, limits, Refusal, type Schedule, type ServeOptions } from './api.js'
-import { IS_BEFORE_EDITION_0_6 } from './edition.js'
 import { countFault, pausedUntil, pauseUntil } from './job-breaker.js'
 import { JobPace } from './job-pace.js'
 import { KeyFiles } from './key-files.js'
@@ -95,7 +94,7 @@ const isSeconds = (value: number, least: number): boolean =>
 function checkKeys(when: unknown): Schedule {
   if (typeof when !== 'object' || when === null) throw new Refusal("give a job's time as { at }, { every } or both")
   const unknown = Object.keys(when).find((key) => !['at', 'every', 'skipMissed'].includes(key))
-  if (unknown !== undefined && !IS_BEFORE_EDITION_0_6)
+  if (unknown !== undefined)
     throw new Refusal(`a job's schedule has no key "${unknown}": it takes "at", "every" and "skipMissed"`)
   return when
 }
@@ -137,8 +136,7 @@ export class Jobs {
     if (skipMissed && every === undefined) throw new Refusal('only a job with an interval can skip missed runs')
     let time = at ?? 0
     const isDelay = every === undefined && time > 0 && time < DELAY_MAX && this.#now >= 2 * DELAY_MAX
-    if (isDelay && !IS_BEFORE_EDITION_0_6)
-      throw new Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it")
+    if (isDelay) throw new Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it")
     if (every !== undefined && time <= this.#now) time += (Math.floor((this.#now - time) / every) + 1) * every
     this.#put({ name, time, every: every ?? 0, skipMissed, ...this.#placeOf(name, time) })
   }

@@ -1,7 +1,6 @@
 /** Builds the `Request` object that a handler gets, and refuses messages that would be misread as text or JSON. */
 import { Refusal, type Request } from './api.js'
 import { loadBuiltin } from './builtins.js'
-import { IS_EDITION_0_3 } from './edition.js'
 import { parseRequest } from './exact-json.js'
 import { hasHugeNumber, isTooDeep } from './json.js'
 
@@ -10,9 +9,9 @@ const NOT_UTF8 = 'the message is not UTF-8'
 
 function parseMessage(bytes: Buffer, text: string): unknown {
   // JSON in UTF-16 has zeros between its letters, and is often valid as UTF-8.
-  if (!IS_EDITION_0_3 && (!isUtf8(bytes) || bytes.subarray(0, 2).includes(0))) throw new Refusal(NOT_UTF8)
+  if (!isUtf8(bytes) || bytes.subarray(0, 2).includes(0)) throw new Refusal(NOT_UTF8)
   if (isTooDeep(text)) throw new Refusal('the message is nested too deeply')
-  if (!IS_EDITION_0_3 && hasHugeNumber(text)) throw new Refusal('the message has a number that is too large')
+  if (hasHugeNumber(text)) throw new Refusal('the message has a number that is too large')
   try {
     return parseRequest(text.replace(/^\ufeff/, ''))
   } catch {
@@ -29,7 +28,7 @@ export function requestOf(user: string, payload: string | null, readOnly: boolea
   const bytes = Buffer.from(payload, 'latin1')
   const text = bytes.toString()
   const request: Request = { user, bytes, text, json: <Value>() => parseMessage(bytes, text) as Value, readOnly }
-  if (IS_EDITION_0_3 || !text.includes('\ufffd') || isUtf8(bytes)) return [request, () => {}]
+  if (!text.includes('\ufffd') || isUtf8(bytes)) return [request, () => {}]
   const used = new Set<PropertyKey>()
   const get = (target: Request, name: PropertyKey): unknown => {
     used.add(name)

@@ -5,6 +5,7 @@
 docs/contracts.md of hp-p2p is the manual, and protocols/messages.md has the formats.
 """
 
+from .edition import _EDITION  # noqa: F401 (the joined file must state it)
 from .file_answer import FileAnswer
 from .jobs import Job
 from .ledger import Ledger

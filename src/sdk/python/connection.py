@@ -14,7 +14,6 @@ import sys
 from collections.abc import Callable
 
 from .cursor import _cursor_class
-from .edition import _IS_EDITION_0_3
 from .session import _Session
 from .sql_plan import _Plan, _sqlite_error
 
@@ -146,21 +145,14 @@ class _Connection:
         session = self._session
         return not session.has_ended and bool(session.savepoints) and session.owner is self._owner
 
-    @property
-    def _spans_request(self) -> bool:
-        """In edition 0.3 the whole request is one transaction, unless it has begun its own, which that release could not."""
-        return _IS_EDITION_0_3 and self._owner is None and _Session.BEGUN not in self._session.savepoints
-
     def commit(self) -> None:
         if not self._session.has_ended:
             self._session.check_alive()
-        if self.in_transaction and not self._spans_request:
+        if self.in_transaction:
             self._session.commit()
 
     def rollback(self) -> None:
-        if self._spans_request and not self._session.has_ended:
-            self._session.roll_back_request()
-        elif self.in_transaction:
+        if self.in_transaction:
             # A pool swallows errors here, so the request fails at its end.
             self._session.has_lost_change |= self._session.is_joined
             self._session.control("rollback", "")

@@ -8,7 +8,6 @@ import math
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 
-from .edition import _IS_EDITION_0_3
 from .session import _Session
 from .sql_plan import _Plan, _sqlite_error, _statements_of
 
@@ -24,7 +23,7 @@ _KEPT_SQL_LENGTH = 2000
 def _check_values(values: Any) -> Any:
     """Returns the parameters, unless SQLite would store NULL in place of one. `sqlite3` refuses all else that it cannot store."""
     for value in values.values() if isinstance(values, dict) else values if hasattr(values, "__len__") else ():
-        if isinstance(value, float) and math.isnan(value) and not _IS_EDITION_0_3:
+        if isinstance(value, float) and math.isnan(value):
             raise _sqlite_error("DataError", "SQLite cannot hold NaN")
     return values
 

@@ -22,5 +22,5 @@ def _log_error(what: str, ledger_hash: str) -> None:
     import traceback
 
     now = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-    # The empty line keeps a user's text from being the log's last line, where older libraries report to the node.
+    # The empty line keeps a user's text from being the log's last line, which a node of release 0.12 takes for a report.
     print(f"{now} {what} failed in ledger {ledger_hash}:\n{traceback.format_exc()}", file=sys.stderr, flush=True)

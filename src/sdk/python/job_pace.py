@@ -16,7 +16,7 @@ class _JobPace:
         self._ticks = [line for line in bytes(ticks).split(b"\n") if line.startswith(b"pace")]
         self._unmeasured = self.WHOLE if marks.job_budget_ms > self.SHORT_BUDGET_MS else self.WHOLE // 4, 0
         self._estimates: dict[str, tuple[int, int]] = {}
-        # Nodes of release 0.6 measure nothing, so their ticks would never allow more than the first few runs.
+        # Stored ledgers may have ticks without measurements, which would never allow more than the first few runs.
         self.is_on = bool(self._ticks) if ticks else marks.expects_ticks
         self.used = 0
         self.granted = 0  # So many more runs happen whatever their shares are.

@@ -10,7 +10,6 @@ import sys
 from collections.abc import Callable
 
 from .cache import _Cache
-from .edition import _IS_BEFORE_EDITION_0_6
 from .job_pace import _JobPace
 from .key_files import _KeyFiles
 from .limits import Limits, Refusal
@@ -88,7 +87,7 @@ class _Jobs:
         if skip_missed and every is None:
             raise Refusal("only a job with an interval can skip missed runs")
         time, every = int(at or 0), int(every or 0)
-        if not every and 0 < time < self.DELAY_MAX and self._now >= 2 * self.DELAY_MAX and not _IS_BEFORE_EDITION_0_6:
+        if not every and 0 < time < self.DELAY_MAX and self._now >= 2 * self.DELAY_MAX:
             raise Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it")
         if every and time <= self._now:
             time += ((self._now - time) // every + 1) * every

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from .edition import _IS_EDITION_0_3
 from .limits import Refusal
 from .values import _BYTE_ORDER_MARK, _is_too_deep, _parse_json
 
@@ -30,7 +29,7 @@ class Request:
         """Parses the message. Raises a `Refusal` if it is not JSON in UTF-8, or is nested more than 128 deep."""
         data = vars(self)["bytes"]
         # JSON in UTF-16 has zeros between its letters, and is often valid as UTF-8.
-        if not _IS_EDITION_0_3 and (not _is_utf8(data) or 0 in data[:2]):
+        if not _is_utf8(data) or 0 in data[:2]:
             raise Refusal(_NOT_UTF8)
         if _is_too_deep(data):
             raise Refusal("the message is nested too deeply")
@@ -61,4 +60,4 @@ class _WatchedRequest(Request):
 
 
 def _request_of(user: str, data: bytes, read_only: bool) -> Request:
-    return (Request if data.isascii() or _IS_EDITION_0_3 or _is_utf8(data) else _WatchedRequest)(user, data, read_only)
+    return (Request if _is_utf8(data) else _WatchedRequest)(user, data, read_only)

@@ -160,12 +160,6 @@ class _Session:
                 raise
             self.savepoints.clear()
 
-    def roll_back_request(self) -> None:
-        """Undoes all that the request has changed so far, and lets it go on."""
-        self.check_alive()
-        self.link.run("ROLLBACK TO hp_0")
-        self.savepoints.clear()
-
     def control(self, kind: str, name: str) -> None:
         savepoints = self.savepoints
         if not self.link.db.in_transaction and kind == "rollback":

@@ -9,7 +9,6 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 
-from .edition import _IS_EDITION_0_3
 
 # The other modules of the database are imported inside of functions, so that only a contract that uses them compiles them.
 TYPE_CHECKING = False
@@ -113,9 +112,7 @@ class _Transaction:
         if self._session is not None and not is_kept:
             self._session.undo()
         self._session = None
-        # In edition 0.3, a row factory or a function lasts for the whole ledger.
-        if not _IS_EDITION_0_3:
-            self._handle = None
+        self._handle = None
 
     def commit(self, node_writes: bool) -> list[bytes | memoryview]:
         """Returns the pieces of a frame `write`, if the node accepts one and there is something to leave to it."""

@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import re
 
-from .edition import _IS_EDITION_0_3
 from .limits import Refusal
 
 
@@ -72,7 +71,7 @@ def _refuse_other_keys(value: object) -> None:
 def _to_stored(value: object) -> bytes:
     """Raises an error for a value that would not come back from the state."""
     data = _to_json(value)
-    if not _IS_EDITION_0_3 and _TRACE_OF_KEY.search(data):
+    if _TRACE_OF_KEY.search(data):
         _refuse_other_keys(value)
     if _TRACE_OF_HUGE.search(data):
         _from_json(data)
@@ -112,7 +111,7 @@ def _is_too_deep(data: bytes) -> bool:
 
 def _parse_json(data: bytes) -> object:
     try:
-        return _DECODER.decode(data.decode(errors="replace")) if _IS_EDITION_0_3 else _from_json(data)
+        return _from_json(data)
     except OverflowError:
         raise Refusal("the message has a number that is too large") from None
     except (ValueError, RecursionError):

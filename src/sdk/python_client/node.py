@@ -150,7 +150,7 @@ class _Node:
             reply = self._ask_for_info(wait)
             self.conditions = {duty: _parse_condition(reply.body, "conditions", duty) for duty in ("requests", "reads")}
             if reply.status in (404, 426):
-                advice = "it has no HTTP routes, so use a pubport of release 0.3 or later"
+                advice = "it has no HTTP routes, so check that this is a node's pubport"
                 raise self._foreign(reply, "unsupported", advice)
             if reply.status != 200:
                 reason, is_busy = self.error_of(reply, "connect_failed")[2], _is_transient(reply.status)

@@ -118,8 +118,6 @@ class Network:
         first = Path(folder or self._program.bin.parent / "state")
         self._state = _read_files(first) if first.is_dir() else {}
         self._program.load(self._state)
-        # Before edition 0.6, a name's key was a bare hash, which programs and tests may have written out.
-        self._has_real_keys = getattr(self._program.library, "_EDITION", "0.3").split()[-1] not in ("0.3", "0.4", "0.5")
         if state:
             self._seed(lambda ledger: [ledger.state.set(key, value) for key, value in state.items()], 0)
         if seed:
@@ -133,10 +131,8 @@ class Network:
         """
         key, seed = name, None
         if not re.fullmatch("[0-9a-f]{64}", str(name)):
-            key = _hash_of(f"user {name}")
-            if self._has_real_keys:
-                seed = bytes.fromhex(key)
-                key = _public_key_of(seed)
+            seed = bytes.fromhex(_hash_of(f"user {name}"))
+            key = _public_key_of(seed)
         user = self._users.setdefault(key, User(self, key))
         user.seed = seed or user.seed
         return user
@@ -290,7 +286,7 @@ class Network:
     def _execute_all(self, inputs: dict[str, bytes], instead: dict, private_files: list[dict]) -> tuple[tuple[dict, dict], bool]:
         """Returns the outputs and the state on which the honest validators agree, and whether they have used the party line."""
         stage, users = _Stage(self.validators), sorted(self._users)
-        # Named users are served in the order of their seeds. Tests that were written for release 0.5 may rely on it.
+        # Named users are served in the order of their seeds. Projects' tests may rely on it.
         order = sorted(range(len(users)), key=lambda place: self._users[users[place]].seed or bytes.fromhex(users[place]))
         with _in_folders(self._program.bin, self._state, len(self.validators)) as folders:
 

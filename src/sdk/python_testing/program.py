@@ -36,7 +36,7 @@ class _Program:
         if str(self.path.parent) not in sys.path:
             sys.path.insert(0, str(self.path.parent))
         self.library = importlib.import_module("hp_contract")
-        if not hasattr(self.library.PartyLine, "median"):
+        if not hasattr(self.library, "_EDITION"):
             raise RuntimeError(f"{self.library.__file__} is older than this harness: copy the library of its release")
         self.library.serve, argv = _serve, sys.argv  # type: ignore[attr-defined]
         _loading.append(self.path)
@@ -55,10 +55,9 @@ class _Program:
         """Runs one ledger or read in the current folder. Returns each user's output, and the events."""
         parts = {**self.parts, **instead}
         ledger = self.library.Ledger(facts, users, self.library._Tree(), line, parts["raw"])
-        # A library of release 0.3 knows no uploads, and one of 0.4 no jobs.
         more = {name: parts[name] for name in ("may_upload", "jobs") if parts[name]}
         self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], **more)
-        # Older libraries do not tell. A refusal is the deliberate way to undo `on_ledger`, and has another text.
+        # A refusal is the deliberate way to undo `on_ledger`, and has another text.
         if getattr(ledger, "_on_ledger_failure", None) == "the contract failed on this request":
             self.has_on_ledger_failed = True
         if hasattr(ledger, "_jobs") and ledger._jobs.has_failed:

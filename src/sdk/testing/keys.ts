@@ -7,9 +7,6 @@ const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')
 
 const seedOf = (name: string): Buffer => createHash('sha256').update(`user ${name}`).digest()
 
-/** A name's key before edition 0.6. It has no secret, but programs and tests may have written it out. */
-export const formerKeyOf = (name: string): string => seedOf(name).toString('hex')
-
 export function keyPairOf(name: string): TestUser['keyPair'] {
   const seed = seedOf(name)
   const privateKey = createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' })

@@ -17,7 +17,7 @@ import { UPLOAD_MARK } from '../node/uploads.js'
 import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.js'
 import { downloadFile } from './download.js'
 import { type Files, inFolders, inTurn, readFiles, withPrivateFiles } from './folders.js'
-import { formerKeyOf, keyPairOf } from './keys.js'
+import { keyPairOf } from './keys.js'
 import { type Answer, bytesOfMessage, frameRequest, parseAnswers, parseEvents, valueOrRefusal } from './messages.js'
 import { withOtherClock } from './other-clock.js'
 import { loadProgram, type Program, pathOf, placeOf } from './program.js'
@@ -35,7 +35,7 @@ const hashOf = (text: string): string => createHash('sha256').update(text).diges
 interface Outcome {
   outputs: Map<string, string>
   state: Files
-  /** What the library has said of its jobs. An older one says nothing. */
+  /** What the library has said of its jobs. */
   jobs: { ran: string[]; isBehind: boolean }
   hasUsedPartyLine: boolean
 }
@@ -87,8 +87,6 @@ export class SimulatedNetwork implements TestNetwork {
   readonly #users = new Map<string, TestUser>()
   /** The keys of the users who were named, by public key. */
   readonly #keyPairs = new Map<string, TestUser['keyPair']>()
-  /** The first program decides, so that a deploy changes no user's key. */
-  readonly #hasRealKeys: boolean
   readonly #repeatsReads: boolean
   #program: Program
   #state: Files
@@ -117,7 +115,6 @@ export class SimulatedNetwork implements TestNetwork {
     const { time = START_OF_2030, validators = 1, repeatReads = false } = options
     if (!Number.isInteger(validators) || validators < 1) throw new RangeError('validators must be 1 or more')
     this.#program = program
-    this.#hasRealKeys = program.hasRealKeys
     this.#repeatsReads = repeatReads
     this.#state = state
     this.time = time
@@ -127,8 +124,8 @@ export class SimulatedNetwork implements TestNetwork {
 
   user(name: string): TestUser {
     const isKey = /^[0-9a-f]{64}$/.test(name)
-    const keyPair = isKey || !this.#hasRealKeys ? null : keyPairOf(name)
-    const key = keyPair?.publicKey ?? (isKey ? name : formerKeyOf(name))
+    const keyPair = isKey ? null : keyPairOf(name)
+    const key = keyPair?.publicKey ?? name
     if (keyPair !== null) this.#keyPairs.set(key, keyPair)
     const user = this.#users.get(key) ?? this.#createUser(key)
     this.#users.set(key, user)
@@ -137,8 +134,6 @@ export class SimulatedNetwork implements TestNetwork {
 
   #createUser(key: string): TestUser {
     const getKeyPair = (): TestUser['keyPair'] => {
-      if (!this.#hasRealKeys)
-        throw new Error('users have key pairs from edition 0.6 on: run `hp-p2p init . --libraries --edition 0.6`')
       const keyPair = this.#keyPairs.get(key)
       if (keyPair === undefined) throw new Error('a user who is named by a public key has no key pair: use a name')
       return keyPair
@@ -162,7 +157,7 @@ export class SimulatedNetwork implements TestNetwork {
     return Object.defineProperty(user, 'keyPair', { get: getKeyPair }) as TestUser
   }
 
-  /** Named users are served in the order of their seeds. Tests that were written for release 0.5 may rely on it. */
+  /** Named users are served in the order of their seeds. Projects' tests may rely on it. */
   #orderOf(users: string[]): number[] {
     const ranks = users.map((key) => {
       const seed = this.#keyPairs.get(key)?.secretKey.subarray(0, 32)

@@ -11,7 +11,6 @@ import { type Files, inFolders, type Place, readVariables } from './folders.js'
 export interface Program extends Place {
   execute: Execute
   parts: Parts
-  hasRealKeys: boolean
 }
 
 /** Remembers each contract, because one that calls `serve` from an imported module does so only once in a process. */
@@ -31,8 +30,7 @@ export function placeOf(contract: string | URL): Place {
 /** Imports the contract again, and captures what it gives to `serve`. */
 export async function loadProgram(place: Place, state: Files): Promise<Program> {
   const globals = globalThis as HarnessGlobals
-  globals.hpTestHarness = (execute, parts, hasRealKeys = false) =>
-    served.set(place.path, { ...place, execute, parts, hasRealKeys })
+  globals.hpTestHarness = (execute, parts) => served.set(place.path, { ...place, execute, parts })
   try {
     await inFolders(place, state, 1, () => import(`${pathToFileURL(place.path)}?${++imports}`))
   } finally {

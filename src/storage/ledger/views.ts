@@ -70,12 +70,7 @@ export interface LedgerView extends Omit<LedgerSummary, 'certificate'> {
     /** The next ledger agreed on the state of the execution, and not on its outputs. */
     areDropped?: true
   } | null
-  /** For a program of release 0.4 or earlier, the fields above are as that release gave them, and these are for people. */
-  readable?: Contents
 }
-
-/** The fields in which release 0.5 showed other content than the releases before it. */
-type Contents = Pick<LedgerView, 'userList' | 'outputs'>
 
 const USERS_LISTED = 100
 const INPUTS_LISTED = 10
@@ -90,15 +85,6 @@ const NO_TEXT = /(?![\t\r\n\u00ad]|\u200c|\u200d)[\p{Cc}\p{Cf}\uFFFD]/u
 /** Finds the messages in an input or an output. */
 type Unwrap = (content: Uint8Array) => Uint8Array[]
 
-interface Style {
-  unwrap: Unwrap
-  textBytes: number
-  noText: RegExp
-}
-
-/** Scripts that were written beside release 0.4 expect whole frames, 64 bytes, and hex for text with a line break. */
-const FORMER_STYLE: Style = { unwrap: (content) => [content], textBytes: 64, noText: /[\p{Cc}\p{Cf}\uFFFD]/u }
-
 /** null when the ledger is not stored. */
 export async function summary(store: LedgerReader, seq: number): Promise<LedgerSummary | null> {
   const stored = await store.get(seq)
@@ -112,19 +98,12 @@ export async function summary(store: LedgerReader, seq: number): Promise<LedgerS
 export async function view(
   store: LedgerReader,
   ref: number | string,
-  unwrap: Unwrap = (content) => [content],
-  isFormerProgram = false
+  unwrap: Unwrap = (content) => [content]
 ): Promise<LedgerView | null> {
   const stored = await resolve(store, ref)
   if (stored === null) return null
   const { ledger, certificate } = stored
   const { header } = ledger
-  const contentsIn = async (style: Style): Promise<Contents> => ({
-    userList: listUsers(ledger, style),
-    outputs: await viewOutputs(store, header.seq, style)
-  })
-  const readable = await contentsIn({ unwrap, textBytes: PREVIEW_BYTES.text, noText: NO_TEXT })
-  const { userList, outputs } = isFormerProgram ? await contentsIn(FORMER_STYLE) : readable
   return {
     ...(await summarise(store, stored)),
     certificate: certificate && {
@@ -136,10 +115,9 @@ export async function view(
     networkId: header.networkId,
     usersHash: header.usersHash,
     inputsHash: header.inputsHash,
-    userList,
+    userList: listUsers(ledger, unwrap),
     usersNotListed: Math.max(0, ledger.users.length - USERS_LISTED),
-    outputs,
-    ...(isFormerProgram && { readable })
+    outputs: await viewOutputs(store, header.seq, unwrap)
   }
 }
 
@@ -178,7 +156,7 @@ export function isoTime(timeMs: number): string {
 }
 
 /** Users with inputs come first, because operators look for them. */
-function listUsers({ users, inputs }: Ledger, style: Style): LedgerView['userList'] {
+function listUsers({ users, inputs }: Ledger, unwrap: Unwrap): LedgerView['userList'] {
   const byUser = new Map(users.map((user) => [user, [] as Ledger['inputs']]))
   for (const input of inputs) byUser.get(input.user)?.push(input)
   const entries = [...byUser].sort(([, a], [, b]) => Number(b.length > 0) - Number(a.length > 0))
@@ -186,19 +164,18 @@ function listUsers({ users, inputs }: Ledger, style: Style): LedgerView['userLis
     key,
     inputs: own.length,
     inputBytes: sumBytes(own),
-    firstInputs: viewInputs(own.slice(0, INPUTS_LISTED), style)
+    firstInputs: viewInputs(own.slice(0, INPUTS_LISTED), unwrap)
   }))
 }
 
-function viewInputs(inputs: LedgerInput[], style: Style): InputView[] {
+function viewInputs(inputs: LedgerInput[], unwrap: Unwrap): InputView[] {
   let room = LATER_REQUESTS_LISTED
   return inputs.map((input) => {
-    const requests =
-      input.kind === 'batch' ? decodeRequestBatch(input.content).messages : style.unwrap(inputMessageOf(input))
-    const view: InputView = { id: input.id, ...viewContent(requests[0] ?? inputMessageOf(input), style) }
+    const requests = input.kind === 'batch' ? decodeRequestBatch(input.content).messages : unwrap(inputMessageOf(input))
+    const view: InputView = { id: input.id, ...viewContent(requests[0] ?? inputMessageOf(input)) }
     if (input.kind === 'batch') view.batch = { requests: input.batch.requests, expiry: isoTime(input.batch.expiryMs) }
     if (requests.length > 1) {
-      const listed = requests.slice(1, 1 + room).map((request) => viewContent(request, style))
+      const listed = requests.slice(1, 1 + room).map((request) => viewContent(request))
       room -= listed.length
       view.later = { listed, notListed: requests.length - 1 - listed.length }
     }
@@ -206,7 +183,7 @@ function viewInputs(inputs: LedgerInput[], style: Style): InputView[] {
   })
 }
 
-async function viewOutputs(store: LedgerReader, seq: number, style: Style): Promise<LedgerView['outputs']> {
+async function viewOutputs(store: LedgerReader, seq: number, unwrap: Unwrap): Promise<LedgerView['outputs']> {
   const kept = await store.getOutputs(seq)
   const agreed = kept?.length ? undefined : (await store.header(seq + 1))?.result
   if (agreed?.status === 'state-only') return { users: 0, bytes: 0, firstOutputs: [], areDropped: true }
@@ -222,8 +199,8 @@ async function viewOutputs(store: LedgerReader, seq: number, style: Style): Prom
   }
   const listed = firstOf(outputs, OUTPUTS_LISTED).flatMap(({ user, content }) => {
     const parts = firstOf(splitOutput(content, config), INPUTS_LISTED)
-    const messages = parts.flatMap((output) => (output.length === 0 ? [output] : style.unwrap(output)))
-    return firstOf(messages, INPUTS_LISTED).map((message) => ({ user, ...viewContent(message, style) }))
+    const messages = parts.flatMap((output) => (output.length === 0 ? [output] : unwrap(output)))
+    return firstOf(messages, INPUTS_LISTED).map((message) => ({ user, ...viewContent(message) }))
   })
   const firstOutputs = firstOf(listed, OUTPUTS_LISTED)
   return { users: outputs.length, bytes: sumBytes(outputs), firstOutputs, ...(hasMore ? { hasMore: true } : {}) }
@@ -234,14 +211,14 @@ function sumBytes(contents: readonly { content: Uint8Array }[]): number {
 }
 
 /** Shows printable text as it is, and other content as hex digits. */
-function viewContent(content: Uint8Array, { textBytes, noText }: Style): ContentView {
-  const head = Buffer.from(content.subarray(0, textBytes))
+function viewContent(content: Uint8Array): ContentView {
+  const head = Buffer.from(content.subarray(0, PREVIEW_BYTES.text))
   // A character cut at the end of the preview is no reason to show hex.
   const text = new TextDecoder('utf-8', { ignoreBOM: true })
-    .decode(head, { stream: content.length > textBytes })
+    .decode(head, { stream: content.length > PREVIEW_BYTES.text })
     .replace(/[\r\n\t]+$/, '')
-  const encoding = noText.test(text) ? 'hex' : 'text'
+  const encoding = NO_TEXT.test(text) ? 'hex' : 'text'
   const preview = encoding === 'text' ? text : head.toString('hex', 0, PREVIEW_BYTES.hex)
-  const shownBytes = encoding === 'text' ? textBytes : PREVIEW_BYTES.hex
+  const shownBytes = encoding === 'text' ? PREVIEW_BYTES.text : PREVIEW_BYTES.hex
   return { bytes: content.length, encoding, preview, ...(content.length > shownBytes && { isCut: true }) }
 }

@@ -2,7 +2,6 @@ import { execFileSync } from 'node:child_process'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { editionOf, withEdition } from '../../../src/base/compat/library-source.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
@@ -12,15 +11,6 @@ it('writes a package from which the client loads without any other, and renews i
   for (const _ of ['new', 'again']) expect(await callCli(['client', '--package', folder])).toMatchObject({ code: 0 })
   const script = "import('hp-p2p/client').then(({ HotPocketClient }) => console.log(typeof HotPocketClient.connect))"
   expect(execFileSync(process.execPath, ['-e', script], { cwd, encoding: 'utf8' })).toBe('function\n')
-})
-
-it("keeps the edition of the contract library in a project's package", async () => {
-  const folder = await makeTempDir()
-  const library = join(folder, 'dist/sdk/contract.js')
-  await callCli(['client', '--package', folder])
-  await writeFile(library, withEdition(await readFile(library, 'utf8'), '0.4'))
-  expect(await callCli(['client', '--package', folder])).toMatchObject({ code: 0 })
-  expect(editionOf(await readFile(library, 'utf8'))).toBe('0.4')
 })
 
 it.each(['{ "name": "shop" }', '{ "name": "hp-p2p", "bin": {} }'])(

@@ -8,8 +8,7 @@ import { prepareProgram } from '../../../src/cli/project/prepare.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
-/** What every library of release 0.2 says when it is started as a resident program. */
-const OLD_LIBRARY = 'a node with the fdlist interface must start this contract: try `hp-p2p dev`'
+const OLD_LIBRARY = 'a node with the fdlist interface must start this contract; kv.tree'
 
 async function makeProject(files: Record<string, string>, resident = true): Promise<string> {
   const dir = await makeTempDir()
@@ -36,16 +35,6 @@ describe('a program gets a note', () => {
     ])
   })
 
-  it.each(['bin/hp-contract.mjs', 'bin/hp_contract.py', 'bin/main'])(
-    'if it is resident with an old %s',
-    async (path) => {
-      expect(await notesOf(await makeProject({ [path]: OLD_LIBRARY }))).toEqual([
-        expect.stringContaining(`${path} has the library of release 0.2`)
-      ])
-      expect(await notesOf(await makeProject({ [path]: OLD_LIBRARY }, false))).toEqual([])
-    }
-  )
-
   it('if it is resident in C or Rust, and none with a current library', async () => {
     const notesWith = async (source: string) =>
       notesOf(await makeProject({ 'bin/main': await readFile(join(PACKAGE_DIR, source), 'utf8') }))
@@ -71,37 +60,19 @@ describe('init', () => {
   })
 
   it.each(['bin/hp-contract.mjs', 'bin/hp_contract.py', 'hp/hp.go', 'vendor/hp-p2p/dist/sdk/contract.js'])(
-    '--libraries keeps the edition of %s until the author chooses another',
+    '--libraries warns once if it replaces an outdated %s',
     async (path) => {
       const manifest = path.startsWith('vendor') && { 'package.json': '"file:vendor/hp-p2p"' }
-      const dir = await makeProject({ [path]: 'the message is not JSON', ...manifest })
-      const renew = async (...options: string[]) => {
-        const { stdout } = await callCli(['init', dir, '--libraries', '--json', ...options])
-        const [, stated] = /edition = "hp-p2p edition (.*)"/i.exec(await readFile(join(dir, path), 'utf8')) ?? []
-        expect(JSON.parse(stdout).edition).toBe(stated)
-        return stated
-      }
-      expect([await renew(), await renew(), await renew('--edition', '0.4'), await renew()]).toEqual([
-        '0.3',
-        '0.3',
-        '0.4',
-        '0.4'
-      ])
-      await writeFile(join(dir, path), 'the message is not JSON, the message is not UTF-8')
-      expect(await renew()).toBe('0.4')
-      await writeFile(join(dir, path), 'const edition = "0.4"')
-      expect(await renew()).toBe('0.5')
-      await writeFile(join(dir, path), 'var edition = "hp-p2p edition 9.0"')
-      expect((await callCli(['init', dir, '--libraries'])).stderr).toContain('has edition 9.0')
+      const dir = await makeProject({ [path]: OLD_LIBRARY, ...manifest })
+      expect(await callCli(['init', dir, '--libraries'])).toMatchObject({
+        code: 0,
+        stderr: expect.stringContaining('may behave differently')
+      })
+      expect(await callCli(['init', dir, '--libraries'])).toMatchObject({ code: 0, stderr: '' })
     }
   )
 
-  it('--libraries keeps an edition whose line a linter has rewritten', async () => {
-    const dir = await makeProject({ 'bin/hp-contract.mjs': "const EDITION = '0.3'\n'the message is not UTF-8'" })
-    expect(JSON.parse((await callCli(['init', dir, '--libraries', '--json'])).stdout).edition).toBe('0.3')
-  })
-
-  it('--libraries leaves the old copy, which alone tells the edition, if it cannot write the new one', async () => {
+  it('--libraries leaves the old copy if it cannot write the new one', async () => {
     const old = 'the message is not JSON'
     const dir = await makeProject({ 'bin/hp_contract.py': old })
     // A limit on the size of files fails a write halfway, as a full disk does.

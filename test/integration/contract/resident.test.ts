@@ -82,9 +82,9 @@ describe.for(TESTED_WAYS)('a resident program, by $name', ({ name, needs, option
     await run(print("ModuleNotFoundError: No module named 'numpy.linalg'"))
     await run(print("Cannot find module './own.js'; Cannot find package '\x1b[2J'; Cannot find module '/usr/a'"))
     await run(print('was compiled against a different Node.js version using NODE_MODULE_VERSION 115'))
-    await run(`${print('a node with the fdlist interface must start this contract')}; process.exit(1)`)
+    await run(`${print('a node must start this contract')}; process.exit(1)`)
     expect(readFileSync(join(runner.dir, 'log/contract.stderr.log'), 'utf8').match(/^\[hp-p2p\].*/gm)).toEqual(
-      ['`npm install --prefix bin @hp-nowhere/dates`', 'If numpy belongs', 'compiled part', 'init . --libraries'].map(
+      ['`npm install --prefix bin @hp-nowhere/dates`', 'If numpy belongs', 'compiled part', 'cannot be resident'].map(
         (words) => expect.stringContaining(words)
       )
     )

@@ -34,16 +34,6 @@ it('the dry run, the deploy, status and doctor name a failing onLedger and an ed
   expect((await callCli(['status', dir])).stdout).not.toMatch(/onLedger|migration/)
 })
 
-it('a deploy warns of a library that would run a moved migration again', async () => {
-  const library = join(project, 'bin/hp-contract.mjs')
-  const text = readFileSync(library, 'utf8')
-  onTestFinished(() => writeFileSync(library, text))
-  writeContract(SOUND)
-  expect((await deploy()).stderr).not.toContain('a second time')
-  writeFileSync(library, text.replace('ran, and is skipped', 'ran, and does not run again'))
-  expect(await deploy()).toMatchObject({ code: 0, stderr: expect.stringContaining('runs a migration a second time') })
-})
-
 it('status names a failed job across a crash, and jobs run without a request', async () => {
   const schedule = "(ledger) => { for (const kind of ['good', 'bad']) ledger.schedule(kind, { at: ledger.time + 1 }) }"
   const good = "good: (_, { state }) => state.set('runs', state.get('runs', 0) + 1)"

@@ -1,5 +1,4 @@
 // CI runs these tests on two builds of SQLite. In this tier they take every build.
-import '../../libraries/editions.test.js'
 import '../../libraries/sqlite-differential.test.js'
 import '../../libraries/sqlite-erasure.test.js'
 import '../../libraries/sqlite-requests.test.js'

@@ -1,18 +1,16 @@
 import { randomUUID } from 'node:crypto'
-import { copyFile, readFile, writeFile } from 'node:fs/promises'
+import { copyFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { withEdition } from '../../../src/base/compat/library-source.js'
 import { HotPocketClient } from '../../../src/client/node.js'
 import { Cluster } from '../../helpers/cluster.js'
 
-// The requests sleep, so they overload a quick machine as much as a slow one. They have no budget to miss.
-const config = { binary: 'node', binargs: ['bin/contract.mjs'], binsettings: ['resident=true'] }
+// The requests sleep, so they overload a quick machine as much as a slow one. Their budget is too long to miss.
+const config = { binary: 'node', binargs: ['bin/contract.mjs'], binsettings: ['budget=29000', 'resident=true'] }
 const cluster = await Cluster.create({ contract: 'switch.sh', nodes: 1, config })
 const { dir, userUrl } = cluster.node(0)
 await copyFile(new URL('../../fixtures/budget/contract.mjs', import.meta.url), join(dir, 'bin/contract.mjs'))
-const library = await readFile(new URL('../../../dist/sdk/contract.js', import.meta.url), 'utf8')
-await writeFile(join(dir, 'bin/hp-contract.mjs'), withEdition(library, '0.5'))
+await copyFile(new URL('../../../dist/sdk/contract.js', import.meta.url), join(dir, 'bin/hp-contract.mjs'))
 await cluster.startAll()
 
 const SLOW = 'sleep 500'

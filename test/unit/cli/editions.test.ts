@@ -1,10 +1,9 @@
-// A project keeps the defaults of the release that it was written for.
+// The defaults that a program gets with a contract library, and without one.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'
 import { expect, it } from 'vitest'
 import { findEdition, findEditionIn } from '../../../src/base/compat/edition.js'
-import { EDITIONS, withEdition } from '../../../src/base/compat/library-source.js'
 import { WIRE } from '../../../src/base/model/wire.js'
 import { PACKAGE_DIR } from '../../../src/base/util/package.js'
 import { loadConfig } from '../../../src/config/index.js'
@@ -14,9 +13,6 @@ import { makeTempDir } from '../../helpers/cluster.js'
 import { writeTree } from '../../helpers/trees.js'
 
 const LIBRARY = readFileSync(join(PACKAGE_DIR, 'dist/sdk/contract.js'), 'utf8')
-/** What tells the libraries of the releases apart. test/long/releases/old-programs.test.ts runs a real one. */
-const OF_0_4 = '"kv.tree"; "the message is not UTF-8"'
-const OF_0_5 = `var EDITION = "0.4"; ${OF_0_4}; "hp-jobs"`
 
 async function found(files: Record<string, string>) {
   const dir = await makeTempDir()
@@ -27,21 +23,16 @@ async function found(files: Record<string, string>) {
   const { consensus, contractId } = await loadConfig(join(dir, 'node'))
   const budgetAt = async (wireVersion: number) =>
     (await findBudget({ ...consensus, wireVersion }, [], () => findEditionIn(join(dir, 'node/bin'))))?.ms
-  // A node of release 0.5 has no default, and must not be outvoted.
+  // Ledgers of an earlier wire version had no default.
   expect(await budgetAt(WIRE.editionBudget - 1)).toBe(30_000)
   expect(stderr.includes('a ledger each second')).toBe(consensus.roundtimeMs === 1000)
   return [await budgetAt(WIRE.editionBudget), consensus.roundtimeMs, contractId]
 }
 
 it.each([
-  ['release 0.4', OF_0_4, '', [2000, 1000, 'hotpocket']],
-  ['release 0.5', OF_0_5, 'onLedger', [30_000, 45_000, 'shop']],
-  ['edition 0.3', withEdition(LIBRARY, '0.3'), '', [30_000, 1000, 'hotpocket']],
-  ['edition 0.4', withEdition(LIBRARY, '0.4'), '', [2000, 1000, 'hotpocket']],
-  ['edition 0.5', withEdition(LIBRARY, '0.5'), '', [30_000, 45_000, 'shop']],
-  ['today', LIBRARY, '', [2000, 45_000, 'shop']],
-  ['today with onLedger', LIBRARY, 'serve(handle, { onLedger })', [2000, 1000, 'shop']]
-])('a project of %s gets its budget, round time and id', async (_, library, main, expected) => {
+  ['with the library', LIBRARY, '', [2000, 45_000, 'shop']],
+  ['with onLedger', LIBRARY, 'serve(handle, { onLedger })', [2000, 1000, 'shop']]
+])('a project %s gets its budget, round time and id', async (_, library, main, expected) => {
   expect(await found({ 'bin/hp-contract.mjs': library, 'bin/main.mjs': main })).toEqual(expected)
 })
 
@@ -52,8 +43,6 @@ it('a project without a library gets idle ledgers, and no budget, also with the 
 
 it('an edition outlasts a minifier', async () => {
   const bundle = join(await makeTempDir(), 'bundle.js')
-  for (const edition of EDITIONS) {
-    writeFileSync(bundle, transformSync(withEdition(LIBRARY, edition), { minify: true, format: 'esm' }).code)
-    expect(await findEdition([bundle])).toBe(edition)
-  }
+  writeFileSync(bundle, transformSync(LIBRARY, { minify: true, format: 'esm' }).code)
+  expect(await findEdition([bundle])).toBe('0.6')
 })

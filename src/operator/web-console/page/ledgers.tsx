@@ -68,7 +68,7 @@ function LedgerContent({ name, isSettled, nameOf }: { name: string; isSettled: b
   )
   if (ledger === null) return <p class="empty">Loading…</p>
   if (ledger instanceof Error) return <Notice tone="bad" text={ledger.message} />
-  const { hash, time, certificate, result, userList, outputs } = { ...ledger, ...ledger.readable }
+  const { hash, time, certificate, result, userList, outputs } = ledger
   const inputs = userList.flatMap(({ key, firstInputs }) => firstInputs.map((input) => ({ ...input, user: key })))
   const requests = inputs.flatMap((input) => [
     input,

@@ -5,7 +5,6 @@
  */
 
 import type { Statement } from '../api.js'
-import { IS_EDITION_0_3 } from '../edition.js'
 import type { DriverStatement } from '../sqlite-driver.js'
 import type { Link } from './link.js'
 import { isOrdinary, keptPlanOf, type Ordinary, type Plan } from './plan.js'
@@ -101,13 +100,8 @@ export class HandleStatement<Row> implements Statement<Row> {
     return result
   }
 
-  /** In edition 0.3, better-sqlite3 rounds a large integer. `node:sqlite` threw for one, so no program relies on that. */
-  get #rounds(): boolean {
-    return IS_EDITION_0_3 && 'safeIntegers' in this.#current
-  }
-
   #exact(result: unknown): unknown {
-    return this.#keepsBigInts ? result : narrow(result, this.#rounds)
+    return this.#keepsBigInts ? result : narrow(result)
   }
 
   run(...values: unknown[]): Result {
@@ -115,8 +109,7 @@ export class HandleStatement<Row> implements Statement<Row> {
     // `node:sqlite` would repeat the count of an earlier statement.
     const count = this.#ordinary.kind === 'write' ? changes : typeof changes === 'bigint' ? 0n : 0
     if (this.#keepsBigInts) return { changes: count, lastInsertRowid } as Result
-    const rounds = this.#rounds
-    return { changes: narrow(count, rounds), lastInsertRowid: narrow(lastInsertRowid, rounds) } as Result
+    return { changes: narrow(count), lastInsertRowid: narrow(lastInsertRowid) } as Result
   }
 
   get(...values: unknown[]): Row | undefined {

@@ -2,7 +2,6 @@
  * Converts values on their way into and out of SQLite, so that a value either comes back as it was stored or is
  * refused. The drivers alone would silently store NULL for NaN, or round a large integer.
  */
-import { IS_EDITION_0_3 } from '../edition.js'
 import { tokensOf } from './sql-text.js'
 
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER)
@@ -20,12 +19,10 @@ export type Callback = (...values: unknown[]) => unknown
 const NO_BYTES = Buffer.alloc(1).subarray(1)
 
 export function checkSurrogates(text: string): void {
-  if (!IS_EDITION_0_3 && LONE_SURROGATE.test(text))
-    throw new RangeError('SQLite cannot hold text with half of a surrogate pair')
+  if (LONE_SURROGATE.test(text)) throw new RangeError('SQLite cannot hold text with half of a surrogate pair')
 }
 
 function toValue(value: unknown, link: Link): unknown {
-  if (IS_EDITION_0_3) return value
   if (Number.isNaN(value)) throw new RangeError('SQLite cannot hold NaN')
   if (typeof value !== 'string') return ArrayBuffer.isView(value) && value.byteLength === 0 ? NO_BYTES : value
   checkSurrogates(value)
@@ -51,7 +48,6 @@ export function toParameters(sql: string, values: unknown[], link: Link): unknow
   if (values.every(isPlain)) return values.map((value) => toValue(value, link))
   // Libraries for better-sqlite3 hand over one array, which `node:sqlite` does not take.
   const given: unknown[] = values.length === 1 && Array.isArray(values[0]) ? values[0] : values
-  if (IS_EDITION_0_3) return given
   const checked = given.map((value) => {
     if (isPlain(value)) return toValue(value, link)
     if (given === values && Array.isArray(value)) return value.map((part) => toValue(part, link))
@@ -69,14 +65,14 @@ export function toParameters(sql: string, values: unknown[], link: Link): unknow
 
 /**
  * Turns the bigints in a value, a row or a list of rows into numbers, in place. A bigint that a number cannot hold
- * exactly stays as it is, unless `rounds` is set.
+ * exactly stays as it is.
  */
-export function narrow(value: unknown, rounds = false): unknown {
-  if (typeof value === 'bigint') return !rounds && (value > SAFE_MAX || value < SAFE_MIN) ? value : Number(value)
+export function narrow(value: unknown): unknown {
+  if (typeof value === 'bigint') return value > SAFE_MAX || value < SAFE_MIN ? value : Number(value)
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
   const row = value as Record<string, unknown>
-  if (Array.isArray(row)) for (let at = 0; at < row.length; at++) row[at] = narrow(row[at], rounds)
-  else for (const key in row) row[key] = narrow(row[key], rounds)
+  if (Array.isArray(row)) for (let at = 0; at < row.length; at++) row[at] = narrow(row[at])
+  else for (const key in row) row[key] = narrow(row[key])
   return row
 }
 

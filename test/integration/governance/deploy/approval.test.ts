@@ -1,10 +1,8 @@
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pino } from 'pino'
 import { expect, it, vi } from 'vitest'
 import { contractPaths } from '../../../../src/config/index.js'
 import { ORIGINAL_PROGRAM } from '../../../../src/consensus/approvals.js'
-import { FaultWatch } from '../../../../src/governance/deploy/fault-watch.js'
 import { ProgramStore } from '../../../../src/governance/deploy/store.js'
 import { manifestHash } from '../../../../src/governance/programs/manifest.js'
 import { prepareApproval } from '../../../../src/operator/deploys.js'
@@ -31,7 +29,6 @@ async function createValidator() {
   await store.add(manifest, async () => {})
   const programs = {
     store,
-    faults: new FaultWatch(dir, pino({ level: 'silent' })),
     fetcher: { program: async () => manifest },
     settingsOr: () => []
   }

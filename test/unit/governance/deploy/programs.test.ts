@@ -17,7 +17,6 @@ import * as pb from '../../../../src/base/codec/pb/join.js'
 import { prepareProgram, writeBin } from '../../../../src/cli/project/prepare.js'
 import type { CommandOptions } from '../../../../src/cli/project/start-command.js'
 import { Approvals } from '../../../../src/governance/approvals.js'
-import { FaultWatch } from '../../../../src/governance/deploy/fault-watch.js'
 import { selectKept } from '../../../../src/governance/deploy/history.js'
 import { type DeployParts, openPrograms } from '../../../../src/governance/deploy/index.js'
 import { Programs } from '../../../../src/governance/deploy/programs.js'
@@ -68,7 +67,6 @@ function open(dir: string, peers: Peer[] = []): Programs {
   return new Programs({
     store,
     fetcher,
-    faults: new FaultWatch(dir, log),
     originalBinary: '',
     findNeeded: async () => ({ hashes: [], agreedMs: 0 }),
     signal,
