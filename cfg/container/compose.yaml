@@ -24,7 +24,7 @@ x-node: &node
   security_opt:
     - no-new-privileges
     # The contract's sandbox needs user namespaces and its own /proc. These options allow that, and weaken the container.
-    # Without them the contract runs unsandboxed and can read the node's key. `hp-p2p doctor` tells which is the case.
+    # Without them the nodes refuse to start.
     # With Podman, replace the last one by `unmask=/proc/*`.
     - seccomp=unconfined
     - apparmor=unconfined

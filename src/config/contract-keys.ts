@@ -50,9 +50,9 @@ export const contractKeys = {
     doc: 'Bytes of disk space for the state and the contract’s private files.'
   }),
   sandbox: wordKey({
-    words: ['auto', 'on', 'off'],
+    words: ['on', 'off', 'auto'],
     fallback: DEFAULT_SANDBOX.mode,
-    doc: 'Whether the contract runs in a bubblewrap sandbox: `on`, `off` or `auto`. If the machine has no working sandbox, `on` refuses to start, and `auto` warns and runs without one.'
+    doc: 'With `on`, the contract runs in a bubblewrap sandbox, and the node does not start without one. With `off`, the contract has all rights of the node, and can read its key. `auto` means `on`.'
   }),
   sandboxnetwork: wordKey({
     words: ['none', 'host'],

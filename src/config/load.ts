@@ -257,7 +257,7 @@ function normalise(raw: RawConfig, dir: string, warnings: string[]): NodeConfig 
         logBytes: raw.contractlogbytes,
         logFiles: raw.contractlogfiles
       },
-      sandbox: { mode: raw.sandbox, network: raw.sandboxnetwork, paths: raw.sandboxpaths },
+      sandbox: { mode: raw.sandbox === 'off' ? 'off' : 'on', network: raw.sandboxnetwork, paths: raw.sandboxpaths },
       ...(!raw.startahead && { startsAhead: false }),
       ...(!raw.keepresident && { keepsResident: false }),
       ...(raw.checkreads && { checksReads: true }),

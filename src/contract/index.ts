@@ -16,6 +16,7 @@ export { CONTRACT_PATH } from './process/command.js'
 export { budgetOf } from './run/marks.js'
 export { ContractRunner } from './runner.js'
 export { DEFAULT_SANDBOX, type SandboxFact, type SandboxMode, type SandboxOptions } from './sandbox/types.js'
+export { findSandboxLack } from './sandbox-lack.js'
 export type {
   DeployedProgram,
   Execution,

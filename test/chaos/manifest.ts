@@ -51,7 +51,7 @@ export interface Manifest {
   /** The key `history` of each node. Only the checker of histories draws it. */
   histories?: string[]
   contract: 'book' | 'echo'
-  sandbox: 'off' | 'auto'
+  sandbox: 'off' | 'on'
   transport: 'ws' | 'tcp'
   /** Bytes of each file of the contract's initial state beside its own. */
   ballastBytes: number[]
@@ -92,7 +92,7 @@ export function drawManifest(seed: number, override: Partial<Manifest> = {}): Ma
     roundtimeMs: random.pick([300, 500, 1000]) * (validators > 6 ? 2 : 1),
     contract: random.chance(0.8) ? 'book' : 'echo',
     // It costs a busy machine much.
-    sandbox: random.chance(0.4) && validators < 6 ? 'auto' : 'off',
+    sandbox: random.chance(0.4) && validators < 6 ? 'on' : 'off',
     transport: random.pick(['ws', 'tcp'] as const),
     ballastBytes: Array.from({ length: random.between(0, 4) }, () => random.between(1, 400_000)),
     users,

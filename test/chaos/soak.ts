@@ -59,7 +59,7 @@ export async function runSoak(options: SoakOptions): Promise<SoakOutcome> {
     const clocks = [...SPARED, ...VICTIMS].map(() => ({ offsetMs: 0, rate: 0 }))
     const manifest = drawManifest(1, {
       ...{ validators: clocks.length, observers: 0, threshold: 67, quorum: 3, roundtimeMs: 1000 },
-      ...{ sandbox: 'auto', ballastBytes: [], smallDisks: [], clocks }
+      ...{ sandbox: 'on', ballastBytes: [], smallDisks: [], clocks }
     })
     const network = await ChaosNetwork.create(manifest, project)
     const soak = new Soak(options, network, project, timeline)

@@ -15,6 +15,7 @@ import type { Execution } from '../../src/contract/index.js'
 import { createRunner } from '../../src/engine/run/runner.js'
 import { Replica, roomOfReader } from '../../src/storage/state/index.js'
 import { makeTempDir } from './cluster.js'
+import { findSandboxKeys } from './sandbox-lack.js'
 import { type Tree, writeTree } from './trees.js'
 
 const USER = keysOf('user').publicKey
@@ -30,7 +31,11 @@ export async function openAdapted(json: object, files: Tree, keys: object = {}, 
   const { contract } = await prepareAdapted(json, files)
   const dir = join(parent ?? (await makeTempDir()), 'node')
   const { binary, binargs } = contract
-  await createContractDir(dir, { binary, binargs, extra: { ...contract.keys, exectimeout: 300_000, ...keys } })
+  await createContractDir(dir, {
+    binary,
+    binargs,
+    extra: { ...contract.keys, exectimeout: 300_000, ...(await findSandboxKeys()), ...keys }
+  })
   await contract.install(dir)
   const config = await loadConfig(dir)
   const node = await ScratchNode.open(config, { dir })

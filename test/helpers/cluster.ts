@@ -10,6 +10,7 @@ import { createContractDir } from '../../src/config/index.js'
 import { adminRequest, type NodeStatus } from '../../src/operator/admin-api/index.js'
 import { NodeProcess } from './node-process.js'
 import { findFreePort, HOST } from './ports.js'
+import { findSandboxKeys } from './sandbox-lack.js'
 import { type ConnectOptions, User } from './user.js'
 import { PATIENCE_MS, waitUntil } from './wait.js'
 
@@ -76,6 +77,7 @@ export class Cluster {
         tcpport: await findFreePort()
       }))
     )
+    const defaults = { ...NEW_PROJECT, ...(await findSandboxKeys()) }
     const nodes: NodeProcess[] = []
     for (const [index, pair] of keys.entries()) {
       const path = join(dir, `node${index}`)
@@ -87,7 +89,7 @@ export class Cluster {
         unl,
         binary: contract.binary,
         binargs: options.binargs ?? contract.binargs,
-        extra: { contractid: 'process-test', ip: HOST, restrict: false, peers, pubmaxcpm: 0, ...NEW_PROJECT, ...config }
+        extra: { contractid: 'process-test', ip: HOST, restrict: false, peers, pubmaxcpm: 0, ...defaults, ...config }
       })
       await contract.install(path)
       nodes.push(new NodeProcess(path, pair.publicKey, `ws://${HOST}:${own.pubport}`, own))

@@ -7,7 +7,7 @@ export const REMOVED = {
   /** Keys of hp.cfg. A file that has one must still load. */
   configKeys: [] as string[],
   /** Keys of hp.cfg that have another default, or take fewer values. */
-  changedConfigKeys: [] as string[],
+  changedConfigKeys: ['sandbox'],
   /** Fields of answers, as the end of their path, such as `.warnings`. */
   fields: ['.warnings']
 }

@@ -1,26 +1,17 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { pino } from 'pino'
-import { ContractRunner, DEFAULT_LIMITS } from '../../src/contract/index.js'
-import { TRUE } from './needs.js'
+import { findSandboxLack as probe, type SandboxMode } from '../../src/contract/index.js'
+
+let probing: Promise<string | null> | undefined
 
 /** Returns why this machine has no sandbox, or null. */
 export async function findSandboxLack(): Promise<string | null> {
-  const dir = mkdtempSync(join(tmpdir(), 'hp-sandbox-'))
-  const runner = new ContractRunner({
-    dir,
-    binary: TRUE,
-    args: [],
-    publicKey: '1'.repeat(64),
-    logDir: join(dir, 'log'),
-    limits: DEFAULT_LIMITS,
-    sandbox: { mode: 'auto' },
-    log: pino({ level: 'silent' })
-  })
-  await runner.start()
-  await runner.stop()
-  rmSync(dir, { recursive: true })
-  // The commands for each distribution are too long for the summary of skipped tests.
-  return runner.sandbox.reason?.replace(/: install it .*/, '') ?? null
+  probing ??= probe()
+  // The commands for each system are too long for the summary of skipped tests.
+  return (await probing)?.replace(/: (install it|allow user namespaces).*/, '') ?? null
 }
+
+/** The mode for a test that uses the sandbox where it works. */
+export const findBestSandbox = async (): Promise<SandboxMode> => ((await findSandboxLack()) === null ? 'on' : 'off')
+
+/** The keys of hp.cfg without which no node starts on this machine. */
+export const findSandboxKeys = async (): Promise<object> =>
+  (await findSandboxLack()) === null ? {} : { sandbox: 'off' }

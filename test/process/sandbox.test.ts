@@ -519,23 +519,17 @@ else:
     }
   })
 
-  it('refuses to run without where it must be, and names a path that it cannot show', async () => {
-    const path = process.env.PATH
+  it('leaves out a path that it cannot show, and names it', async () => {
     const warnings: string[] = []
     const log = pino({ level: 'warn' }, { write: (line: string) => void warnings.push(JSON.parse(line).msg) })
-    const missing = (mode: 'on' | 'auto', paths: string[]) => makePrison({ sandbox: { mode, paths }, log }).runner
-    expect(path).toBeDefined()
-    await expect(missing('on', ['/nowhere']).start()).rejects.toMatchObject({
-      code: 'sandbox-missing',
-      message: expect.stringContaining('/nowhere, which does not exist')
-    })
+    const missing = (paths: string[]) => makePrison({ sandbox: { paths }, log }).runner
     const above = realpathSync(tmpdir())
-    const runner = missing('auto', [above])
+    const runner = missing([above])
     await runner.start()
     await runner.start()
     expect(warnings).toEqual([expect.stringContaining(`${above}, which contains or is inside`)])
-    expect(runner.sandbox).toMatchObject({ mode: 'auto', active: true, leftOut: warnings })
-    expect(() => missing('auto', ['relative'])).toThrow(/not an absolute path/)
+    expect(runner.sandbox).toMatchObject({ mode: 'on', active: true, leftOut: warnings })
+    expect(() => missing(['relative'])).toThrow(/not an absolute path/)
   })
 })
 

@@ -25,13 +25,13 @@ x-node: &node
     - -ec
     - |
       [ -z "$$IGNORED_HISTORY" ] || echo "warning: HP_P2P_CFG_HISTORY in .env or your shell is ignored: the nodes' settings belong in nodes.env" >&2
-      hp-container prepare --check-sandbox --validators node1:22860,node2:22860,node3:22860,node4:22860 ${PREPARE:-}
+      hp-container prepare --validators node1:22860,node2:22860,node3:22860,node4:22860 ${PREPARE:-}
       exec hp-p2p run
   # The nodes' settings go here. Variables in .env only fill in this file.
   env_file: nodes.env
   environment:
     IGNORED_HISTORY: ${HP_P2P_CFG_HISTORY:-}
-    HP_P2P_CFG_SANDBOX: ${SANDBOX:-auto}
+    HP_P2P_CFG_SANDBOX: ${SANDBOX:-on}
     HP_P2P_CFG_UPNP: "off"
     # For metrics and the console.
     HP_P2P_CFG_ADMINIP: 0.0.0.0

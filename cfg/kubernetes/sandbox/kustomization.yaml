@@ -16,7 +16,7 @@ patches:
             containers:
               - name: node
                 env:
-                  # The node then refuses to start without the sandbox.
+                  # This overrides an `off` that is left in hp-p2p-settings.
                   - name: HP_P2P_CFG_SANDBOX
                     value: "on"
                 securityContext:

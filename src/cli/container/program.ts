@@ -137,7 +137,6 @@ export function createContainerProgram(): Command {
     .option('--key-file <path>', "the node's secret key, outside its volume", '/key/seckey')
     .option('--shared <folder>', 'a folder that all validators mount, for their public keys', '/founding')
     .option('--secrets', 'keep the keys in Kubernetes Secrets, and only a copy in the key file')
-    .option('--check-sandbox', 'do not found a network unless the sandbox works in this container, or is set to off')
     .option('--history <extent>', 'ledgers that a new node keeps, as for `hp-p2p new`', readPlainHistory)
     .addOption(recoveryOption())
     .addOption(

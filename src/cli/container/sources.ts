@@ -23,15 +23,13 @@ import { decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { createLogger } from '../terminal/log.js'
 import { printable, printNote } from '../terminal/output.js'
 import type { NodeKey } from './prepare.js'
-import { requireInterpreter, requireSandbox } from './requirements.js'
+import { requireInterpreter } from './requirements.js'
 
 export interface SourceOptions extends GrantOptions, RecoveryOption {
   history?: History
-  checkSandbox?: boolean
 }
 
 export async function foundFrom(project: string, draft: string, options: SourceOptions): Promise<void> {
-  if (options.checkSandbox) await requireSandbox()
   const flags = [
     ...(options.grant ?? []).map((each) => `--grant=${each}`),
     ...(options.deny ?? []).map((each) => `--deny=${each}`),

@@ -72,9 +72,7 @@ async function runTwice(
     const stateRoot = await copyState(copy, node)
     const scratch = await copy.nodeWith(program, node.contractId)
     if (scratch.state.committedRoot !== stateRoot) throw new AuditError(NOT_WHOLE)
-    // The sandbox of this command counts, and it can be missing although the node has one.
-    const { active, reason } = scratch.runner.sandbox
-    const unconfined = active ? null : (reason ?? '"sandbox" is off in hp.cfg')
+    const unconfined = scratch.runner.sandbox.active ? null : '"sandbox" is off'
     if (!isTrusted) requireConfined(unconfined, config)
     const onTrial = { ...agreed, fallback: agreed.program ?? ORIGINAL_PROGRAM }
     const ledger = { seq: tip.seq + 1, lcl: tip.hash, timeMs: Date.now(), unl: agreed.unl, users: [], config: onTrial }

@@ -5,6 +5,7 @@
 import { once } from 'node:events'
 import { formatCount } from '../../base/util/format.js'
 import { shellWord } from '../../base/util/shell-word.js'
+import { variableOf } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { exitNow } from '../start/exit.js'
@@ -17,6 +18,7 @@ import { NodeProcess } from './node-process.js'
 import { userUrls } from './ports.js'
 
 const START_TIMEOUT_MS = 90_000
+const SANDBOX = variableOf('sandbox')
 
 /** Starts a network's nodes as child processes, and stops them on request. */
 export class Cluster {
@@ -27,7 +29,9 @@ export class Cluster {
   #died: string | null = null
 
   constructor(readonly network: Network) {
-    this.nodes = network.nodeDirs.map((dir) => new NodeProcess(dir))
+    // A variable holds for this run only, so the network gets its sandbox once the machine has one.
+    const variables = network.sandboxLack === null ? {} : { [SANDBOX]: 'off' }
+    this.nodes = network.nodeDirs.map((dir) => new NodeProcess(dir, process.execPath, variables))
     for (const node of this.nodes) void node.exited.then((how) => this.#report(node, how))
   }
 
@@ -45,7 +49,8 @@ export class Cluster {
     if (node.isStopping) return
     this.#died ??= `the node in ${node.dir} ended (${how})`
     this.show(`the node in ${node.dir} ended (${how}); its log ends with:\n${node.tail()}`)
-    this.show(`To start it again, run \`hp-p2p run ${shellWord(node.dir)}\` in another terminal.`)
+    const setting = this.network.sandboxLack === null ? '' : `${SANDBOX}=off `
+    this.show(`To start it again, run \`${setting}hp-p2p run ${shellWord(node.dir)}\` in another terminal.`)
   }
 
   interrupt(): void {
@@ -116,7 +121,12 @@ export async function runCluster(
       printLine(formatNetwork(cluster))
     }
     const unconfined = status?.conditions.find(({ code }) => code === 'no-sandbox')
-    if (unconfined !== undefined)
+    const { sandboxLack } = cluster.network
+    if (sandboxLack !== null)
+      printNote(
+        printable(`warning: [no-sandbox] the contract runs without a sandbox, with your rights: ${sandboxLack}`)
+      )
+    else if (unconfined !== undefined)
       printNote(printable(`warning: [${unconfined.code}] ${unconfined.cause} -> ${unconfined.remedy}`))
     await serve()
     if (options.once && cluster.died !== null) throw new CliError(cluster.died)

@@ -24,6 +24,7 @@ import {
   readConfigText,
   writeConfig
 } from '../../config/index.js'
+import { findSandboxLack } from '../../contract/index.js'
 import { CliError, usageError } from '../errors.js'
 import { peerIdOf } from '../operator/identity.js'
 import type { AdapterFlags } from '../project/adapters/choice.js'
@@ -84,7 +85,11 @@ export interface Network extends NetworkRecord {
   isNew: boolean
   nodeDirs: string[]
   note: string | null
+  /** Why the nodes must run without a sandbox, or null. */
+  sandboxLack: string | null
 }
+
+type OpenedNetwork = Omit<Network, 'sandboxLack'>
 
 export const nodeDir = (dir: string, index: number): string => join(dir, `node${index + 1}`)
 
@@ -155,7 +160,7 @@ async function createNodes(
   }
 }
 
-async function createNetwork(options: NetworkOptions): Promise<Network> {
+async function createNetwork(options: NetworkOptions): Promise<OpenedNetwork> {
   const { dir, contract: named, basePort } = options
   await makeDirs(dir).catch((error: unknown) => {
     const why = errorCodeOf(error) === 'EEXIST' ? 'there is a file of that name' : errorCodeOf(error)
@@ -164,7 +169,7 @@ async function createNetwork(options: NetworkOptions): Promise<Network> {
   if ((await readdir(dir)).length > 0)
     throw new CliError(`${dir} is not empty and holds no devnet.json: choose another --dir`)
   try {
-    const create = async (contract: Seed, plan: PortPlan): Promise<Network> => {
+    const create = async (contract: Seed, plan: PortPlan): Promise<OpenedNetwork> => {
       await createNodes(dir, plan, contract)
       const isCold = (index: number) => index > 0 && index === plan.nodes - 1
       const checksOf = (index: number) => (isCold(index) ? { keepresident: false } : { checkreads: true })
@@ -189,7 +194,7 @@ async function createNetwork(options: NetworkOptions): Promise<Network> {
   }
 }
 
-async function recordNew(dir: string, plan: PortPlan, contract: Seed): Promise<Network> {
+async function recordNew(dir: string, plan: PortPlan, contract: Seed): Promise<OpenedNetwork> {
   const record = { ...plan, ...summaryOf(contract) }
   await writeRecord(dir, record)
   return { ...record, dir, isNew: true, nodeDirs: listNodeDirs(dir, plan.nodes), note: contract.note }
@@ -246,7 +251,7 @@ async function renewProgram(dir: string, record: NetworkRecord, contract: Contra
 }
 
 /** A HotPocket contract is part of its state, so a new version begins a new chain. The keys and the contract id stay. */
-async function redeploy(dir: string, plan: PortPlan, named: string): Promise<Network> {
+async function redeploy(dir: string, plan: PortPlan, named: string): Promise<OpenedNetwork> {
   const nodeDirs = listNodeDirs(dir, plan.nodes)
   const configs = await Promise.all(nodeDirs.map((path) => loadConfig(path, { checkFiles: false })))
   const contract = await readDevkitFolder(named, dir, configs[0]?.contractId)
@@ -265,7 +270,7 @@ async function redeploy(dir: string, plan: PortPlan, named: string): Promise<Net
   return await recordNew(dir, plan, { ...contract, note: [emptied, contract.note ?? []].flat().join('\n') })
 }
 
-async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Promise<Network> {
+async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Promise<OpenedNetwork> {
   const { dir, contract: named } = options
   for (const path of listNodeDirs(dir, record.nodes)) await refuseNewerFormat(path)
   if (options.nodes !== undefined && options.nodes !== record.nodes) {
@@ -309,8 +314,15 @@ async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Pr
   return { ...current, dir, isNew: false, nodeDirs, note }
 }
 
+/** A local network has throwaway keys and listens on the loopback, so it runs on any machine, unless hp.cfg decides. */
+async function findLackOf(dir: string): Promise<string | null> {
+  const { sandbox } = parseConfigText((await readConfigText(dir)).text)
+  return sandbox === 'on' || sandbox === 'off' ? null : await findSandboxLack(dir)
+}
+
 /** Opens the network that lies in a directory, or makes a new one there. */
 export async function openNetwork(options: NetworkOptions): Promise<Network> {
   const record = await readRecord(options.dir)
-  return record === null ? createNetwork(options) : reopenNetwork(options, record)
+  const network = await (record === null ? createNetwork(options) : reopenNetwork(options, record))
+  return { ...network, sandboxLack: await findLackOf(nodeDir(options.dir, 0)) }
 }

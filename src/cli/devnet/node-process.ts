@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { LOG_FILES, readLastLines } from '../../base/logs/index.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
+import type { Variables } from '../../config/variables.js'
 import { AdminError, adminRequest, type NodeStatus } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { ENDS_WITH_PARENT } from '../start/parent.js'
@@ -32,10 +33,14 @@ export class NodeProcess {
   #stopping = false
   #alive = true
 
-  /** @param runtime the Node.js program that runs the node */
+  /**
+   * @param runtime the Node.js program that runs the node
+   * @param variables settings of the node for this run
+   */
   constructor(
     readonly dir: string,
-    runtime = process.execPath
+    runtime = process.execPath,
+    variables: Variables = {}
   ) {
     this.logPath = join(dir, 'log', LOG_FILES.node)
     this.#log = openNodeLog(dir)
@@ -43,7 +48,7 @@ export class NodeProcess {
     // the node when this process dies.
     this.#child = spawn(runtime, [...NODE_FLAGS, PROGRAM, 'run', dir, '--no-logfile'], {
       detached: true,
-      env: { ...process.env, ...ENDS_WITH_PARENT },
+      env: { ...process.env, ...variables, ...ENDS_WITH_PARENT },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc']
     })
     this.#child.stdout?.on('data', (chunk: Buffer) => this.#take(chunk))

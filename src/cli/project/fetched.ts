@@ -1,6 +1,6 @@
 /**
  * A file or folder on the command line counts as the operator's own code: its build runs outside the sandbox, and a dry
- * run needs no sandbox either. But a node's directory also holds programs that peers have sent, and a dry run prints
+ * run tries it even if the sandbox is off. But a node's directory also holds programs that peers have sent, and a dry run prints
  * their paths. A contract.json among their files would run another party's command with the operator's rights.
  */
 

@@ -23,7 +23,7 @@ export interface WorldLack {
 }
 
 const LACKS = {
-  sandbox: ['there is no sandbox', 'run the node on Linux with bubblewrap, and with `sandbox` set to auto or on'],
+  sandbox: ['there is no sandbox', 'run the node on Linux with bubblewrap, and with `sandbox` set to on'],
   tracer: [
     'the tracer does not work here',
     'allow ptrace to the node (kernel.yama.ptrace_scope at most 1, and no filter of a container or unit that forbids it), on Linux 5.3 or later for x86-64 or ARM64'
@@ -89,7 +89,7 @@ export class AgreedWorld {
     if (cause === 'secret' && execution.seq <= YOUNG_LEDGERS) return traced
     const lack = cause && {
       found: `the adapted program gets no agreed clock and random bytes, because ${LACKS[cause][0]}`,
-      remedy: (cause === 'sandbox' && this.#tools.sandbox.fact.reason) || LACKS[cause][1]
+      remedy: LACKS[cause][1]
     }
     if (lack !== null && lack.found !== this.lack?.found)
       this.#options.log[cause === 'secret' ? 'info' : 'warn']({ lacksWorld: true }, `${lack.found}: ${lack.remedy}`)

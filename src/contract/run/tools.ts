@@ -38,7 +38,7 @@ export function createRunTools(options: RunnerOptions) {
     ...DEFAULT_SANDBOX,
     ...options.sandbox,
     ...shared,
-    obstacle: isPortable ? `portable mode has none, and ${explainPosixFallback()}` : null,
+    obstacle: isPortable ? `it needs Linux with /proc, and ${explainPosixFallback()} (portable mode)` : null,
     dir,
     secretPaths: [logDir, ...(options.secretPaths ?? [])],
     searchPath: CONTRACT_PATH,

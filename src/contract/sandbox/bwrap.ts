@@ -9,6 +9,7 @@ import { delimiter, isAbsolute, join } from 'node:path'
 import { promisify } from 'node:util'
 import { isExecutable } from '../../base/util/executable.js'
 import { findRemedy } from '../errors.js'
+import { adviseOnNamespaces } from './namespace-remedy.js'
 import { CONTRACT_ID, CONTRACT_NAME } from './own-settings.js'
 import type { StartMethod } from './types.js'
 
@@ -32,12 +33,6 @@ export interface BwrapFacts {
 
 const INSTALL_ADVICE =
   'install it with the system\u2019s package manager (Debian, Ubuntu: apt-get install bubblewrap; Fedora: dnf install bubblewrap; Alpine: apk add bubblewrap)'
-
-/** Ubuntu 24.04 lets a program make user namespaces only if an AppArmor profile allows it. */
-const APPARMOR_COMMAND =
-  "echo 'abi <abi/4.0>, profile bwrap /usr/bin/bwrap flags=(unconfined) { userns, }' | sudo tee /etc/apparmor.d/bwrap && sudo apparmor_parser -r /etc/apparmor.d/bwrap"
-
-const NAMESPACE_ADVICE = `allow user namespaces (on Ubuntu 24.04, run \`${APPARMOR_COMMAND}\`; on Debian, \`sudo sysctl kernel.unprivileged_userns_clone=1\`; in a container, use a seccomp profile that lets it make them)`
 
 /**
  * A standing launcher needs these within the sandbox's user namespace. They let it make namespaces and mounts, bring up the
@@ -99,7 +94,7 @@ export function explainFailure(text: string): string {
   if (words === undefined) return 'bubblewrap started no program, and did not say why'
   const isForbidden = /namespace|uid map|gid map|Operation not permitted|RTM_NEWADDR/.test(words)
   const isFull = words.includes('Resource temporarily unavailable')
-  let advice = isForbidden ? NAMESPACE_ADVICE : null
+  let advice = isForbidden ? adviseOnNamespaces() : null
   if (isFull) advice = findRemedy('EAGAIN')
   return `bubblewrap does not work here (${words})${advice === null ? '' : `: ${advice}`}`
 }

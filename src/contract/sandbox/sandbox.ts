@@ -15,7 +15,7 @@ import { findPrograms } from './programs.js'
 import { findRuntimes } from './runtimes.js'
 import { buildSyscallFilter, type FilterPart } from './seccomp.js'
 import { systemArguments } from './system-paths.js'
-import { countSupervisors, type SandboxFact, type SandboxOptions, type StartMethod } from './types.js'
+import { countSupervisors, RUN_UNCONFINED, type SandboxFact, type SandboxOptions, type StartMethod } from './types.js'
 
 export interface SandboxConfig extends SandboxOptions {
   /** Why there can be no sandbox, if that is known without trying. */
@@ -127,8 +127,8 @@ export class Sandbox {
   }
 
   /**
-   * Tests the sandbox. Throws ContractError 'sandbox-missing' if it is required and does not work.
-   * A program can ask for any path, so a wrong entry of `sandboxpaths` must never be what turns the sandbox off.
+   * Tests the sandbox. Throws ContractError 'sandbox-missing' unless it works or is off.
+   * A program can ask for any path, so a wrong entry of `sandboxpaths` is left out, and does not stop the node.
    *
    * @param tryOut runs a program in the sandbox, and returns the reason if that fails
    */
@@ -139,7 +139,6 @@ export class Sandbox {
     this.#paths = paths.filter((_, index) => problems[index] === null)
     this.#leftOut = problems.filter((problem) => problem !== null)
     this.#reason = this.#config.obstacle ?? checkLayout(dir)
-    if (mode === 'on') this.#reason ??= this.#leftOut[0] ?? null
     if (this.#reason === null) {
       const found = await findBwrap([process.env.PATH ?? '', this.#config.searchPath].join(delimiter))
       if (typeof found === 'string') this.#reason = found
@@ -148,7 +147,7 @@ export class Sandbox {
         this.#system = systemArguments(network)
         this.#config.libc.adoptOrphans?.(true)
         this.#reason = await tryOut()
-        if (this.#reason !== null && mode === 'auto' && this.#paths.length > 0) {
+        if (this.#reason !== null && this.#paths.length > 0) {
           this.#leftOut.push(`bubblewrap cannot show all of sandboxpaths, so it shows none: ${this.#reason}`)
           this.#paths = []
           this.#reason = await tryOut()
@@ -157,17 +156,13 @@ export class Sandbox {
       }
     }
     this.#isActive = this.#reason === null
-    if (!this.#isActive) this.#config.libc.adoptOrphans?.(false)
-    if (this.#isActive) {
-      for (const problem of this.#leftOut) log.warn(problem)
-      if (this.filter('rest') === null)
-        log.warn('This machine\u2019s system calls are not known: the sandbox does not filter them.')
-      return
+    if (!this.#isActive) {
+      this.#config.libc.adoptOrphans?.(false)
+      throw new ContractError('sandbox-missing', `the sandbox cannot be used: ${this.#reason}. ${RUN_UNCONFINED}`)
     }
-    if (mode === 'on') throw new ContractError('sandbox-missing', `the sandbox cannot be used: ${this.#reason}`)
-    const rights =
-      process.getuid?.() === 0 ? 'all privileges of this node, which runs as root' : 'all privileges of this node'
-    log.warn(`The contract runs without a sandbox, with ${rights}: ${this.#reason}`)
+    for (const problem of this.#leftOut) log.warn(problem)
+    if (this.filter('rest') === null)
+      log.warn('This machine\u2019s system calls are not known: the sandbox does not filter them.')
   }
 
   #layout(start: SandboxStart): Layout {

@@ -1,7 +1,7 @@
 /** The operator's options for the sandbox, its reported status, and the methods by which a contract can be started. */
 
-/** auto: used where it works, else the node warns. on: nothing runs without it. off: never used. */
-export type SandboxMode = 'auto' | 'on' | 'off'
+/** on: no contract runs without the sandbox. off: the operator has chosen to run it unconfined. */
+export type SandboxMode = 'on' | 'off'
 
 export interface SandboxOptions {
   mode: SandboxMode
@@ -11,7 +11,11 @@ export interface SandboxOptions {
   paths: string[]
 }
 
-export const DEFAULT_SANDBOX: SandboxOptions = { mode: 'auto', network: 'none', paths: [] }
+export const DEFAULT_SANDBOX: SandboxOptions = { mode: 'on', network: 'none', paths: [] }
+
+/** Follows the remedy for a missing sandbox. */
+export const RUN_UNCONFINED =
+  'To run without it, set "sandbox": "off" in hp.cfg, or HP_P2P_CFG_SANDBOX=off: the contract can then read the node\u2019s key and all files of its account'
 
 /** The sandbox's status, for operators. */
 export interface SandboxFact {

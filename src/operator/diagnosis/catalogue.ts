@@ -170,7 +170,7 @@ const PROGRAM = {
     'if users should read here, remove `reads` from hp.cfg and restart the node',
     { breaks: ['reads'] }),
   'reads-unconfined': warning('reads', 'the node serves no reads, because its contract is not confined',
-    'make the sandbox work, or set "reads": "on" in hp.cfg if the contract obeys "readonly", as the libraries do; then restart the node',
+    'turn the sandbox on, or set "reads": "on" in hp.cfg if the contract obeys "readonly", as the libraries do; then restart the node',
     { breaks: ['reads'] }),
   'no-sandbox': warning('sandbox', 'the contract runs without a sandbox',
     'install bubblewrap (bwrap), allow user namespaces, and restart the node'),

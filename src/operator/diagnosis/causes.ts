@@ -4,7 +4,7 @@
  */
 
 import type { DoctorCheck } from '../admin-api/index.js'
-import { CATALOGUE, type Code } from './catalogue.js'
+import type { Code } from './catalogue.js'
 
 const CALLS: Code[] = ['requests-fail', 'reads-fail']
 const QUORUM: Code[] = ['no-quorum', 'stalled', 'too-few-votes']
@@ -19,10 +19,6 @@ const PEERS: Code[] = [
  * @param spare how many validators the quorum can do without
  */
 export function markConsequences(checks: DoctorCheck[], isIsolated: boolean, spare: number): DoctorCheck[] {
-  // Where a sandbox is off or impossible, the conditions that follow have the only remedies.
-  const canConfine = checks.some(
-    ({ code, advice }) => code === 'no-sandbox' && advice === CATALOGUE['no-sandbox'].remedy
-  )
   // Receivers refuse a signature with a wrong time as they refuse a wrong password.
   const isClockRefused =
     checks.some(({ code, state }) => code === 'clock-wrong' && state === 'problem') &&
@@ -31,7 +27,6 @@ export function markConsequences(checks: DoctorCheck[], isIsolated: boolean, spa
   const others = checks.filter(({ code }) => code === 'validator-not-voting').length
   const rules: [cause: Code, consequences: Code[]][] = [
     ['disk-low', ['disk-limit-near', 'no-room-for-reads']],
-    ['no-sandbox', canConfine ? ['reads-unconfined', 'no-process-limit'] : []],
     ['clock-wrong', isClockRefused ? ['webhook-failing'] : []],
     ['state-keeps-changing', ['state-changed', 'catching-up', 'not-voting', ...CALLS, ...QUORUM]],
     ['program-missing', [...CALLS, 'not-voting']],

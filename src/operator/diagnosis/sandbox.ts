@@ -2,6 +2,7 @@
 
 import type { ProcessBound, SandboxFact } from '../../contract/index.js'
 import { LATE_WRITE_REMEDY, LOST_WRITE_REMEDY } from '../../contract/run/late-write-warning.js'
+import { RUN_UNCONFINED } from '../../contract/sandbox/types.js'
 import type { ContractStatus } from '../../engine/api/status.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import { check, raise } from './check.js'
@@ -26,13 +27,7 @@ export function examineSurroundings(contract: ContractStatus): DoctorCheck[] {
  * cgroup.
  */
 function examinePosixFallback(lack: string, { mode }: SandboxFact): DoctorCheck {
-  if (mode === 'on')
-    return raise(
-      'no-sandbox',
-      lack,
-      'run the node on Linux, or set `sandbox` to auto: the contract then runs unconfined, and serves no reads unless `reads` is on',
-      { state: 'problem' }
-    )
+  if (mode === 'on') return raise('no-sandbox', lack, `run the node on Linux. ${RUN_UNCONFINED}`, { state: 'problem' })
   return raise('no-sandbox', lack, 'run only contracts that you trust here, and all others on Linux')
 }
 
@@ -40,15 +35,14 @@ function examineSandbox({ mode, active, reason, version, leftOut }: SandboxFact)
   if (leftOut !== undefined) return raise('sandbox-path-ignored', leftOut.join('; '))
   if (active) return check('sandbox', 'ok', `bubblewrap ${version ?? ''}`.trim())
   if (mode === 'off') {
-    const advice = 'set `sandbox` to auto, unless the contract is as trusted as the node'
+    const advice = 'set `sandbox` to on, unless the contract is as trusted as the node'
     return raise(
       'no-sandbox',
       'the contract runs without a sandbox, which is off, and can read every file that the node can, including the secret key',
       advice
     )
   }
-  const found = `${mode === 'on' ? 'there is no sandbox' : 'the contract runs without a sandbox'}: ${reason ?? 'it does not work here'}`
-  return raise('no-sandbox', found, null, { state: mode === 'on' ? 'problem' : 'warning' })
+  return raise('no-sandbox', `there is no sandbox: ${reason ?? 'it does not work here'}`, null, { state: 'problem' })
 }
 
 /** Reports which mechanism bounds a fork bomb. */

@@ -7,7 +7,7 @@ import { drawManifest, FAULT_KINDS, type Manifest } from '../manifest.js'
 export const HISTORY_FAULTS = FAULT_KINDS.filter((kind) => kind !== 'disk-full' && kind !== 'version')
 
 /** A program gets the agreed clock and bytes only in a sandbox. */
-export const FOR_SERVERS: Partial<Manifest> = { sandbox: 'auto' }
+export const FOR_SERVERS: Partial<Manifest> = { sandbox: 'on' }
 
 export const OPERATIONS = ['backup', 'deploy', 'absence', 'restore', 'webhooks'] as const
 export type Operation = (typeof OPERATIONS)[number]

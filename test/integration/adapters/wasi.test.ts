@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { findBestSandbox } from '../../helpers/sandbox-lack.js'
 import { secretOf, useAdapter } from '../../unit/adapters/world-helpers.js'
 import { makeDir } from '../../unit/contract/helpers.js'
 
@@ -34,9 +35,9 @@ const makeNode = useAdapter()
 it("draws a module's bytes from the ledger's secret, with and without a sandbox", { timeout: 120_000 }, async () => {
   const file = join(makeDir(), 'app.wasm')
   writeFileSync(file, Buffer.from(MODULE))
-  const draw = (mode: 'auto' | 'off', secret: string) =>
+  const draw = (mode: 'on' | 'off', secret: string) =>
     makeNode('stdio', ['bin/app.wasm'], [file], { sandbox: { mode } }).run(['a', 'b'], { secret })
   const [one, other] = [await draw('off', secretOf(1)), await draw('off', secretOf(2))]
   expect(new Set([...one, ...other]).size).toBe(4)
-  expect(await draw('auto', secretOf(1))).toEqual(one)
+  expect(await draw(await findBestSandbox(), secretOf(1))).toEqual(one)
 })

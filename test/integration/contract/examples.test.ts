@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { ContractRunner } from '../../../src/contract/index.js'
 import { NEEDS_CC } from '../../helpers/needs.js'
+import { findBestSandbox } from '../../helpers/sandbox-lack.js'
 import {
   build,
   example,
@@ -32,7 +33,9 @@ function sendTo(runner: ContractRunner): (...inputs: string[][]) => Promise<stri
   }
 }
 
-describe.each(['off', 'auto'] as const)('examples with the sandbox %s', { timeout: 60_000 }, (mode) => {
+const MODES = [...new Set(['off', await findBestSandbox()] as const)]
+
+describe.each(MODES)('examples with the sandbox %s', { timeout: 60_000 }, (mode) => {
   beforeEach(() => setSandbox(mode))
 
   it('have a manifest whose files exist', () => {

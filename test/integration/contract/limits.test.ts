@@ -6,6 +6,7 @@ import { loadLibc } from '../../../src/base/system/libc.js'
 import { readUsage } from '../../../src/contract/process/process-tree.js'
 import { RunMarker } from '../../../src/contract/process/run-marker.js'
 import { NEEDS_PYTHON } from '../../helpers/needs.js'
+import { findBestSandbox } from '../../helpers/sandbox-lack.js'
 import {
   fixture,
   isAlive,
@@ -16,6 +17,8 @@ import {
   textOf,
   until
 } from '../../unit/contract/helpers.js'
+
+const MODES = [...new Set([await findBestSandbox(), 'off'] as const)]
 
 const MIB = 1024 * 1024
 const readPids = (dir: string) =>
@@ -153,7 +156,7 @@ describe('limits of an execution', () => {
     expect(cpu.reason).toBe('CPU time limit of 1 s')
   })
 
-  it.each(['auto', 'off'] as const)(
+  it.each(MODES)(
     'counts processes behind dead children, sandbox %s',
     { ...NEEDS_PYTHON, timeout: 30_000 },
     async (mode) => {
@@ -166,7 +169,7 @@ describe('limits of an execution', () => {
     }
   )
 
-  it.each(['auto', 'off'] as const)(
+  it.each(MODES)(
     'sees a process whose first thread has ended, sandbox %s',
     { ...NEEDS_PYTHON, timeout: 30_000 },
     async (mode) => {
@@ -189,7 +192,7 @@ ctypes.CDLL(None).syscall(${exit}, 0)`
     }
   )
 
-  it.each(['auto', 'off'] as const)(
+  it.each(MODES)(
     'counts once what forked processes share, sandbox %s',
     { ...NEEDS_PYTHON, timeout: 30_000 },
     async (mode) => {
@@ -214,7 +217,7 @@ for _ in range(8): os.wait()`
     }
   )
 
-  it.each(['auto', 'off'] as const)(
+  it.each(MODES)(
     'counts the CPU time of dead children, sandbox %s',
     { ...NEEDS_PYTHON, timeout: 30_000 },
     async (mode) => {

@@ -35,7 +35,7 @@ function makeRunner(mode: SandboxMode): { dir: string; runner: ContractRunner } 
 }
 
 describe('a contract that starts processes as fast as it can', () => {
-  for (const mode of ['auto', 'off'] as const) {
+  for (const mode of ['on', 'off'] as const) {
     it(`never has more tasks than the kernel allows it, sandbox ${mode}`, async ({ skip }) => {
       const { dir, runner } = makeRunner(mode)
       await runner.start()

@@ -109,11 +109,11 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     await compose('down', '--volumes')
   })
 
-  it('founds one without the sandbox only with SANDBOX=off', async () => {
+  it('runs one without the sandbox only with SANDBOX=off', async () => {
     const trial = await enter(docker.current)
     await lab.shell("sed -i '/=unconfined/d' compose.yaml")
     await up()
-    await trial.waitForLog(0, 'put SANDBOX=off into .env')
+    await trial.waitForLog(0, 'the sandbox cannot be used')
     await lab.shell('echo SANDBOX=off >>.env; docker compose up --wait')
     await trial.add(1)
     await compose('down', '--volumes')

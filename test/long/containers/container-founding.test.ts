@@ -5,27 +5,21 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { MAIN } from '../../helpers/node-process.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
 import { type Tree, writeTree } from '../../helpers/trees.js'
 
 const COMPOSE = readFileSync(new URL('../../../cfg/container/validators/compose.yaml', import.meta.url), 'utf8')
 const FLAGS = /hp-container (prepare.*--validators)/.exec(COMPOSE)?.[1]?.split(' ') ?? []
 const SCRIPT = { 'contract.json': '{ "binary": "bin/run" }', 'bin/run': '#!/bin/sh\n' }
-/** Fails as bubblewrap does where AppArmor restricts user namespaces. */
-const FORBIDDEN = `#!/bin/sh
-[ "$1" = --version ] && exec echo bubblewrap 0.8.0
-echo "bwrap: setting up uid map: Permission denied" >&2; exit 1`
 
 const base = await makeTempDir()
-const sandboxLack = await findSandboxLack()
 let containers = 0
 
 function makeContainer(project: Tree, tools: Tree = {}) {
   const cwd = writeTree(join(base, String(containers++)), { 'hp-container': `-> ${MAIN}`, ...tools })
   writeTree(join(cwd, 'project'), project)
   const words = 'localhost:1 --name localhost --dir data --key-file key --shared . --project project'.split(' ')
-  const prepare = (sandbox = 'off') => {
-    const env = { ...process.env, PATH: `${cwd}:${process.env.PATH}`, HP_P2P_CFG_SANDBOX: sandbox }
+  const prepare = () => {
+    const env = { ...process.env, PATH: `${cwd}:${process.env.PATH}` }
     const { status, stderr } = spawnSync(process.execPath, ['hp-container', ...FLAGS, ...words], { cwd, env })
     expect(existsSync(join(cwd, 'data')), String(stderr)).toBe(status === 0)
     return status === 0 ? 'prepared' : String(stderr)
@@ -34,18 +28,6 @@ function makeContainer(project: Tree, tools: Tree = {}) {
 }
 
 describe('founding in a container', { timeout: 300_000 }, () => {
-  it('succeeds with the sandbox', ({ skip }) => {
-    skip(sandboxLack !== null, sandboxLack ?? '')
-    expect(makeContainer(SCRIPT).prepare('auto')).toBe('prepared')
-  })
-
-  it('fails with the remedy where the sandbox is forbidden, but an existing volume starts', () => {
-    const { prepare } = makeContainer(SCRIPT, { bwrap: FORBIDDEN })
-    expect(prepare('auto')).toMatch(/SANDBOX=off.*uid map: Permission denied.*apparmor_parser/)
-    expect(prepare('off')).toBe('prepared')
-    expect(prepare('auto')).toBe('prepared')
-  })
-
   it.each([
     ['env', { 'contract.json': '{ "binary": "/usr/bin/env", "binargs": ["python9", "-B", "bin/run"] }' }],
     ['a bare name', { 'contract.json': '{ "binary": "python9", "binargs": ["bin/run"] }' }],

@@ -45,7 +45,9 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
 
   function configure(tag = 'current', components = '../sandbox'): Promise<void> {
     const literals = [`RECIPIENT=${docker.recipient}`, 'COPY_TO=offsite:/backups/offsite']
-    const backups = `configMapGenerator: ${JSON.stringify([{ name: 'hp-p2p-backups', behavior: 'merge', literals }])}`
+    // The component of the sandbox overrides this.
+    const settings = { name: 'hp-p2p-settings', behavior: 'merge', literals: ['HP_P2P_CFG_SANDBOX=off'] }
+    const backups = `configMapGenerator: ${JSON.stringify([{ name: 'hp-p2p-backups', behavior: 'merge', literals }, settings])}`
     return edit(
       'four-validators',
       (text) =>

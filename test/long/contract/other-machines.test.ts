@@ -59,7 +59,7 @@ it('an ARM64 node under qemu, installed from the lock file, agrees with one of t
   cluster.node(1).main = main
   // qemu-user cannot run the launcher. The shell puts the other Node.js in the place of this one.
   const emulate = `shift; exec qemu-aarch64 -L ${ARM_LIBRARIES} '${node}' "$@"`
-  cluster.node(1).launcher = ['env', 'HP_P2P_PORTABLE=1', 'sh', '-c', emulate, 'sh']
+  cluster.node(1).launcher = ['env', 'HP_P2P_PORTABLE=1', 'HP_P2P_CFG_SANDBOX=off', 'sh', '-c', emulate, 'sh']
   await agreeOnFiles(cluster)
   expect(await readFile(cluster.node(1).logPath, 'utf8')).not.toContain('hashes in JavaScript')
 })

@@ -12,8 +12,15 @@ import { mountFoldingDisk, releaseDisk } from '../../helpers/small-disk.js'
 import { warningsOf } from '../../helpers/warnings.js'
 import { isAlive, until } from '../../unit/contract/helpers.js'
 
-const FORCED = ['env', 'HP_P2P_PORTABLE=1']
-const WITHOUT_PROC = ['unshare', '--mount', 'sh', '-c', 'mount -t tmpfs none /proc && exec "$@"', 'sh']
+const FORCED = ['env', 'HP_P2P_PORTABLE=1', 'HP_P2P_CFG_SANDBOX=off']
+const WITHOUT_PROC = [
+  'unshare',
+  '--mount',
+  'sh',
+  '-c',
+  'mount -t tmpfs none /proc && HP_P2P_CFG_SANDBOX=off exec "$@"',
+  'sh'
+]
 const canHideProc = spawnSync(WITHOUT_PROC[0] as string, [...WITHOUT_PROC.slice(1), 'true']).status === 0
 const [USUAL, PORTABLE, NO_PROC, FOLDING] = [0, 1, 2, 3]
 

@@ -25,6 +25,7 @@ import { listDescendants, readUsage } from '../../../src/contract/process/proces
 import { Cluster, onCleanup } from '../../helpers/cluster.js'
 import { MINIMAL_LIBC } from '../../helpers/minimal-libc.js'
 import { skipFor } from '../../helpers/needs.js'
+import { findSandboxLack } from '../../helpers/sandbox-lack.js'
 import { waitUntil } from '../../helpers/wait.js'
 
 const SEEN = new URL('../../fixtures/contracts/seen.py', import.meta.url).pathname
@@ -124,12 +125,7 @@ function canNestNamespaces(): boolean {
   return spawnSync('bwrap', [...sandbox, 'unshare', '--mount', 'true']).status === 0
 }
 
-const works = await (async () => {
-  const { runner } = makePlace({ sandbox: { mode: 'auto' } })
-  await runner.start()
-  await runner.stop()
-  return runner.sandbox.reason ?? (canNestNamespaces() ? null : 'a sandbox gets no capabilities here')
-})()
+const works = (await findSandboxLack()) ?? (canNestNamespaces() ? null : 'a sandbox gets no capabilities here')
 
 describe('a standing sandbox', { ...skipFor(works), timeout: 120_000 }, () => {
   it('serves one execution after another, and the contract sees the same by every method', async () => {

@@ -10,7 +10,7 @@ import { HOST } from '../../helpers/ports.js'
 import { pnpmTree, type Tree, writeTree } from '../../helpers/trees.js'
 import { warningsOf } from '../../helpers/warnings.js'
 
-const cluster = await Cluster.start({ nodes: 1, contract: 'release.sh', config: { sandbox: 'auto' } })
+const cluster = await Cluster.start({ nodes: 1, contract: 'release.sh' })
 const { dir, ports } = cluster.node(0)
 const script = readFileSync(join(dir, 'bin', 'release.sh'), 'utf8')
 const WAIT = ['--wait', '200']

@@ -26,6 +26,7 @@ import {
 import { callCli } from '../../helpers/call-cli.js'
 import { Cluster, makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.js'
+import { editConfig } from '../../helpers/node-dir.js'
 import { giveDisk } from '../../helpers/node-disk.js'
 import { needsLanguage } from '../../helpers/projects.js'
 import { describeRemote, installTool, S3Server } from '../../helpers/s3.js'
@@ -77,12 +78,6 @@ const LOCAL: Record<string, Accident> = {
     fails: ['webhooks'],
     cause: /clock-wrong .*causes webhook-failing.* ahead of/,
     remedy: SET_CLOCK
-  },
-  'a host that forbids the sandbox': {
-    beforeStart: forbidSandbox,
-    fails: ['reads'],
-    cause: /no-sandbox .*Permission denied/,
-    remedy: ALLOW_SANDBOX
   },
   'a file in the place of the backups': {
     later: ({ dir }) => writeFile(join(dir, 'backups'), ''),
@@ -359,7 +354,7 @@ for call in (client.read, client.request):
 it('each client names the condition behind a refusal and behind a timeout', NEEDS_PYTHON, async () => {
   const site = await buildSite(2, 0)
   const { node, dir, url } = site
-  await forbidSandbox(site)
+  await editConfig(dir, { sandbox: 'off' })
   await site.start()
   const client = await HotPocketClient.connect([node.userUrl])
   onTestFinished(() => client.close())

@@ -20,7 +20,7 @@ async function startAlone(cluster: Cluster): Promise<void> {
   await cluster.node(0).waitFor('ready', ({ sync }) => sync === 'synced')
 }
 
-describe.each(['auto', 'off'])('reads with "sandbox": "%s"', async (sandbox) => {
+describe.each(['on', 'off'])('reads with "sandbox": "%s"', async (sandbox) => {
   const config = { ...PATIENT, sandbox, reads: 'on', concurrentreads: 3, pubproxies: ['127.0.0.1'] }
   const cluster = await Cluster.create({ nodes: 1, contract: 'shell.sh', config })
   const at = (...parts: string[]) => join(cluster.node(0).dir, ...parts)

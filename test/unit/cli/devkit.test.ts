@@ -95,7 +95,7 @@ describe('a folder for hpdevkit', () => {
     expect(await callCli(['new', at('node'), '--hotpocket', at('dist')])).toMatchObject({ code: 0 })
     const { contract, ...config } = await loadConfig(at('node'))
     expect(config).toMatchObject({ contractId: 'kept', consensus: { interface: 'hotpocket', minRoundtimeMs: 500 } })
-    expect([contract.getsKey, contract.sandbox.mode, contract.sandbox.network]).toEqual([undefined, 'auto', 'none'])
+    expect([contract.getsKey, contract.sandbox.mode, contract.sandbox.network]).toEqual([undefined, 'on', 'none'])
     expect(list('node/state')).toEqual(['index.js'])
   })
 

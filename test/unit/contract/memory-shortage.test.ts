@@ -5,8 +5,10 @@ import { usesLinux } from '../../../src/base/system/platform.js'
 import { listDescendants, readUsage } from '../../../src/contract/process/process-tree.js'
 import { MINIMAL_LIBC } from '../../helpers/minimal-libc.js'
 import { needs } from '../../helpers/needs.js'
+import { findBestSandbox } from '../../helpers/sandbox-lack.js'
 import { makeDir, makeExecution, makeRunner, textOf, until } from './helpers.js'
 
+const BEST = await findBestSandbox()
 const HAS_SCORES = usesLinux() && existsSync('/proc/self/oom_score_adj')
 const scoreOf = (pid: number | string) => readFileSync(`/proc/${pid}/oom_score_adj`, 'utf8').trim()
 
@@ -20,7 +22,7 @@ while [ ! -e state/stray ]; do sleep 0.01; done
 echo "$mine $child $(cat state/stray)" >&6`
 
 describe('where memory runs out', needs('oom_score_adj in /proc', HAS_SCORES), () => {
-  for (const mode of ['auto', 'off'] as const) {
+  for (const mode of new Set([BEST, 'off'] as const)) {
     for (const libc of [undefined, MINIMAL_LIBC]) {
       const way = `sandbox ${mode}, ${libc !== undefined ? 'without' : 'with'} optional calls of the C library`
       it(`the system ends processes of the contract before the node, ${way}`, { timeout: 30_000 }, async () => {
@@ -48,7 +50,7 @@ describe('where memory runs out', needs('oom_score_adj in /proc', HAS_SCORES), (
 
   it('a contract in its sandbox cannot change that', async () => {
     const script = '(echo 0 > /proc/self/oom_score_adj) 2>/dev/null; cat /proc/self/oom_score_adj >&6'
-    const runner = makeRunner('/bin/bash', { args: ['-c', script], sandbox: { mode: 'auto' } })
+    const runner = makeRunner('/bin/bash', { args: ['-c', script], sandbox: { mode: BEST } })
     await runner.start()
     if (runner.sandbox.active) expect(textOf(await runner.execute(makeExecution([['x']])))).toBe('1000\n')
   })

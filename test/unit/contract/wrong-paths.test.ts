@@ -1,6 +1,5 @@
 import { mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
 import { skipFor } from '../../helpers/needs.js'
 import { findSandboxLack } from '../../helpers/sandbox-lack.js'
@@ -16,7 +15,7 @@ async function peek(wrongPath: (dir: string) => string) {
   const runner = makeRunner('/bin/sh', {
     dir,
     args: ['-c', `{ cat cfg/hp.cfg ${feed}; printf end; } >&6`],
-    sandbox: { mode: 'auto', paths: [wrongPath(dir), feed] }
+    sandbox: { mode: 'on', paths: [wrongPath(dir), feed] }
   })
   return { seen: textOf(await runner.execute(makeExecution([['x']]))), fact: runner.sandbox }
 }
@@ -38,12 +37,10 @@ describe('a wrong entry of sandboxpaths does not turn the sandbox off', skipFor(
     })
   })
 
-  it('and a node that can have no sandbox says so', async () => {
-    const warnings: string[] = []
-    const log = pino({ level: 'warn' }, { write: (line: string) => void warnings.push(JSON.parse(line).msg) })
-    const runner = makeRunner('/bin/sh', { dir: '/usr/share', logDir: makeDir(), sandbox: { mode: 'auto' }, log })
-    await runner.start()
-    expect(warnings).toContainEqual(expect.stringContaining('runs without a sandbox'))
-    expect(runner.sandbox).toMatchObject({ active: false, reason: expect.stringContaining('/usr/share') })
+  it('and a directory that cannot be confined runs no contract', async () => {
+    const runner = makeRunner('/bin/sh', { dir: '/usr/share', logDir: makeDir(), sandbox: {} })
+    const refusal = { code: 'sandbox-missing', message: expect.stringContaining('/usr/share') }
+    await expect(runner.start()).rejects.toMatchObject(refusal)
+    await expect(runner.execute(makeExecution([['x']]))).rejects.toMatchObject(refusal)
   })
 })

@@ -14,9 +14,10 @@ import {
   contractPaths,
   createContractDir,
   loadConfig,
-  type NodeConfig
+  type NodeConfig,
+  variableOf
 } from '../../../config/index.js'
-import type { Execution, SandboxFact } from '../../../contract/index.js'
+import { type Execution, findSandboxLack, type SandboxFact } from '../../../contract/index.js'
 import { listOwnFiles } from '../../../contract/run/own-files.js'
 import { ScratchNode, type ScratchRun } from '../scratch-node.js'
 import { Browser } from './adapters/browser.js'
@@ -25,6 +26,9 @@ import { Progress } from './progress.js'
 import { keysOf, type Step } from './scenario.js'
 import { startInWorld } from './start-in-world.js'
 import { SEEDS, type World } from './world.js'
+
+/** This is probed once, before the first contract runs. */
+let machineLack: Promise<string | null> | undefined
 
 type Command = Pick<CreateOptions, 'binary' | 'binargs' | 'extra'>
 
@@ -87,6 +91,8 @@ export class Lab {
   readonly validators = [keysOf('node 0'), keysOf('node 1')] as const
   /** This is known after the first experiment. */
   sandbox: SandboxFact | null = null
+  /** Why this machine has no sandbox, if that has made the lab turn it off. */
+  sandboxLack: string | null = null
   /** Also known after the first experiment. Without the ptrace tracer, the worlds differ in fewer properties. */
   hasTracer = false
   /** Files from this second on belong to the check. The kernel's clock for files lags a little. */
@@ -199,7 +205,10 @@ export class Lab {
     // The command's variables are meant for the real node.
     await createContractDir(dir, { ...subject, ...counted, keys: this.validators[node], unl, variables: {} })
     await subject.install(dir, node)
-    return await loadConfig(dir, { variables: {} })
+    // These nodes have throwaway keys and no users, so they run on any machine.
+    machineLack ??= findSandboxLack(dir)
+    this.sandboxLack = await machineLack
+    return await loadConfig(dir, { variables: this.sandboxLack === null ? {} : { [variableOf('sandbox')]: 'off' } })
   }
 
   async #execute(participant: Participant, execution: Execution, isKept = true): Promise<ScratchRun> {
@@ -217,7 +226,7 @@ export class Lab {
 }
 
 /** Says what this machine could not vary. */
-export function describeLimits({ hasTracer, sandbox }: Lab): string[] {
+export function describeLimits({ hasTracer, sandbox, sandboxLack }: Lab): string[] {
   const notes: string[] = []
   if (!hasTracer) {
     notes.push(
@@ -226,7 +235,7 @@ export function describeLimits({ hasTracer, sandbox }: Lab): string[] {
     )
   }
   if (sandbox?.active === false) {
-    notes.push(`the contract ran without a sandbox, so fewer causes can be named: ${sandbox.reason ?? 'it is off'}`)
+    notes.push(`the contract ran without a sandbox, so fewer causes can be named: ${sandboxLack ?? 'it is off'}`)
   }
   return notes
 }

@@ -247,8 +247,6 @@ class Replay {
     const debug = seq >= from ? this.#options.debug : undefined
     let node = await this.#copy.nodeFor(config.program, contractId, debug)
     if (node === null) return 'noProgram'
-    if (node.runner.sandbox.reason !== null)
-      this.note(`the contract ran without a sandbox: ${node.runner.sandbox.reason}`)
     if (debug === undefined) await this.#noteInterpreter(node)
     if (isSingle) await node.takePrinted()
     const limits = debug === undefined ? {} : { execTimeoutMs: DEBUGGER_TIMEOUT_MS }
