@@ -30,7 +30,7 @@ if (!readFileSync('contract.json', 'utf8').includes('"deploybuild"')) {
   fail('contract.json needs "deploybuild": ["node", "build.mjs", "--deploy"]')
 }
 const out = resolve(isTrial ? '.' : HP_OUT || fail('Only `hp-p2p new` and `hp-p2p deploy` can build with --deploy.'))
-const { organizations, passkeyDomain } = readSettings(isTrial ? TRIAL : DEPLOYMENT)
+const { organizations } = readSettings(isTrial ? TRIAL : DEPLOYMENT)
 if (!isTrial && HP_NETWORK && Object.keys(organizations).length === 0) {
   fail(`${DEPLOYMENT} lists no organization, so nobody could sign in. Add them with \`npm run deployment\`.`)
 }
@@ -43,8 +43,7 @@ const pageSettings = isTrial
       recoveries: HP_RECOVERIES ? HP_RECOVERIES.split(',') : [],
       addresses: Object.fromEntries(
         Object.entries(organizations).map(([name, { address }]) => [name, new URL(address).origin])
-      ),
-      passkeyDomain: passkeyDomain ?? undefined
+      )
     }
 
 rmSync(`${out}/bin`, { recursive: true, force: true })

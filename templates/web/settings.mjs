@@ -18,8 +18,6 @@ const Domain = v.nullish(v.pipe(v.string(), v.regex(/^[a-z0-9-]+(\.[a-z0-9-]+)*$
 const Settings = v.strictObject({
   /** It only gives new organizations their default addresses. */
   domain: Domain,
-  /** Projects from before hp-p2p 0.11 made all passkeys for this domain. Those can sign in for as long as it is here. */
-  passkeyDomain: Domain,
   organizations: v.record(
     Name,
     v.strictObject({

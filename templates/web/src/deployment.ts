@@ -26,7 +26,7 @@ function readArguments() {
 }
 
 function usualAddress(name: string): string {
-  const domain = deployment.domain ?? deployment.passkeyDomain
+  const { domain } = deployment
   if (!domain) fail(`Give --domain, or an address as in "${name}=https://app.example".`)
   return `${name.match(/[\p{L}\p{M}\p{N}]+/gu)?.join('-')}.${domain}`
 }

@@ -9,7 +9,7 @@ import { keyPair, NO_ANSWER, PATIENCE_MS } from './network.js'
 import { OfflineSignOut } from './offline.js'
 import { hashOf, type PageProps, parseHash } from './page.js'
 import { Problem, Progress } from './parts.js'
-import { addresses, goToAddressOf, hasSeenPhrase, isAddressOf, isPasskeyShared } from './session.js'
+import { addresses, goToAddressOf, hasSeenPhrase, isAddressOf } from './session.js'
 import { BadLink, Join, SignIn } from './welcome.js'
 
 export type { PageProps }
@@ -37,28 +37,20 @@ function Title({ name }: { name: string }) {
   )
 }
 
-/** Tells a member whose key another organization has had, or could ask for, how to get a new one. */
+/** Tells a member whose key another organization has had how to get a new one. */
 function KeyWarning({ organization }: { organization: string }) {
   const isHome = isAddressOf(organization)
   // After signing out, the member then need not choose the organization.
   useEffect(() => {
     if (isHome) goToAddressOf(organization)
   }, [isHome, organization])
-  if (!isHome) {
-    const address = addresses.get(organization)
-    return (
-      <p role="alert">
-        This is not your organization's address, and its operator could take your key. Sign in at{' '}
-        <a href={`${address}/${location.hash}`}>{address}</a>, and replace your key there under Account.
-      </p>
-    )
-  }
+  if (isHome) return null
+  const address = addresses.get(organization)
   return (
-    isPasskeyShared && (
-      <p>
-        Other organizations' pages can ask for your passkey. <a href={hashOf('Account')}>Replace it with a new one</a>.
-      </p>
-    )
+    <p role="alert">
+      This is not your organization's address, and its operator could take your key. Sign in at{' '}
+      <a href={`${address}/${location.hash}`}>{address}</a>, and replace your key there under Account.
+    </p>
   )
 }
 

@@ -21,8 +21,6 @@ export { signOut } from './stored-key.js'
 export interface NewKey {
   user: KeyPair
   by: Method
-  /** The domain of its passkey. */
-  domain?: string
 }
 
 /** Whoever serves a page can take the keys that are used in it. So members use only their own organization's address. */
@@ -43,29 +41,26 @@ const notedEntry = (user: KeyPair) => `phrase-seen/${user.publicKey}`
 export const method = methodOf(keyPair)
 export const isPasskeyProven = isProven(keyPair)
 
-/** True if this key comes from an older passkey, for which every organization's page can ask. */
-export const isPasskeyShared = settings.passkeyDomain !== undefined && method === 'passkey' && !isPasskeyProven
-
 export const hasSeenPhrase = () => localStorage.getItem(notedEntry(keyPair)) !== null
 export const notePhrase = (user: KeyPair) => localStorage.setItem(notedEntry(user), '')
 
-function keep({ user, by, domain = '' }: NewKey, entry = KEY_NAME): void {
+function keep({ user, by }: NewKey, entry = KEY_NAME): void {
   localStorage.setItem(methodEntry(user), by)
-  if (by === 'passkey') localStorage.setItem(provenEntry(user), domain)
+  if (by === 'passkey') localStorage.setItem(provenEntry(user), location.hostname)
   storeKey(user, entry)
 }
 
-async function askPasskey(create?: string, domain = location.hostname): Promise<NewKey> {
+async function askPasskey(create?: string): Promise<NewKey> {
   // An outdated page could not enrol a new passkey.
   if (create !== undefined) await refuseIfOutdated()
-  return { user: await fromPasskey({ create, domain }), by: 'passkey', domain }
+  return { user: await fromPasskey({ create }), by: 'passkey' }
 }
 
 /** Whoever has followed a link to a row gets there after signing in. */
 const wantedPage = () => (/^#[^=]+\//.test(location.hash) ? location.hash : '')
 
-export async function signInWithPasskey(domain?: string): Promise<void> {
-  keep(await askPasskey(undefined, domain))
+export async function signInWithPasskey(): Promise<void> {
+  keep(await askPasskey())
   await reload(wantedPage())
 }
 

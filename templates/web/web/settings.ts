@@ -11,8 +11,6 @@ interface Settings {
   ownNode?: string
   /** Each organization's address. Its members sign in only there, and the client moves to the others when that node fails. */
   addresses?: Record<string, string>
-  /** The domain of older passkeys, which all organizations shared. A new passkey belongs to the page's own host. */
-  passkeyDomain?: string
 }
 
 export function settingsOf(page: Document): Settings | null {

@@ -68,7 +68,6 @@ export function SignIn(session: Answer<'session'>) {
     return <ChooseOrganization problem={explainStranger(session)} onHere={() => setAddress(location.origin)} />
   }
   const hosted = [...addresses.keys()].filter(isAddressOf)
-  const { passkeyDomain } = settings
   return (
     <article className="narrow">
       <h1>Sign in</h1>
@@ -82,11 +81,6 @@ export function SignIn(session: Answer<'session'>) {
       )}
       <p>Use the passkey that you made when you joined.</p>
       <Form button="Sign in with a passkey" run={() => signInWithPasskey()} />
-      {passkeyDomain && location.hostname.endsWith(`.${passkeyDomain}`) && (
-        <Form button="Sign in with an older passkey" run={() => signInWithPasskey(passkeyDomain)}>
-          <p>If your device finds none, yours may have been made for {passkeyDomain}.</p>
-        </Form>
-      )}
       <details>
         <summary>I have a recovery phrase</summary>
         <Form button="Sign in" run={({ phrase = '' }) => signInWithPhrase(phrase)}>

@@ -28,7 +28,6 @@ it('keeps deployment.json sound, and trial links out of it', async () => {
   const { stdout } = run('deployment add --domain App.example North South=s.app.example')
   expect(stdout).toMatch(/^North: https:\/\/north.app.example\/#join=\w+\nSouth: https:\/\/s.app.example\/#join=/)
   const written = readFileSync(file, 'utf8')
-  expect(written).not.toContain('passkeyDomain')
   const refusals = {
     'deployment link North=north.example': 'cannot move to another host',
     'deployment add East West=app.example': 'would share passkeys',
@@ -50,13 +49,11 @@ it('keeps deployment.json sound, and trial links out of it', async () => {
   const { North } = JSON.parse(written).organizations
   expect(JSON.parse(readFileSync(file, 'utf8')).organizations).toMatchObject({ North, South: { link: { key } } })
 
-  // An older project keeps the domain of its passkeys, and may add firms outside it.
-  writeFileSync(file, written.replace('"domain"', '"passkeyDomain"'))
+  // A firm's address may lie outside the domain.
   expect(run('deployment add East West=app.west.example Guest=s.app.example')).toMatchObject({
     stdout: expect.stringMatching(/east\.app\.example.*\n.*app\.west\.example/),
     stderr: expect.stringContaining('Guest shares the address of South')
   })
-  expect(JSON.parse(readFileSync(file, 'utf8')).passkeyDomain).toBe('app.example')
 
   for (const host of ['192.0.2.7', '[2001:db8::7]', 'http://127.0.0.1:8080', 'http://localhost:8080', '7.example']) {
     writeFileSync(file, written)

@@ -1,13 +1,9 @@
-// The web guide's application on four validators, each at its firm's address. With HP_SCREENSHOTS=FOLDER, it saves pictures.
-import { execFileSync } from 'node:child_process'
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import type { Page } from 'playwright-core'
 import { expect, it } from 'vitest'
 import { readNodePid } from '../../../src/base/system/directory-lock.js'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
 import { openPage } from '../../helpers/browser.js'
 import { startFront } from '../../helpers/front.js'
-import { hasCommit, OLD_RELEASES } from '../../helpers/old-release.js'
 import { PATIENCE_MS } from '../../helpers/wait.js'
 import { OPTIONS, type Reader, startReader } from '../../helpers/web-guide.js'
 import {
@@ -22,7 +18,6 @@ import {
   linksIn,
   newDevice,
   order,
-  replaceKey,
   see,
   TERMS,
   waitForServed
@@ -243,56 +238,3 @@ it('a page that knows no other node says so, and its member can sign out', OPTIO
   expect(await page.evaluate('JSON.stringify(localStorage)')).not.toContain(key)
   expect([await signOut.count(), faults]).toEqual([0, []])
 })
-
-it(
-  'members of a project of 0.10 keep signing in, and move to passkeys of their own host',
-  OPTIONS,
-  async ({ skip }) => {
-    const { commit } = OLD_RELEASES.find(({ name }) => name === 'release 0.10') as { commit: string }
-    skip(!hasCommit(commit), `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`)
-    const reader = await startReader()
-    const { base, followTo, path, type } = reader
-    await followTo(/^npm install/)
-    const input = execFileSync('git', ['archive', `${commit}:templates/web`], { cwd: PACKAGE_DIR })
-    const named = ['package.json', 'contract.json', 'index.html'].map((name) => `--exclude=${name}`)
-    execFileSync('tar', ['-x', ...named], { cwd: path('.'), input })
-    await type('hp-p2p init . --libraries && npm test')
-    const { page, faults, front, north, south, deploy } = await startFirms(reader)
-    const oldKey = await keyIn(page)
-    await page.goto(south)
-    await button(page, 'Sign in with a passkey').click()
-    await goTo(page, 'Account')
-    expect(await keyIn(page)).toBe(oldKey)
-
-    await type(`hp-p2p init ../fresh --template web &&
-    cp ../fresh/{build,settings}.mjs . && cp ../fresh/src/{deployment,testing}.ts src/ &&
-    cp ../fresh/web/{{network,outdated,session,settings,stored-key}.ts,{account,app,offline,parts,welcome}.tsx,style.css} web/ && npm test`)
-    const version = await deploy()
-    await waitForServed(base, version, '/')
-    await page.reload()
-    await see(page, "This is not your organization's address")
-    expect(await button(page, 'New passkey').count()).toBe(0)
-    await picture(page, 'foreign')
-    await goTo(page, north)
-    await see(page, 'can ask for your passkey')
-    await page.getByLabel('I have written down').check()
-    await click(page, 'Sign out')
-    await see(page, 'an older passkey')
-    await picture(page, 'older')
-    await click(page, 'Sign in with an older passkey')
-    await goTo(page, 'Replace it with a new one')
-    await Promise.all([replaceKey(page, 'New passkey'), page.waitForEvent('load')])
-    await click(page, 'Sign out')
-    await button(page, 'Sign in with a passkey').waitFor()
-    await waitUntilKept(page, version)
-    front.down()
-    await button(page, 'Sign in with a passkey').click()
-    await goTo(page, 'Members')
-    expect(await page.getByText('can ask for your passkey').count()).toBe(0)
-
-    await page.goto(south)
-    await see(page, 'This key was replaced')
-    expect(oldKey).toContain(await askPasskey(page, 'orders.localhost'))
-    expect([await askPasskey(page, 'north.orders.localhost'), faults]).toEqual(['SecurityError', []])
-  }
-)
