@@ -39,7 +39,7 @@ export interface Integration {
   /** SHA-256 of the token, in hex. The token itself is stored nowhere. */
   readonly tokenHash: string
   readonly addedMs: number
-  /** Absent if release 0.8 added it. Its contract may then decode a Latin-1 `HP-Message` itself. */
+  /** Not read here. A node of 0.12 that shares the integration converts a Latin-1 `HP-Message` only with it. */
   readonly convertsLatin1?: boolean | undefined
   /** The times of the last change, and of the last new token. Each only ever rises. */
   readonly changedMs?: number | undefined

@@ -50,7 +50,7 @@ export function createUploadRoute(parts: Parts): HttpRoute {
       const { integration } = exchange
       if (integration === undefined)
         throw badToken('an upload needs "Authorization: Bearer TOKEN": `hp-p2p integration add` makes a token')
-      const offer = readOffer(exchange, integration)
+      const offer = readOffer(exchange)
       const most = parts.node.facts().inputBytes - UPLOAD.headBytes
       if (offer.about.length > most)
         throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
@@ -79,19 +79,19 @@ function chooseKey(header: string | undefined, nowMs: number): UploadKey {
   return { text, sinceMs: sinceMs > nowMs ? 0 : sinceMs }
 }
 
-/** curl and Go write a header in UTF-8, while Python and `fetch` write Latin-1. */
+/** curl and Go write a header in UTF-8, while Python and `fetch` write Latin-1. The manual's samples use both. */
 function toUtf8(header: string): Buffer {
   const sent = Buffer.from(header, 'latin1')
   return isUtf8(sent) ? sent : Buffer.from(header)
 }
 
-function readOffer(exchange: Exchange, { convertsLatin1 }: Integration): Offer {
+function readOffer(exchange: Exchange): Offer {
   if (!/^(identity)?$/i.test(exchange.header('content-encoding') ?? ''))
     throw new HttpError(415, 'encoded_body', 'an upload is stored as it is sent: leave out Content-Encoding')
   const [inHeader, inQuery] = [exchange.header('hp-message'), exchange.parameters.get('message')]
   if (inHeader !== undefined && inQuery !== undefined)
     throw badRequest('an upload has one message: send either HP-Message or ?message=')
-  const message = inQuery ?? (convertsLatin1 ? toUtf8(inHeader ?? '') : Buffer.from(inHeader ?? '', 'latin1'))
+  const message = inQuery ?? toUtf8(inHeader ?? '')
   const name = decodeName(exchange.path.slice(FOLDER.length)) || 'file'
   if (/[/\\]|^\.\.?$/.test(name))
     throw badRequest("the file's name must not be a path: leave out its folders, or put them into the message")

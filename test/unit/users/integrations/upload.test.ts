@@ -1,7 +1,7 @@
 import { randomBytes, randomUUID } from 'node:crypto'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import type { RequestAnswer } from '../../../../src/base/model/index.js'
 import { PACKAGE_DIR } from '../../../../src/base/util/package.js'
 import { renderLibraries } from '../../../../src/cli/project/libraries.js'
@@ -119,15 +119,6 @@ describe('an upload', () => {
     for (const message of ['Müller', Buffer.from('Müller').toString('latin1')])
       expect((await put('a', file, { ...key, 'HP-Message': message })).text).toBe(text)
     expect(readdirSync(spool.folder)).toEqual(['cfg'])
-  })
-
-  it('passes on the bytes of a Latin-1 header for an integration of release 0.8, also after a renewal', async () => {
-    const { put, store, chain } = await start()
-    await store.import({ ...store.get('erp'), convertsLatin1: undefined })
-    const { token } = await store.renew('erp', undefined, 0)
-    const contract = vi.spyOn(chain, 'contract')
-    await put('a', Buffer.from('x'), { Authorization: `Bearer ${token}`, 'HP-Message': 'Müller' })
-    expect(Buffer.from(contract.mock.calls[0]![1]).toString('latin1')).toMatch(/\nMüller$/)
   })
 
   it("needs only the ledgers since its key's time", async () => {
