@@ -24,8 +24,11 @@ const OUTSIDE = ['koffi', '@libp2p/webrtc']
 const SET_MODULE_URL = "const MODULE_URL = require('node:url').pathToFileURL(__filename).href;"
 const COMMON_JS = { format: 'cjs', define: { 'import.meta.url': 'MODULE_URL' }, banner: { js: SET_MODULE_URL } }
 
+/** That package's main file is a UMD module, whose imports esbuild cannot follow. */
+const alias = { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' }
+
 const bundleForNode = (options) =>
-  build({ bundle: true, format: 'esm', platform: 'node', target: 'node20', logLevel: 'warning', ...options })
+  build({ bundle: true, alias, format: 'esm', platform: 'node', target: 'node20', logLevel: 'warning', ...options })
 
 for (const folder of [OUT, LIBRARY]) rmSync(folder, { recursive: true, force: true })
 const { metafile } = await bundleForNode({

@@ -74,11 +74,8 @@ export const configTargets = [
         return 'sound'
       }
       claim(problem.line >= 1 && problem.column >= 1, 'the place of the fault is none')
-      claim(
-        parsed === null || problem.kind === 'duplicate-key' || nestsDeeply(text),
-        `JSON.parse takes it: ${problem.reason}`
-      )
-      return `${problem.kind} ${problem.reason.replace(/"(\\.|.)*"/, '')}`
+      claim(parsed === null || problem.key !== undefined || nestsDeeply(text), `JSON.parse takes it: ${problem.reason}`)
+      return problem.reason.replace(/ at .*/s, '')
     }
   })),
   target('config-values', 'the values of hp.cfg are refused with a line each, or their normal form is lasting', () => ({

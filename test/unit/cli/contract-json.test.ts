@@ -29,7 +29,7 @@ it('warns of letters that are not UTF-8', async () => {
 
 it.each<[string | Buffer, string]>([
   [Buffer.from('\uFEFF{}', 'utf16le'), 'perhaps as UTF-16: save it as UTF-8'],
-  ['{\n"binary": "a",\n}', 'is not JSON: line 2, column 14: there is an extra comma'],
+  ['{\n"binary": "a",\n}', 'is not JSON: line 3, column 1: property name expected'],
   ['{"binary": "a", "binary": "b"}', '"binary" appears twice'],
   ['[]', 'must hold one JSON object: { "binary": ... }'],
   ['{}', 'binary is missing: put in what to start'],
