@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import { unescape as decodeEscapes } from 'node:querystring'
 import { type ClientOptions as SocketOptions, WebSocket } from 'ws'
 import { createKeyPair, Signer, verifySignature } from '../base/crypto/keys.js'
-import { happyEyeballs } from '../base/net/happy-eyeballs.js'
+import { openSocket } from '../base/net/open-socket.js'
 import { messageOf } from '../base/util/thrown.js'
 import { type ClientOptions, HotPocketClient as WebClient } from './client.js'
 import type { KeyPair, KeyTools } from './keys.js'
@@ -59,7 +59,7 @@ class IdleTimeoutWebSocket extends WebSocket {
       queueMicrotask(() => {
         this.proxyFailure = messageOf(error)
       })
-    const createConnection = happyEyeballs(url, dial.signal, { onProxyFailure })
+    const createConnection = openSocket(url, dial.signal, { onProxyFailure })
     super(url, { createConnection, ...options, closeTimeout: NEVER_MS } as SocketOptions)
     this.once('close', () => dial.abort())
     this.once('upgrade', ({ socket }) => {

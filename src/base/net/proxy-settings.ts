@@ -1,5 +1,6 @@
 /**
  * Reads `https_proxy` and `no_proxy` as curl does. src/sdk/python_client/proxy.py has the same rules.
+ * proxy-from-env knows no networks in `no_proxy`, which the manual promises.
  * The password is kept apart from the URL, so that no message or library can show it.
  */
 import { BlockList, isIP } from 'node:net'

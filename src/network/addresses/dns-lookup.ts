@@ -10,6 +10,7 @@
 import dns from 'node:dns'
 import { readFile } from 'node:fs/promises'
 import { isIP, type LookupFunction } from 'node:net'
+import { ADDRESS_ATTEMPT_MS } from '../../base/net/open-socket.js'
 import { Mutex } from '../../base/util/mutex.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 
@@ -127,10 +128,9 @@ const names = new NameResolver()
 export const { lookup } = names
 export const findAddresses = (name: string): Promise<Address[]> => names.find(name)
 /**
- * @libp2p/tcp passes these on to `net.connect`, although its type omits them. It cannot race a name's addresses, so
- * each gets the round trip of the slowest link, in place of 250 ms.
+ * @libp2p/tcp passes these on to `net.connect`, although its type omits them.
  */
-export const TCP_DIAL_OPTIONS: object = { lookup, autoSelectFamilyAttemptTimeout: 2500 }
+export const TCP_DIAL_OPTIONS: object = { lookup, autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_MS }
 
 function fail(name: string, code: string, why: string): NodeJS.ErrnoException {
   return Object.assign(new Error(`${name} was not found: ${why}`), { code })

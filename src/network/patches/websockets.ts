@@ -17,7 +17,7 @@ import { type WebSocketsComponents, webSockets } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { multiaddrToUri } from '@multiformats/multiaddr-to-uri'
 import { WebSocket, type WebSocketServer } from 'ws'
-import { happyEyeballs } from '../../base/net/happy-eyeballs.js'
+import { openSocket } from '../../base/net/open-socket.js'
 import { internalsOf } from '../../base/util/internals.js'
 import { toError } from '../../base/util/thrown.js'
 import { lookup } from '../addresses/dns-lookup.js'
@@ -90,7 +90,7 @@ async function connect(url: string, { signal, onProgress }: DialSteps, mayUsePro
   signal.throwIfAborted()
   const onStep = () => onProgress?.(new Event('websockets:open-connection'))
   const onProxyFailure = (error: unknown) => onProgress?.(new ProxyFailure(error))
-  const createConnection = happyEyeballs(url, signal, { onStep, onProxyFailure, mayUseProxy })
+  const createConnection = openSocket(url, signal, { onStep, onProxyFailure, mayUseProxy })
   const socket = new PeerSocket(url, [], { ...LIMITS, perMessageDeflate: false, lookup, createConnection })
   socket.binaryType = 'arraybuffer'
   try {

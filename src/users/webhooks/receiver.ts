@@ -8,7 +8,7 @@
 import http, { type ClientRequest, type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import type { Socket } from 'node:net'
-import { happyEyeballs } from '../../base/net/happy-eyeballs.js'
+import { openSocket } from '../../base/net/open-socket.js'
 import { configuredHosts } from '../../base/net/proxy-tunnel.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import type { WebhookSettings } from '../integrations/types.js'
@@ -64,7 +64,7 @@ export class Receiver {
     const steps = { mayUseProxy: isSecure, onProxyFailure: (error: unknown) => (this.#proxyFailure = error) }
     const createConnection = (...given: unknown[]): unknown => {
       this.#connecting = new AbortController()
-      return Reflect.apply(happyEyeballs(this.#url.href, this.#connecting.signal, steps), null, given)
+      return Reflect.apply(openSocket(this.#url.href, this.#connecting.signal, steps), null, given)
     }
     Object.assign(this.#agent, { createConnection })
   }
