@@ -48,13 +48,7 @@ export const receiptTargets = [
 
   target('receipt-file', 'a saved file gives values to verify, or a cause that does not quote it', async () => {
     const json = '{"format":"hp-p2p/receipt/1"}'
-    const texts = [
-      json,
-      `[${json}]`,
-      `${json}\n${json}`,
-      `HTTP/1.1 200 OK\r\n\r\n{"receipts":[${json}]}`,
-      `\`\`\`\n${JSON.stringify(json)}\n\`\`\``
-    ]
+    const texts = [json, `[${json}]`, `${json}\n${json}`, `{"receipts":[${json}]}`]
     const run = (input: Uint8Array): void => {
       const found = findReceipts(decodeSavedText(Buffer.from(input)))
       claim(

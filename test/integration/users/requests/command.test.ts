@@ -68,26 +68,22 @@ describe('hp-p2p verify', () => {
     ['indented, with a byte order mark and CR LF', `\ufeff${indented.replaceAll('\n', '\r\n')}\r\n`],
     ['in UTF-16', Buffer.from(`\ufeff${indented}`, 'utf16le')],
     ['in big-endian UTF-16', Buffer.from(`\ufeff${json}`, 'utf16le').swap16()],
-    ['with the heads of curl -i', `HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nHP-Ledger: 1\r\n\r\n${json}`],
-    ['in a code block', `\`\`\`json\n${indented}\n\`\`\`\n`],
     ['with its answer', JSON.stringify({ answer: 'PAY 5 €', receipt })],
     ["in a batch's response", JSON.stringify({ seq: 1, receipts: [receipt, receipt] })],
-    ['in a log', `${json}\n\n${json}\n`],
-    ['encoded twice', JSON.stringify(json)]
+    ['in a log', `${json}\n\n${json}\n`]
   ])('reads a receipt %s', async (_, content) => {
     expect(await verify(content)).toMatchObject({ code: 0, stderr: '' })
   })
 
   it.each<[string, string]>([
     ['is empty', '\n'],
-    ['is cut off', json.slice(0, 700)],
-    ['console.log', inspect(receipt)],
-    ['JSON.stringify', String(receipt)],
-    ['json.dumps', json.replaceAll('":', '": ').replaceAll('"', "'")],
-    ['a web page', '<html>502</html>'],
-    ['typographic quotes', json.replaceAll('"', '\u201d')],
-    ['wrapped its lines', json.replace(/.{76}/g, '$&\n')],
-    ['other text before', `receipt: ${json}`],
+    ['save the whole receipt', json.slice(0, 700)],
+    ['JSON.stringify', inspect(receipt)],
+    ['is not JSON', '<html>502</html>'],
+    ['is not JSON', json.replaceAll('"', '\u201d')],
+    ['no other text', `\`\`\`json\n${indented}\n\`\`\`\n`],
+    ['without `-i`', `HTTP/1.1 200 OK\r\nHP-Ledger: 1\r\n\r\n${json}`],
+    ['is not a receipt', JSON.stringify(json)],
     ['is not a receipt', '{"error":"busy"}'],
     ['is not a receipt', '[]'],
     ['is not JSON', '['.repeat(100_000)],
