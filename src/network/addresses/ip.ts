@@ -2,6 +2,7 @@
 
 import { BlockList, isIP } from 'node:net'
 
+/** ipaddr.js has one class for the ranges of documentation, which private test networks use as public, and for 240/4. */
 const special = new BlockList()
 for (const [network, prefix] of [
   ['0.0.0.0', 8],

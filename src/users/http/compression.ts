@@ -1,6 +1,7 @@
 /** Compresses the static files of a program's web page with Brotli or gzip, and caches the results by content hash. */
 import { promisify } from 'node:util'
 import { brotliCompress, constants, gzip } from 'node:zlib'
+import Negotiator from 'negotiator'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import { Mutex } from '../../base/util/mutex.js'
 import type { PageFile } from './types.js'
@@ -22,16 +23,15 @@ export type Coding = keyof typeof COMPRESS
 export const isCompressible = (type: string, bytes: number): boolean =>
   TEXT.test(type) && bytes >= FILE_BYTES.least && bytes <= FILE_BYTES.most
 
+/** The package's types lack the option that breaks a tie. */
+type Preferring = { encoding(offered: string[], options: { preferred: string[] }): string | undefined }
+
 /** The coding that the caller prefers, or null for the file as it is (RFC 9110, 12.5.3). */
 export function chooseCoding(acceptEncoding = ''): Coding | null {
-  const weights = new Map<string, number>()
-  for (const entry of acceptEncoding.toLowerCase().split(',')) {
-    const [name = '', weight = 'q=1'] = entry.split(';').map((each) => each.trim())
-    weights.set(name, Number(weight.replace(/^q=/, '')) || 0)
-  }
-  const weightOf = (name: string): number => weights.get(name) ?? weights.get('*') ?? 0
-  const best = weightOf('gzip') > weightOf('br') ? 'gzip' : 'br'
-  return weightOf(best) > 0 && weightOf(best) >= weightOf('identity') ? best : null
+  const offered = ['br', 'gzip', 'identity']
+  const negotiator: Preferring = new Negotiator({ headers: { 'accept-encoding': acceptEncoding } })
+  const best = negotiator.encoding(offered, { preferred: offered })
+  return best === 'br' || best === 'gzip' ? best : null
 }
 
 /** Compresses each file once, and one at a time, because the ledger store uses the same thread pool. */

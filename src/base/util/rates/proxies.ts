@@ -2,7 +2,7 @@ import { BlockList, isIP } from 'node:net'
 
 const familyOf = (address: string) => (isIP(address) === 6 ? 'ipv6' : 'ipv4')
 
-/** Some proxies write the client's port too. Returns null for anything but an IP address. */
+/** Some proxies write the client's port too. proxy-addr would count each port as a client. Returns null for anything but an IP address. */
 function addressIn(entry: string): string | null {
   const address = entry.trim().replace(/^\[(.*)\](:\d+)?$|^([\d.]+):\d+$/, '$1$3')
   return isIP(address) === 0 ? null : address

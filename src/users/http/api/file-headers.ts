@@ -2,6 +2,7 @@
  * Builds the HTTP headers for a file that a contract serves. Users may have chosen the file's name and media type, so
  * both are sanitised: no file may run as a script or a page in the node's origin.
  */
+import contentDisposition from 'content-disposition'
 
 const MEDIA_TYPE = /^([\w!#$&^.+-]{1,127}\/[\w!#$&^.+-]{1,127})\s*(?:;|$)/
 const CHARSET = /;\s*charset="?([\w-]{1,40})"?\s*(?:;|$)/
@@ -24,19 +25,16 @@ export function headersOfFile({ name, type }: { name: string; type: string }): R
   const charset = CHARSET.exec(given)?.[1] ?? (mediaType === 'text/plain' ? 'utf-8' : undefined)
   return {
     'Content-Type': charset === undefined ? mediaType : `${mediaType}; charset=${charset}`,
-    'Content-Disposition': `${SHOWN.test(named) ? 'inline' : 'attachment'}; ${nameParameters(name)}`,
+    'Content-Disposition': dispositionOf(name, SHOWN.test(named) ? 'inline' : 'attachment'),
     // The URL may contain a signature.
     'Referrer-Policy': 'no-referrer'
   }
 }
 
-/** RFC 6266: `filename*` has the name, and `filename` a spelling in ASCII for programs that know no other. */
-function nameParameters(given: string): string {
+function dispositionOf(given: string, type: 'inline' | 'attachment'): string {
   const letters = [...(given.replace(NOT_IN_NAME, '_') || 'file')]
   letters.splice(NAME_LETTERS.start, Math.max(0, letters.length - NAME_LETTERS.start - NAME_LETTERS.end))
   const name = letters.join('')
-  const ascii = name.replace(/[^ -~]|["%;]/gu, '_')
-  if (ascii === name) return `filename="${name}"`
-  const escaped = encodeURIComponent(name).replace(/['()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16)}`)
-  return `filename="${ascii}"; filename*=UTF-8''${escaped}`
+  // Programs that do not know `filename*` also disagree on quotes, percent signs and Latin-1.
+  return contentDisposition(name, { type, fallback: name.replace(/[^ -~]|["%;]/gu, '_') })
 }

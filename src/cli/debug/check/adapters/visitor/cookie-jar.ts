@@ -1,8 +1,6 @@
 /** `check` sends a server's cookies back, as a browser would. Otherwise no input would get past a login. */
+import { parseSetCookie } from 'cookie'
 import type { HttpRequest, HttpResponse } from '../../../../../adapters/http/message.js'
-
-/** Servers delete a cookie by giving it no time, or a date in the first year of Unix time. */
-const DELETES = /^\s*(max-age=\s*(0|-\d+)\s*$|expires=.*\b1970\b)/i
 
 /** A check has one site and lasts only seconds, so a cookie's domain, path and life are not kept. */
 export class CookieJar {
@@ -10,12 +8,11 @@ export class CookieJar {
 
   take({ headers }: HttpResponse): void {
     for (const [header, text] of headers) {
-      const [pair = '', ...attributes] = text.split(';')
-      const at = pair.indexOf('=')
-      if (header !== 'set-cookie' || at < 0) continue
-      const name = pair.slice(0, at).trim()
-      if (attributes.some((each) => DELETES.test(each))) this.#values.delete(name)
-      else this.#values.set(name, pair.slice(at + 1).trim())
+      if (header !== 'set-cookie') continue
+      const { name, value = '', maxAge, expires } = parseSetCookie(text, { decode: (given) => given })
+      // The server's clock is the agreed one, so only a date in the first year of Unix time is surely past.
+      if (maxAge === undefined ? expires?.getUTCFullYear() === 1970 : maxAge <= 0) this.#values.delete(name)
+      else if (name !== '') this.#values.set(name, value)
     }
   }
 
