@@ -16,7 +16,7 @@ import { requireMounted } from '../../operator/backup/mounts.js'
 import { checkBackupFolder } from '../../operator/backup/place.js'
 import { readBackupStatus } from '../../operator/backup/record.js'
 import { type NewBackup, rotateBackups } from '../../operator/backup/rotation.js'
-import { findBackupKeys } from '../../operator/backup/saved-settings.js'
+import { findBackupKey } from '../../operator/backup/saved-settings.js'
 import { CliError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
 import { showFolder, writeForCaller } from './operator-files.js'
@@ -54,7 +54,7 @@ function inFolder(folder: string, work: (held: string) => Promise<BackupResult>)
 /** Call this as the node's owner. */
 export async function rotateAsRoot(nodeDir: string, { folder, keep, holdsKeys, write }: Order): Promise<BackupResult> {
   const owner = currentUser()
-  const { publicKey, secretKey } = await findBackupKeys(nodeDir)
+  const publicKey = await findBackupKey(nodeDir)
   const latest = readBackupStatus(nodeDir).last?.path
   if (holdsKeys) await checkBackupFolder(nodeDir, folder)
   const ofDisk = await asUser(ROOT, () => requireMounted(folder, nodeDir, (work) => asUser(owner, work)))
@@ -73,7 +73,7 @@ export async function rotateAsRoot(nodeDir: string, { folder, keep, holdsKeys, w
         writeForCaller(path, { nodeDir, nodeOwner: owner }, (send) => fill(send, onContents))
       const backup: NewBackup = { write: save, holdsKeys, prunes: true, latest }
       return inFolder(folder, (held) =>
-        rotateBackups({ folder: held, nodeDir, keep, publicKey, secretKey, uid: owner.uid, signal }, backup)
+        rotateBackups({ folder: held, nodeDir, keep, publicKey, uid: owner.uid, signal }, backup)
       )
     })
   )

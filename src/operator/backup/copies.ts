@@ -26,7 +26,7 @@ import type { Destination } from './rclone.js'
 import { type CopyRecord, readBackupStatus, readCopyRecord, recordRoom, saveCopyRecord } from './record.js'
 import { askOnce, describeSpared, findSpared } from './retention.js'
 import { listBackups, pruneBackups, type Rotation, readLabel } from './rotation.js'
-import { findBackupKeys } from './saved-settings.js'
+import { findBackupKey } from './saved-settings.js'
 import { collect, StalledToolError } from './tool.js'
 
 /** A nightly job that does start, as under cron, has this long to write its own backup. */
@@ -34,8 +34,6 @@ const OVERDUE_MS = 3_600_000
 
 /** Cold storage may hold thousands of backups, and refuses each slowly. */
 const FAILED_READS_MAX = 3
-/** Few backups with a label are ever spared, but a destination that refuses deletions holds too many to read them all. */
-const SPARED_MAX = 8
 
 export interface CopyOrder {
   folder: string
@@ -79,7 +77,7 @@ export async function withNewBackup(
   { write, untilSignal }: CopySteps,
   send: (rotation: Rotation & { signal: AbortSignal }, made: BackupResult) => Promise<CopiedBackup>
 ): Promise<CopiedBackup> {
-  const { publicKey } = await findBackupKeys(dir)
+  const publicKey = await findBackupKey(dir)
   // `write` creates the folder, or explains what is wrong with it.
   const earlier = await readdir(folder).catch(() => [])
   const made = await write()
@@ -166,17 +164,12 @@ class Copying {
       throw new Error('the destination has that file before it was sent, and so leads to the folder itself')
     this.record.verified = this.record.verified.filter((name) => there.has(name))
     const names = [...new Set([...there.keys(), ...here.keys()])].map((name) => ({ name }))
-    // Release 0.10 records no labels. Its own backups have none, but after a rollback it may have kept some that do.
-    // So the labels of its newest copies count as unknown until they have been read, here or there.
-    const recordedByOld = this.record.labels ? [] : this.record.verified.toSorted().reverse()
-    const unread = recordedByOld.slice(rotation.keep + SPARED_MAX)
-    const known = this.record.labels ?? Object.fromEntries(unread.map((name) => [name, '']))
-    const labels = Object.fromEntries(Object.entries(known).filter(([name]) => there.has(name)))
+    const labels = Object.fromEntries(Object.entries(this.record.labels ?? {}).filter(([name]) => there.has(name)))
     this.record.labels = labels
     for (const { name, path } of here.values()) {
-      // A file here may be damaged, so only the copy can show that there is no label, unless 0.10 has made it.
+      // A file here may be damaged, so only the copy can show that there is no label.
       const label = labels[name] || (await readLabel(path))
-      if (label || (label === '' && (!there.has(name) || recordedByOld.includes(name)))) labels[name] = label
+      if (label || (label === '' && !there.has(name))) labels[name] = label
     }
     const labelOf = async (name: string) => {
       const label = labels[name] ?? (await this.#fetchLabel(name))

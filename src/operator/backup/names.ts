@@ -49,10 +49,8 @@ export const isUnfinished = (name: string, publicKey: PublicKey, uid?: number): 
 export const isOwnEncrypted = (name: string, publicKey: PublicKey, uid?: number): boolean =>
   new RegExp(`^${TIME}-${seriesOf(publicKey, uid)}${FROM}${ENCRYPTED}$`).test(name)
 
-/** The timer of release 0.6 wrote names without a key. */
 export const isOwn = (name: string, publicKey: PublicKey, uid?: number): boolean =>
-  new RegExp(`^${TIME}(-${seriesOf(publicKey, uid)}${FROM})${uid === undefined ? '?' : ''}\\.hpb$`).test(name) ||
-  isOwnEncrypted(name, publicKey, uid)
+  new RegExp(`^${TIME}-${seriesOf(publicKey, uid)}${FROM}\\.hpb$`).test(name) || isOwnEncrypted(name, publicKey, uid)
 
 /** Returns null for a backup in the clear. */
 export function readEncryptedName(name: string): { checksum: string; holdsKeys: boolean } | null {

@@ -8,6 +8,7 @@
  *
  * Ledgers that the node has pruned on purpose are not lacking. Ledgers are compared by the backups' labels, and
  * a whole backup is read only if the decision rests on it, which on an ordinary night it does not.
+ * A backup without a label cannot be compared, and always stays.
  */
 import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../storage/ledger/index.js'
 import type { BackupResult } from '../admin-api/operations.js'
@@ -31,9 +32,9 @@ export interface Place {
   readLabel(name: string): Promise<string | null>
   /** True if the backup reads back whole. */
   isGood(name: string): Promise<boolean>
-  /** The ledger of the backup's state, or 0 if that cannot be read. */
-  readSeq?(name: string): Promise<number>
 }
+
+const UNLABELLED = 'it has no label that says which ledgers it has: delete it by hand once you do not need it'
 
 /** Reading a backup takes long, and the rule may ask about one several times. */
 export function askOnce<T>(ask: (name: string) => Promise<T>): (name: string) => Promise<T> {
@@ -68,6 +69,7 @@ export async function findSpared(
   for (const name of all) {
     const label = await place.readLabel(name)
     if (label === null) spare(name, 'it could not be read, and may have ledgers that the newer backups lack')
+    else if (parseLabel(label) === null) spare(name, UNLABELLED)
     else ranges.set(name, parseLabel(label))
   }
   const rangesOf: RangesOf = (name) => ranges.get(name) ?? null
@@ -92,56 +94,7 @@ export async function findSpared(
     spare(best, `it ${what}, which the newer backups lack`)
     kept.push(best)
   }
-
-  // The backups of release 0.10 have only the mark in their names, and so cannot compete by their ledgers.
-  // A backup of a node that was far behind has no mark either, and yet is no substitute.
-  let fuller = all
-    .filter((name) => ranges.has(name))
-    .filter((name) => readMark(name) < mark && (lastOf(rangesOf(name)) ?? mark) >= Math.max(1, mark - 1))
-    .sort(byMark)
-  while (fuller.some((name) => rangesOf(name) === null)) {
-    const fullest = (await pick(fuller)) as string
-    if (rangesOf(fullest) !== null) break
-    // Where its end cannot be read, it may be the shortest of all. No new backup lacks a label, so these do not grow.
-    const isEndKnown = (await readEnd(fullest, place)) > 0
-    const unlabelled = fuller.filter((name) => rangesOf(name) === null)
-    for (const name of isEndKnown ? [fullest] : unlabelled)
-      spare(name, 'it may have old ledgers, which the newer backups lack')
-    fuller = isEndKnown ? await findContinuations(fullest, unlabelled, all, mark, place) : []
-  }
-  spare(await pick(await findAhead(made, rangesOf, all, place)), 'it has later ledgers than the new backup')
   return spared
-}
-
-const readEnd = async (name: string, place: Place): Promise<number> => (await place.readSeq?.(name)) ?? 0
-
-/** Returns those of `names` that may hold ledgers between the end of `fullest` and `mark`. `all` begins with the newest. */
-async function findContinuations(
-  fullest: string,
-  names: string[],
-  all: string[],
-  mark: number,
-  place: Place
-): Promise<string[]> {
-  const end = await readEnd(fullest, place)
-  const mayEndLater = async (name: string) => ((await readEnd(name, place)) || Number.POSITIVE_INFINITY) > end
-  const found: string[] = []
-  for (const name of names) {
-    const isLater = byMark(name, fullest) > 0 && all.indexOf(name) < all.indexOf(fullest)
-    if (name !== fullest && (isLater || (end < mark - 1 && (await mayEndLater(name))))) found.push(name)
-  }
-  return found
-}
-
-const lastOf = (ranges: KeptRange[] | null): number | undefined => ranges?.at(-1)?.last
-
-/** Returns the backups of release 0.10 that end after all those with a label, the furthest first. */
-async function findAhead(made: Successor, rangesOf: RangesOf, names: string[], place: Place): Promise<string[]> {
-  if (made.ledgers === undefined) return []
-  const last = Math.max(...[made.name, ...names].map((name) => lastOf(rangesOf(name)) ?? 0))
-  const found: { name: string; seq: number }[] = []
-  for (const name of names) if (rangesOf(name) === null) found.push({ name, seq: await readEnd(name, place) })
-  return found.sort((a, b) => b.seq - a.seq).flatMap(({ name, seq }) => (seq > last ? name : []))
 }
 
 export const describeSpared = (spared: Map<string, string>, show: (name: string) => string): string[] =>

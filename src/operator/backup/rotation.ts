@@ -41,8 +41,6 @@ export interface Rotation {
   publicKey: PublicKey
   /** The node's owner, if root rotates the folder for that user. */
   uid?: number
-  /** With `uid`. A backup without that id in its name is the node's only if it holds this key. */
-  secretKey?: Uint8Array
   /** If given, backups of other names are neither counted nor deleted. */
   only?: ReadonlySet<string>
   signal?: AbortSignal | undefined
@@ -66,8 +64,6 @@ interface Copy {
 
 /** A node grows between one attempt at a backup and the next. */
 const GROWTH = 1.1
-/** hp.cfg follows the manifest, which may list many observers. */
-const CONFIG_END_BYTES = 256 * 1024
 /** ZFS and Btrfs report the space of a deleted file as free only some seconds later. */
 const FREEING = { polls: 60, ms: 500 }
 
@@ -204,12 +200,7 @@ const sizeOf = (copies: Copy[]): number => copies.reduce((sum, { bytes }) => sum
 const placeOf = ({ folder, signal }: Rotation): Place => ({
   holdsKey: askOnce((name) => holdsKey(join(folder, name))),
   readLabel: askOnce((name) => readLabel(join(folder, name))),
-  isGood: askOnce((name) => isWhole(join(folder, name), signal)),
-  readSeq: askOnce(async (name) => {
-    // A backup that root has left here may be unreadable, and must not end the nightly ones.
-    const head = await readHead(join(folder, name), HEAD_BYTES).catch(() => '')
-    return Number(/"seq":(\d+)/.exec(head)?.[1] ?? 0)
-  })
+  isGood: askOnce((name) => isWhole(join(folder, name), signal))
 })
 
 /** Keeps the last `most` of the copies, or as few as `least` if it takes that to free `bytes`. */
@@ -276,17 +267,8 @@ async function findFreeStem({ folder, publicKey, uid }: Rotation): Promise<strin
   }
 }
 
-export async function listBackups({ folder, publicKey, uid, secretKey, only }: Rotation): Promise<Copy[]> {
-  const copies = await list(folder, (name) => isOwn(name, publicKey, uid) && (only?.has(name) ?? true))
-  if (secretKey === undefined) return copies
-  // Release 0.7 wrote no user id. Anybody can claim a public key, but not the secret one.
-  for (const copy of await list(folder, (name) => isOwn(name, publicKey))) {
-    const head = await readHead(copy.path, CONFIG_END_BYTES).catch(() => '')
-    const held = /"seckey"\s*:\s*"([0-9a-f]{128})"/i.exec(head)?.[1]
-    if (held !== undefined && Buffer.from(held, 'hex').equals(secretKey)) copies.push(copy)
-  }
-  return copies
-}
+export const listBackups = ({ folder, publicKey, uid, only }: Rotation): Promise<Copy[]> =>
+  list(folder, (name) => isOwn(name, publicKey, uid) && (only?.has(name) ?? true))
 
 async function list(folder: string, isMeant: (name: string) => boolean): Promise<Copy[]> {
   const copies: Copy[] = []

@@ -8,6 +8,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { KeyPair } from '../../base/crypto/index.js'
+import type { PublicKey } from '../../base/model/index.js'
 import { ConfigError, loadConfig, type NodeConfig, parseConfigText, readConfigText } from '../../config/index.js'
 import { adminRequest } from '../admin-api/index.js'
 
@@ -48,15 +49,10 @@ export async function readSavedSettings(dir: string, withKeys: boolean, running?
   return { config, text, notes: config === present ? [] : [FROM_MEMORY] }
 }
 
-/**
- * For a command: the key after which the backups of this directory are named. The secret key is empty if only the running
- * node has it.
- */
-export async function findBackupKeys(dir: string): Promise<KeyPair> {
-  const readKeys = async () => (await loadConfig(dir, { checkFiles: false, needsKey: false })).keys
+/** For a command: the key after which the backups of this directory are named. */
+export async function findBackupKey(dir: string): Promise<PublicKey> {
   const { publicKey } = await adminRequest(dir, '/v1/status').catch(() => ({ publicKey: '' }))
   // Root makes a file's name of this answer.
-  if (!/^[0-9a-f]{64}$/.test(publicKey)) return await readKeys()
-  const saved = await readKeys().catch(unlessInvalid)
-  return saved?.publicKey === publicKey ? saved : { publicKey, secretKey: new Uint8Array() }
+  if (/^[0-9a-f]{64}$/.test(publicKey)) return publicKey
+  return (await loadConfig(dir, { checkFiles: false, needsKey: false })).keys.publicKey
 }

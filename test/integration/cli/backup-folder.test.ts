@@ -1,7 +1,7 @@
 /** Root's rotation believes neither the node's hp.cfg nor its report, because the node's owner writes both. */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { readdir, readFile, symlink, writeFile } from 'node:fs/promises'
+import { readdir, symlink, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
@@ -26,10 +26,13 @@ async function setUp() {
   await createContractDir(dir, { keys })
   const backUp = async (uid: number, keep: number, bytes = 4, awaitedBefore?: number) => {
     owner.uid = uid
+    const first = awaitedBefore ?? 1
     const write = async (send: Send): Promise<BackupResult> => {
-      await send(Buffer.from('data'))
-      const sha256 = createHash('sha256').update('data').digest('hex')
-      return { path: '-', bytes, sha256, awaitedBefore, notes: [] as string[] } as BackupResult
+      const data = `\n-> hp-p2p-ledgers ${first}to600\n`
+      await send(Buffer.from(data))
+      const sha256 = createHash('sha256').update(data).digest('hex')
+      const ledgers = { ranges: [{ first, last: 600 }], prunedBefore: 1, lacksOutputs: false }
+      return { path: '-', bytes, sha256, awaitedBefore, ledgers, notes: [] as string[] } as BackupResult
     }
     return basename((await rotateAsRoot(dir, { folder, keep, holdsKeys: true, write })).path)
   }
@@ -57,15 +60,6 @@ it('marks a backup that turns out to lack old ledgers, and keeps the one that ha
   const names = [await backUp(1001, 1), await backUp(1001, 1, 4, 500)]
   expect(names[1]).toContain('-from-500.')
   expect((await readdir(folder)).sort()).toEqual(names)
-})
-
-it('rotates the backups of release 0.7 that hold the node’s secret key', async () => {
-  const [{ dir, folder, tag, backUp }, other] = [await setUp(), await setUp()]
-  const nameOf = (day: number) => `2020010${day}T000000Z-${tag}.hpb`
-  for (const [index, node] of [other.dir, dir, dir].entries())
-    await writeFile(join(folder, nameOf(index + 1)), await readFile(join(node, 'cfg/hp.cfg')))
-  const newest = await backUp(1001, 2)
-  expect((await readdir(folder)).sort()).toEqual([nameOf(1), nameOf(3), newest])
 })
 
 it.each(['.hpb', '.0123456789abcdef.hpb.age'])('reads no link or pipe that has replaced a %s file', async (ending) => {

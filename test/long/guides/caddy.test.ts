@@ -1,7 +1,7 @@
 /** Real Caddy with the site of `service install` before a node, and the commands of the nightly backup. */
 import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFile, mkdir, readdir, readFile, rename, symlink, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
@@ -121,8 +121,11 @@ describe('a node as `service install` leaves it', NEEDS_LINUX, () => {
       }
     }
     const listBackups = async () => (await readdir(cwd)).filter((name) => name.endsWith('.hpb')).sort()
-    const old = Array.from({ length: 14 }, (_, day) => `200001${day + 10}T030000Z.hpb`)
-    for (const name of old) await writeFile(join(cwd, name), '')
+    await backUp()
+    const [first = ''] = await listBackups()
+    const old = Array.from({ length: 14 }, (_, day) => first.replace(/^\d{8}/, `200001${day + 10}`))
+    for (const name of old) await copyFile(join(cwd, first), join(cwd, name))
+    await rm(join(cwd, first))
 
     await backUp()
     const kept = await listBackups()

@@ -65,6 +65,8 @@ class Site {
   roomBytes = 2 ** 30
   /** What the folder held when the last copy began. */
   beforeCopy: string[] = []
+  /** Of the last backup. */
+  notes: string[] = []
   /** The destination lists these, but refuses to read them. */
   readonly cold = new Set<string>()
   readonly made = new Map<string, Made>()
@@ -173,7 +175,9 @@ class Site {
 
   async night(keep: number): Promise<string> {
     vi.setSystemTime(Date.now() + 86_400_000)
-    const name = basename((await this.#backUp(keep)).path)
+    const { path, notes } = await this.#backUp(keep)
+    const name = basename(path)
+    this.notes = notes
     // Operators' scripts and release 0.10 match these names.
     expect(name).toMatch(/^\d{8}T\d{6}Z-[0-9a-f]{8}(-from-\d+)?(\.hpb|\.[0-9a-f]{16}\.hpb\.age)$/)
     const { history, givenUpBefore, awaitedBefore } = this
@@ -325,66 +329,24 @@ it.for(KINDS)('does not rely on a damaged backup for the lacking ledgers: %s', a
   expect(site.list()[0]).toBe(good)
 })
 
-it('spares one backup of release 0.10, and only while old ledgers are lacking', async () => {
-  const site = await new Site('folder').create()
-  await site.grow(270)
+it.for(['folder', 'restic'] as const)('never deletes a backup without a label, and names it: %s', async (kind) => {
+  const site = await new Site(kind).create()
+  await site.grow(10)
   const old = [await nightOf0_10(site, 2), await nightOf0_10(site, 2)]
-  await site.restore(old[1] as string, true)
-  await site.night(1)
-  expect([old[1], await site.night(1)]).toEqual(site.list())
-  await site.restore(old[1] as string)
-  expect([await site.night(1)]).toEqual(site.list())
+  for (let count = 0; count < 2; count++) expect([...old, await site.night(1)]).toEqual(site.list())
+  for (const name of old)
+    expect(site.notes).toContainEqual(expect.stringContaining(`${name} is kept, because it has no label`))
 })
 
-it.for([...KINDS, 'of release 0.10'] as const)('spares both backups after two quick restores: %s', async (kind) => {
-  const site = await new Site(kind === 'of release 0.10' ? 'folder' : kind).create()
+it.for(KINDS)('spares both backups after two quick restores: %s', async (kind) => {
+  const site = await new Site(kind).create()
   const parts: string[] = []
   while (parts.length < 2) {
     await site.grow(400)
-    parts.push(await (kind === 'of release 0.10' ? nightOf0_10(site, 3) : site.night(3)))
+    parts.push(await site.night(3))
     await site.restore(parts.at(-1) as string, true)
   }
   for (let count = 0; count < 2; count++) expect([...parts, await site.night(1)]).toEqual(site.list())
-})
-
-it('spares the long backup of release 0.10 beside a newer, short one', async () => {
-  const site = await new Site('folder').create()
-  await site.grow(400)
-  const long = await nightOf0_10(site, 3)
-  await site.beginAnew()
-  await site.grow(10)
-  await nightOf0_10(site, 3)
-  await site.restore(long, true)
-  await site.night(1)
-  expect(site.list()).toContain(long)
-})
-
-it.for([
-  ['all are encrypted', { short: 0, long: 0 }],
-  ['only the long one is', { short: 10, long: 0 }]
-] as const)('spares the long backup of release 0.10 although its end cannot be read: %s', async ([, ends]) => {
-  const ledgers = { ranges: [{ first: 800, last: 900 }], prunedBefore: 1, lacksOutputs: false }
-  const place = {
-    holdsKey: () => true,
-    readLabel: async () => '',
-    isGood: async () => true,
-    readSeq: async (name: string) => ends[name as keyof typeof ends]
-  }
-  const sparedFor = (name: string) => findSpared({ name, holdsKeys: true, ledgers }, [], Object.keys(ends), place)
-  expect((await sparedFor('c-from-800')).has('long')).toBe(true)
-  expect((await sparedFor('c')).size).toBe(0)
-})
-
-it('spares the long backup of release 0.10 behind a short one and a labelled one', async () => {
-  const ends: Record<string, number> = { short: 10, labelled: 850, long: 790 }
-  const ledgers = { ranges: [{ first: 800, last: 900 }], prunedBefore: 1, lacksOutputs: false }
-  const spared = await findSpared({ name: 'c-from-800', holdsKeys: true, ledgers }, [], Object.keys(ends), {
-    holdsKey: () => true,
-    readLabel: async (name) => (name === 'labelled' ? '700to850' : ''),
-    isGood: async () => true,
-    readSeq: async (name) => ends[name]!
-  })
-  expect([...spared.keys()]).toContain('long')
 })
 
 it('spares both backups while their ledgers are back, but not their answers', async () => {
@@ -463,29 +425,6 @@ it('goes on sparing a remote backup whose label 0.10 has dropped from the record
   const { lastCopy } = contractPaths(site.dir)
   fs.writeFileSync(lastCopy, JSON.stringify({ ...JSON.parse(fs.readFileSync(lastCopy, 'utf8')), labels: undefined }))
   expect([full, await site.night(1)]).toEqual(site.list())
-})
-
-it('does not take the unmarked backup of a new directory for a substitute of one of release 0.10', async () => {
-  const site = await new Site('folder').create()
-  await site.grow(20)
-  const old = await nightOf0_10(site, 2)
-  await site.beginAnew()
-  expect(await site.night(2)).not.toContain('-from-')
-  await site.skip(30)
-  await site.ledgers.older.expect('full')
-  await site.grow(5)
-  for (let count = 0; count < 3; count++) await site.night(2)
-  expect(site.list()).toEqual([old, expect.any(String), expect.any(String)])
-})
-
-it('spares the backup of release 0.10 with the latest ledgers, until a restored node has them again', async () => {
-  const site = await new Site('folder').create()
-  const old: string[] = []
-  while (old.length < 3) old.push(await site.grow(10).then(() => nightOf0_10(site, 3)))
-  await site.restore(old[0] as string)
-  for (let count = 0; count < 2; count++) expect([old[2], await site.night(1)]).toEqual(site.list())
-  await site.grow(20)
-  expect([await site.night(1)]).toEqual(site.list())
 })
 
 it('does not take ledgers for pruned because a quickly restored backup lacked them too', async () => {

@@ -74,9 +74,8 @@ it('records that its disk is filling before any backup has to give way', async (
 })
 
 it("deletes its own old and unfinished backups, and nobody else's files", async () => {
-  const others = ['20000101T030000Z-00000000.hpb', 'monday.hpb']
-  for (const name of [...others, '20000101T030000Z.hpb', `${await night()}.0a1b.part`])
-    fs.writeFileSync(join(disk, name), '')
+  const others = ['20000101T030000Z-00000000.hpb', '20000101T030000Z.hpb', 'monday.hpb']
+  for (const name of [...others, `${await night()}.0a1b.part`]) fs.writeFileSync(join(disk, name), '')
   const made = [await night(2), await night(2)]
   expect(listed()).toEqual([...others, ...made].sort())
   expect(health().state).toBe('ok')
