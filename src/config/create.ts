@@ -4,7 +4,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { lstat, mkdir, realpath, rename, symlink } from 'node:fs/promises'
+import { chmod, lstat, mkdir, realpath, rename, stat, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createKeyPair, type KeyPair } from '../base/crypto/index.js'
 import {
@@ -54,8 +54,8 @@ export interface CreateOptions {
   variables?: Variables
 }
 
-/** Keeps other accounts out of a closed network's node. The modes within the state are the same on every node. */
-export const CLOSED_DIR_MODE = 0o700
+/** Keeps other accounts out of a node. Its files cannot do that, because the modes within the state are agreed. */
+export const NODE_DIR_MODE = 0o700
 
 /** A new hp.cfg lists these keys with their defaults, so that operators find them. */
 const SHOWN_KEYS = [
@@ -164,6 +164,23 @@ export async function ensureContractDirs(dir: string): Promise<void> {
   await makeDirs(paths.hist, 0o700)
 }
 
+/**
+ * Closes a directory that was made or copied with other modes. hist/ is closed too, because it may be a link or a mount
+ * with a path of its own. A mode that already keeps others out stays, since a group may be meant to read the logs.
+ *
+ * @returns a warning for each folder that stays open
+ */
+export async function closeToOthers(dir: string): Promise<string[]> {
+  const warnings: string[] = []
+  for (const path of [dir, contractPaths(dir).hist]) {
+    if (((await stat(path)).mode & 0o007) === 0) continue
+    await chmod(path, NODE_DIR_MODE).catch(() => {
+      warnings.push(`other accounts can read this node's data: run \`chmod o= ${shellWord(path)}\` as its owner`)
+    })
+  }
+  return warnings
+}
+
 /** Describes what occupies the path of a new directory. */
 export async function describeTaken(dir: string): Promise<string> {
   if (!(await isContractDir(dir))) return `${dir} already exists: choose another name`
@@ -180,11 +197,11 @@ export async function createContractDir(dir: string, options: CreateOptions = {}
   const given = await readGivenKey(dir, variables)
   const keys = options.keys ?? given ?? createKeyPair()
   const value = newConfig(options, keys, keys.publicKey === given?.publicKey)
-  const { restrict } = checkConfig(value, variables)
+  checkConfig(value, variables)
   const paths = contractPaths(dir)
   try {
     await makeDirs(dirname(paths.dir))
-    await mkdir(paths.dir, restrict ? CLOSED_DIR_MODE : 0o777)
+    await mkdir(paths.dir, NODE_DIR_MODE)
   } catch (error) {
     const code = errorCodeOf(error)
     if (code === 'EEXIST') throw configError('dir-exists', null, await describeTaken(paths.dir))

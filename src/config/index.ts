@@ -1,11 +1,12 @@
 export { AGREED_KEYS, AGREED_NUMBERS, agreedKeysOf } from './agreed-keys.js'
 export {
-  CLOSED_DIR_MODE,
   type CreateOptions,
+  closeToOthers,
   createContractDir,
   describeTaken,
   ensureContractDirs,
   isContractDir,
+  NODE_DIR_MODE,
   type RekeyResult,
   replaceKey,
   settleRestoredKey,

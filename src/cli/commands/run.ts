@@ -3,18 +3,17 @@
  * unhandled errors, logging, the exit code, and restarting the node in the same process when it asks for that.
  */
 
-import { chmod, stat } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
 import { acquireNodeLock } from '../../base/system/directory-lock.js'
 import { makeDurable } from '../../base/util/durable-file.js'
 import { exists } from '../../base/util/files.js'
-import { shellWord } from '../../base/util/shell-word.js'
 import { StrayErrors } from '../../base/util/stray-errors.js'
 import {
-  CLOSED_DIR_MODE,
   checkPorts,
+  closeToOthers,
   contractPaths,
   ensureContractDirs,
   LOG_LEVELS,
@@ -69,15 +68,8 @@ function catchStrayErrors(log: Logger): StrayErrors {
   return strayErrors
 }
 
-/** For a network that was closed by an edit of hp.cfg or by a variable. A mode that already keeps others out stays. */
-async function closeToOthers({ dir, warnings }: NodeConfig): Promise<void> {
-  if (((await stat(dir)).mode & 0o007) === 0) return
-  await chmod(dir, CLOSED_DIR_MODE).catch(() => {
-    warnings.push(
-      `other accounts can read this closed network's state: run \`chmod o= ${shellWord(dir)}\` as its owner`
-    )
-  })
-}
+/** A core dump would hold the node's key. Unlike a limit on its size, this also holds for one that goes to a program. */
+const keepMemoryOutOfDumps = (): Promise<void> => writeFile('/proc/self/coredump_filter', '0').catch(() => {})
 
 async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeConfig> {
   const config = await loadConfig(dir, { variables: ownVariables() })
@@ -85,12 +77,10 @@ async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeCon
   // The lock comes next: the directory may belong to another user, or its running node may hold the ports.
   await (await acquireNodeLock(dir)).release()
   await ensureContractDirs(dir)
+  config.warnings.push(...(await closeToOthers(dir)))
   const { bin, cfg, ledgers } = contractPaths(dir)
   // Before the first start, operators copy a program into bin/ or edit hp.cfg with tools that sync nothing.
-  if (!(await exists(ledgers))) {
-    await makeDurable(bin, cfg)
-    if (config.network.restrict) await closeToOthers(config)
-  }
+  if (!(await exists(ledgers))) await makeDurable(bin, cfg)
   // These errors name hp.cfg, so an address from the command line is left to the console's own error.
   await checkPorts(admin === undefined ? config : { ...config, admin: undefined })
   const gone = await noteVariables(dir)
@@ -153,6 +143,7 @@ const RUNS_AS_ROOT =
 
 async function runUntilStopped(dir: string, options: RunOptions): Promise<void> {
   const parentGone = watchParent()
+  await keepMemoryOutOfDumps()
   const config = await prepare(dir, options.adminport)
   const log = createNodeLogger(config, options)
   const signal = waitForStop(log, parentGone)

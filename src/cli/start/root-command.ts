@@ -1,7 +1,9 @@
 /** The settings that all commands inherit, and the wording of the usage errors that commander detects. */
+
 import type { Command } from 'commander'
 import { VERSION } from '../../base/util/package.js'
 import { DEFAULT_DIR_HELP, DefaultDirCommand } from '../default-dir.js'
+import { closeOutputFile } from '../private-output.js'
 import { printable } from '../terminal/output.js'
 import { hideSecrets } from '../terminal/pasted.js'
 
@@ -17,6 +19,7 @@ export function createRootCommand(): Command {
       .exitOverride()
       // An option belongs to the command that it stands behind: `peers` has commands and options of its own.
       .enablePositionalOptions()
+      .hook('preAction', (_, command) => closeOutputFile(command))
       .hook('preAction', (_, command) => (process.getuid?.() === 0 ? leaveRoot(command) : undefined))
       .addHelpText(
         'after',

@@ -85,8 +85,11 @@ export async function runProgram(given: string[], name = 'hp-p2p'): Promise<numb
   const variables = takeVariables(process.env)
   useVariables(WITHOUT_VARIABLES.includes(argv[0] as string) ? {} : variables)
   try {
-    if (argv.some((word) => word.includes(INVITATION_PREFIX)) && ['join', 'unl'].includes(argv[0] as string))
+    if (argv.some((word) => word.includes(INVITATION_PREFIX)) && ['join', 'unl'].includes(argv[0] as string)) {
+      // Every account can read a command line, and whoever has an unused invitation can enter the network.
+      process.title = `${name} ${argv[0]}`
       argv = (await import('../operator/invitation-line.js')).joinInvitation(argv)
+    }
     const program = await (name === CONTAINER_NAME ? loadContainerProgram() : loadProgram(argv[0]))
     reportMistakes(program, argv)
     await program.parseAsync(argv, { from: 'user' })

@@ -7,7 +7,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { chmod, lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
+import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import * as v from 'valibot'
 import { CodecError, decodeApprovals, hasWork, networkIdOf } from '../../base/codec/index.js'
@@ -18,13 +18,13 @@ import { syncFolder, syncUpwards } from '../../base/util/durable-file.js'
 import { makeDirs, removeAll, statOrNull } from '../../base/util/files.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import {
-  CLOSED_DIR_MODE,
   ConfigError,
   contractPaths,
   ensureContractDirs,
   isContractDir,
   loadConfig,
   markNetwork,
+  NODE_DIR_MODE,
   settleRestoredKey
 } from '../../config/index.js'
 import { withLedgerStore, withStateStore } from '../../engine/replication/stopped.js'
@@ -112,17 +112,13 @@ export async function restoreBackup(
     // Nothing is created for a stream that is no backup.
     await frames.peek()
     await makeDirs(dirname(draft))
-    await mkdir(draft)
+    await mkdir(draft, NODE_DIR_MODE)
     return await inDraftFolder(draft, async () => {
-      // Whether the network is closed is known only once its state is written.
-      const { mode } = await stat(draft)
-      await chmod(draft, CLOSED_DIR_MODE)
       await mkdir(contractPaths(draft).cfg)
       await ensureContractDirs(draft)
       const report = await new Restore(archive, frames, draft, options).run()
       await archive.checkRest()
       options.signal?.throwIfAborted()
-      if (!(await loadConfig(draft, { checkFiles: false })).network.restrict) await chmod(draft, mode & 0o7777)
       await putInPlace(draft, place)
       return { ...report, dir: place }
     })

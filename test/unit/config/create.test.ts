@@ -41,14 +41,10 @@ describe('createContractDir', () => {
     expect(config.warnings).toEqual([])
   })
 
-  it.each([{}, { extra: { restrict: false }, variables: { HP_P2P_CFG_RESTRICT: 'true' } }])(
-    "keeps other accounts out of a closed network's node: %j",
-    async (options) => {
-      await createContractDir(dir, options)
-      await createContractDir(join(base, 'open'), { extra: { restrict: false } })
-      expect([await modeOf(dir), await modeOf(join(base, 'open'))]).toEqual([0o700, await modeOf(join(dir, 'bin'))])
-    }
-  )
+  it.each([true, false])('keeps other accounts out, with restrict: %s', async (restrict) => {
+    await createContractDir(dir, { extra: { restrict } })
+    expect(await modeOf(dir)).toBe(0o700)
+  })
 
   it('makes other keys each time', async () => {
     const first = await createContractDir(dir)

@@ -436,14 +436,14 @@ describe('a backup', () => {
     expect((await restoreBackup(fileOf('backup'), fileOf('restored'), { isProgramWhole })).notes).toEqual([lacks])
   })
 
-  it.each([true, false])('with restrict: %s is restored with a mode to match', async (restrict) => {
+  it.each([true, false])('with restrict: %s is restored closed to other accounts', async (restrict) => {
     await close(1)
     const { config } = contractPaths(node.dir)
     await writeFile(config, JSON.stringify({ ...JSON.parse(await readFile(config, 'utf8')), restrict }))
     await writeBackup(node, fileOf('backup'))
     await restoreBackup(fileOf('backup'), fileOf('restored'))
     const modeOf = async (dir: string) => (await stat(dir)).mode & 0o777
-    expect(await modeOf(fileOf('restored'))).toBe(restrict ? 0o700 : await modeOf(node.dir))
+    expect(await modeOf(fileOf('restored'))).toBe(0o700)
   })
 
   it('names a damaged file of the state, and leaves nothing', async () => {
