@@ -3,9 +3,10 @@
  * only gains a line that imports those files.
  */
 import { appendFile, readFile, rm, truncate } from 'node:fs/promises'
-import { isIP, isIPv6 } from 'node:net'
+import { isIP } from 'node:net'
 import { domainToASCII } from 'node:url'
 import { ifThere, makeDirs } from '../../base/util/files.js'
+import { PROXIED_HOST } from '../../base/util/own-service.js'
 import { messageOf } from '../../base/util/thrown.js'
 import type { NodeConfig } from '../../config/index.js'
 import { SERVICE_HEADER } from '../../users/http/misdirected.js'
@@ -28,7 +29,7 @@ const SITES = '/etc/caddy/hp-p2p'
 /** A pattern may match nothing, so the line can stay after the last site is gone. */
 const IMPORT = `import ${SITES}/*.caddy`
 
-export type Listener = Pick<NodeConfig['users'], 'host' | 'port' | 'tls'>
+export type Listener = Pick<NodeConfig['users'], 'port' | 'tls'>
 
 export const sitePathOf = ({ name }: Service): string => `${SITES}/${name}.caddy`
 
@@ -48,18 +49,11 @@ export async function findDomain(service: Service): Promise<string | null> {
   return site.kind === 'own' ? site.text.slice(0, site.text.indexOf(' ')) : null
 }
 
-const upstreamOf = (host: string): string => (['0.0.0.0', '::'].includes(host) ? '127.0.0.1' : host)
-
-/** The address from which Caddy's connections reach the node. */
-export const proxyAddressOf = ({ host }: Listener): string => (host.startsWith('127.') ? '127.0.0.1' : upstreamOf(host))
-
-export function formatSite(domain: string, serviceName: string, { host, port, tls }: Listener): string {
+export function formatSite(domain: string, serviceName: string, { port, tls }: Listener): string {
   if (port === null) throw new CliError(`${domain} needs a port for users: set "pubport" in hp.cfg`)
   if (tls !== null)
     throw new CliError(`Caddy gets the certificate of ${domain}: take "pubcert" and "pubkeyfile" out of hp.cfg`)
-  const ip = upstreamOf(host)
-  const upstream = `${isIPv6(ip) ? `[${ip}]` : ip}:${port}`
-  return `${domain} {\n\treverse_proxy ${upstream} {\n\t\theader_up ${SERVICE_HEADER} ${serviceName}\n\t}\n}\n`
+  return `${domain} {\n\treverse_proxy ${PROXIED_HOST}:${port} {\n\t\theader_up ${SERVICE_HEADER} ${serviceName}\n\t}\n}\n`
 }
 
 export async function planSite(service: Service, domain: string, listener: Listener): Promise<Step> {

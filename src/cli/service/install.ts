@@ -11,6 +11,7 @@ import { asUser, type User } from '../../base/system/credentials.js'
 import { findNodeProcess, refuseNewerFormat } from '../../base/system/directory-lock.js'
 import { withWalk } from '../../base/system/path-walk.js'
 import { exists, ifThere, listIfThere, makeDirs } from '../../base/util/files.js'
+import { PROXIED_HOST } from '../../base/util/own-service.js'
 import {
   checkPorts,
   contractPaths,
@@ -33,7 +34,7 @@ import {
   readBackupFlags,
   requireRemote
 } from './backups.js'
-import { findDomain, planSite, proxyAddressOf, readDomain } from './caddy.js'
+import { findDomain, planSite, readDomain, sitePathOf } from './caddy.js'
 import { isHalfMoved, moveNode, readPublicKey } from './move.js'
 import { ACCOUNT, NODES, type Service, serviceOf } from './places.js'
 import { carryOut, type PlanOptions, runSteps, type Step } from './plan.js'
@@ -159,7 +160,7 @@ async function planTakeover({ path, owner }: OwnedFolder): Promise<[NodeConfig, 
 }
 
 function planProxySetting({ dir }: Service, { users, overridden }: NodeConfig): Step[] {
-  const address = proxyAddressOf(users)
+  const address = PROXIED_HOST
   if (users.proxies?.includes(address)) return []
   if (overridden?.includes('pubproxies'))
     throw new CliError(`add ${address} to ${variableOf('pubproxies')}, which overrides hp.cfg, and restart the node`)
@@ -183,6 +184,8 @@ async function plan(given: string, service: Service, choices: Choices): Promise<
   const [config, placing] = await (node.path === service.dir ? planTakeover(node) : planArrival(node, service))
   await refuseSharedPorts(config, service)
   const domain = choices.domain ?? (await findDomain(service))
+  // A site that the operator has taken over still leads to the node.
+  const isProxied = domain !== null || (await exists(sitePathOf(service)))
   const backups = { ...(await findBackupSettings(service)), ...choices.backups }
   await requirePackages({
     tar: 'tar',
@@ -202,7 +205,7 @@ async function plan(given: string, service: Service, choices: Choices): Promise<
     ...(await planAccount()),
     ...placing,
     ...(domain === null ? [] : planProxySetting(service, config)),
-    ...(await planUnits(service, searchPath, backups)),
+    ...(await planUnits(service, { searchPath, backups, isProxied })),
     {
       says: `enable the start at boot, and the nightly backup into ${service.backups}`,
       run: () => enableUnits(service)

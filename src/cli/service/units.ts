@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { asUser, type User } from '../../base/system/credentials.js'
 import { ifThere } from '../../base/util/files.js'
+import { PROXIED_VARIABLE } from '../../base/util/own-service.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
 import { adminRequest } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
@@ -33,7 +34,14 @@ export async function readSearchPath({ unit }: Service): Promise<string | null> 
   return file.kind === 'own' ? (/^Environment=PATH=(.*)$/m.exec(file.text)?.[1] ?? null) : null
 }
 
-export async function planUnits(service: Service, searchPath: string, backups: BackupSettings): Promise<Step[]> {
+export interface UnitSettings {
+  searchPath: string
+  backups: BackupSettings
+  /** Caddy serves the node's users. */
+  isProxied: boolean
+}
+
+export async function planUnits(service: Service, { searchPath, backups, isProxied }: UnitSettings): Promise<Step[]> {
   const steps: Step[] = []
   for (const unit of unitsOf(service)) {
     const [path, template] = [join(UNITS, unit), unit.replace(`@${service.name}`, '@')]
@@ -44,7 +52,8 @@ export async function planUnits(service: Service, searchPath: string, backups: B
       throw new CliError(`${join(UNITS, template)} was installed by hand: ${remedy} for each node`)
     const shipped = await readFile(join(PACKAGE_DIR, 'cfg', template), 'utf8')
     const fitted = unit === service.backupUnit ? fitBackupUnit(shipped, backups) : shipped
-    const text = fitted.replace('[Service]\n', `[Service]\nEnvironment=PATH=${searchPath}\n`)
+    const proxied = isProxied && unit === service.unit ? `Environment=${PROXIED_VARIABLE}=1\n` : ''
+    const text = fitted.replace('[Service]\n', `[Service]\nEnvironment=PATH=${searchPath}\n${proxied}`)
     if (text !== before) steps.push({ says: `write ${path}`, run: () => writeOwnFile(path, text) })
   }
   return steps

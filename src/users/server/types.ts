@@ -26,6 +26,8 @@ export interface UserServerOptions {
   proxies?: readonly string[] | undefined
   /** The name of the node's service. Requests that a proxy has meant for another service are refused. */
   serviceName?: string | undefined
+  /** A local proxy adds TLS. `port` then listens on the loopback, and `hotPocket` speaks only wss://. */
+  isProxied?: boolean | undefined
   /** The origins of the web pages that may use the ports. */
   origins?: readonly string[] | undefined
   /** What `port` serves beside WebSockets. */

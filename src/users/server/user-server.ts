@@ -6,12 +6,14 @@
  * limit, and the table of connected users. A `UserProtocol` only parses and encodes messages. Plain HTTP requests go to
  * `HttpFront`, under the same limits.
  */
+
 import { isUtf8 } from 'node:buffer'
 import { randomBytes } from 'node:crypto'
 import type { AddressInfo, Socket } from 'node:net'
 import type { Logger } from 'pino'
 import { challengeOf, NONCE_BYTES, verifyUserProof } from '../../base/codec/user-proof.js'
 import type { ProposalUser, PublicKey, UserProof } from '../../base/model/index.js'
+import { PROXIED_HOST } from '../../base/util/own-service.js'
 import { openFilesMax } from '../../base/util/rates/open-files.js'
 import { checkUserLimits, fitToOpenFiles, lacksConnections, type UserLimits } from '../../config/user-limits.js'
 import { HttpFront } from '../http/front.js'
@@ -69,10 +71,12 @@ export class UserServer {
     this.#now = options.now ?? Date.now
     this.#admission = new UserAdmission(this.#limits)
     this.#pacer = new InputPacer(this.#limits, this.#log, this.#now)
-    const { host, port, tls, hotPocket } = options
+    const { host, port, tls, hotPocket, isProxied } = options
+    const plainHost = isProxied ? PROXIED_HOST : host
     const { handshakeMs } = this.#limits
-    this.#port = port === null ? null : new Port({ key: 'pubport', host, port, tls }, handshakeMs)
-    this.#hotPocketPort = hotPocket && new Port({ ...hotPocket, key: 'hpport', host, allowsPlain: true }, handshakeMs)
+    this.#port = port === null ? null : new Port({ key: 'pubport', host: plainHost, port, tls }, handshakeMs)
+    this.#hotPocketPort =
+      hotPocket && new Port({ ...hotPocket, key: 'hpport', host, allowsPlain: !isProxied }, handshakeMs)
     this.#ports = [this.#port ?? [], this.#hotPocketPort ?? []].flat()
     const protocolOf = (at: Port) =>
       at === this.#port || hotPocket === undefined ? this.#protocol : hotPocket.protocol

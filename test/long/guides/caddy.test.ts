@@ -71,7 +71,6 @@ describe('a node as `service install` leaves it', NEEDS_LINUX, () => {
     async () => {
       const host = `localhost:${await findFreePort()}`
       const site = formatSite(host, 'mynode', {
-        host: '::',
         port: Number(new URL(cluster.node(0).userUrl).port),
         tls: null
       })

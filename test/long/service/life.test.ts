@@ -107,6 +107,7 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     expect(await north.run(`cat /proc/${await mainPid()}/status`)).toMatch(
       /CapBnd:\t0+\n.*NoNewPrivs:\t1\nSeccomp:\t2/s
     )
+    expect(await north.run("ss -Hltn sport 8080 | awk '{print $4}'")).toBe('127.0.0.1:8080')
     expect(await listKeys()).toBe(`${DIR}/cfg/hp.cfg`)
     expect(JSON.parse(await north.run(`sudo cat ${DIR}/cfg/hp.cfg`)).pubproxies).toEqual(['127.0.0.1'])
     await expectNextCount()

@@ -40,14 +40,13 @@ it('names a service after its directory, unless that would need escaping', () =>
 })
 
 it('sends Caddy to where the node listens', () => {
-  const site = (host: string, port: number | null) => formatSite('a.example', 'shop', { host, port, tls: null })
-  expect(site('::', 8080)).toContain(' 127.0.0.1:8080 {\n\t\theader_up HP-Service shop\n')
-  expect(site('fd00::1', 8090)).toContain(' [fd00::1]:8090 ')
-  expect(() => site('::', null)).toThrow('pubport')
+  const site = (port: number | null) => formatSite('a.example', 'shop', { port, tls: null })
+  expect(site(8080)).toContain(' 127.0.0.1:8080 {\n\t\theader_up HP-Service shop\n')
+  expect(() => site(null)).toThrow('pubport')
 })
 
 it('finds a site that no longer leads to its node', () => {
-  const users = { host: '::', port: 8080, tls: null }
+  const users = { port: 8080, tls: null }
   const site = formatSite('a.example', 'shop', users)
   const compare = (text: string, port: number | null) => compareSite(text, serviceOf('shop'), { ...users, port })
   expect(compare(site, 8080).state).toBe('ok')

@@ -3,7 +3,7 @@
 import type { Logger } from 'pino'
 import type { Hash } from '../../../base/model/index.js'
 import { WIRE, wireOf } from '../../../base/model/wire.js'
-import { ownServiceName } from '../../../base/util/own-service.js'
+import { isServiceProxied, ownServiceName } from '../../../base/util/own-service.js'
 import type { NodeConfig } from '../../../config/index.js'
 import { DEFAULT_USER_LIMITS } from '../../../config/user-limits.js'
 import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
@@ -88,6 +88,7 @@ export class Gateway {
       origins: config.users.origins,
       proxies: config.users.proxies,
       serviceName: ownServiceName(),
+      isProxied: isServiceProxied(),
       ...(tls === null ? {} : { tls: await readCertificate(tls) }),
       networkId,
       nodeKey: config.keys.publicKey,

@@ -200,3 +200,21 @@ it('a damaged certificate is named with a remedy, and a folder that cannot be wr
   await rm(dir, { recursive: true })
   expect((await load()).cert).toContain('BEGIN CERTIFICATE')
 })
+
+it.each([true, false])('behind a local proxy (%s), only the loopback is served without TLS', async (isProxied) => {
+  const hotPocket = { port: 0, tls, protocol: createHotPocketProtocol(echoBackend, new Audience(() => {})) }
+  // This stands for any address but the proxy's.
+  const { server } = await startServer({ host: '127.0.0.2', isProxied, hotPocket })
+  onTestFinished(() => server.stop())
+  expect(server.address()?.address).toBe(isProxied ? '127.0.0.1' : '127.0.0.2')
+  const { port } = new URL(server.status().hotPocketAddress as string)
+  const opens = async (scheme: string) => {
+    const socket = new WebSocket(`${scheme}://127.0.0.2:${port}`, { rejectUnauthorized: false })
+    onTestFinished(() => socket.terminate())
+    return await once(socket, 'open').then(
+      () => true,
+      () => false
+    )
+  }
+  expect([await opens('wss'), await opens('ws')]).toEqual([true, !isProxied])
+})
