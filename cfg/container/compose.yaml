@@ -3,7 +3,7 @@
 #   docker compose up --build --wait
 #   docker compose exec node2 hp-p2p client ws://127.0.0.1:8080 --send hello
 #   docker compose exec node1 hp-p2p console
-name: hp-p2p
+name: ${COMPOSE_PROJECT_NAME:?put COMPOSE_PROJECT_NAME=NAME into .env, with a name that no other checkout has. For an existing network, `docker volume ls` shows NAME_node1}
 
 x-node: &node
   build:

@@ -41,5 +41,8 @@ it('an existing setup keeps its name', () => {
   writeFileSync(file, 'PROJECT=/project\n')
   expect(setUp()).toBe(1)
   expect(readFileSync(file, 'utf8')).toBe('PROJECT=/project\n')
-  expect(readFileSync('cfg/container/validators/compose.yaml', 'utf8')).toMatch(/^name: hp-p2p-validators$/m)
+})
+
+it.each(['compose.yaml', 'validators/compose.yaml'])('%s has no name that checkouts could share', (file) => {
+  expect(readFileSync(`cfg/container/${file}`, 'utf8')).toMatch(/^name: \$\{COMPOSE_PROJECT_NAME:\?.*\}$/m)
 })

@@ -3,8 +3,8 @@
 #   docker compose up --build --wait
 #   docker compose exec node1 hp-p2p status
 
-# The name decides which volumes are used. setup.sh overrides it in .env, and setups from before 0.11 rely on this one.
-name: hp-p2p-validators
+# The name decides which volumes are used. With a default, all checkouts would share them.
+name: ${COMPOSE_PROJECT_NAME:?for a new network, run setup.sh. For an existing one, put COMPOSE_PROJECT_NAME=NAME into .env, where `docker volume ls` shows NAME_data1}
 
 x-project: &project
   type: bind

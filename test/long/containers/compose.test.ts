@@ -56,6 +56,7 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     lab.cwd = join(lab.folder, 'settings')
     const project = join(lab.folder, 'Zoë\'s "new" $HOME #1 \\n')
     await mkdir(project)
+    await expect(compose('config')).rejects.toThrow('run setup.sh')
     await lab.run('sh', 'setup.sh', project)
     await appendFile(join(lab.cwd, '.env'), 'HP_P2P_CFG_HISTORY=30d\r\nHP_P2P_CFG_UPNP=auto\r\n')
     await writeFile(join(lab.cwd, 'nodes.env'), 'HP_P2P_CFG_LOGLEVEL=debug\r\n')
@@ -192,7 +193,7 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     const podman = await Lab.start()
     onTestFinished(() => podman.remove(), 300_000)
     await lab.shell(
-      `cd ${docker.current}/cfg/container; docker compose build; docker save -o ~/images.tar hp-p2p-node{1,2}`
+      `cd ${docker.current}/cfg/container; COMPOSE_PROJECT_NAME=hp-p2p docker compose build; docker save -o ~/images.tar hp-p2p-node{1,2}`
     )
     // The lab has no systemd, and mixes both versions of control groups, which crun does not support.
     const settings = `containers = { cgroups = "no-conmon", default_ulimits = [] }
@@ -203,7 +204,7 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
       sed 's|systempaths=unconfined|unmask=/proc/*|' ${docker.current}/cfg/container/compose.yaml >compose.yaml`)
     await podman.serve('podman', 'system', 'service', '--time=0', 'unix:///run/docker.sock')
     await podman.retry('test -e /run/docker.sock')
-    await podman.shell('docker-compose up --detach --no-build')
+    await podman.shell('COMPOSE_PROJECT_NAME=hp-p2p docker-compose up --detach --no-build')
     await podman.retry('podman healthcheck run hp-p2p-node2-1')
     for (const call of ['--send', '--read'])
       expect(await podman.run(...CLI, 'client', 'ws://127.0.0.1:8081', '--timeout', '120', call, 'hello')).toBe('HELLO')
