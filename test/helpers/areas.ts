@@ -40,7 +40,7 @@ export const isNamedBy = (start: string, name: string): boolean =>
   )
 
 const INSTALLS = 'installed-package step:newest-node step:oldest-node'
-const UPGRADES = 'all-releases releases.test rolling-update update-from- rollback'
+const UPGRADES = 'all-releases releases.test rolling-update rollback'
 const CHECK = 'cli/check cli/replay cli/debug/ advice'
 const ADAPTER = `adapters adapted- old-adapters writing-reads differential oracle spinning-thread cli/debug/
   advice new-programs long-budget failed-deploy step:differential step:drawn-servers step:histories-web`

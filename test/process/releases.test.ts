@@ -1,3 +1,7 @@
+/**
+ * What any release has stored still opens, whole. CI runs the previous release's networks with their own programs, which
+ * must keep working. The long tier carries those of every release over to their renewed projects, which must find all data.
+ */
 import { execFile } from 'node:child_process'
 import { createHmac } from 'node:crypto'
 import { cp, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises'
@@ -5,9 +9,6 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { identityToRecipient } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
-import { WIRE, wireOf } from '../../src/base/model/wire.js'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import { STORAGE_FORMAT } from '../../src/base/util/storage-format.js'
 import {
   type ContractEvent,
   fromRecoveryPhrase,
@@ -26,7 +27,6 @@ import { HotPocketUser } from '../helpers/hotpocket-user.js'
 import { IS_LONG } from '../helpers/long.js'
 import { skipFor } from '../helpers/needs.js'
 import { MAIN } from '../helpers/node-process.js'
-import { PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { findFreeRow } from '../helpers/ports.js'
 import { needsLanguage } from '../helpers/projects.js'
 import {
@@ -41,25 +41,39 @@ import {
   readReleaseSurface,
   resticAt,
   STRAY,
-  startDevnet,
   tellOutcome,
   unpackRelease
 } from '../helpers/release.js'
 import { listSetAside } from '../helpers/set-aside.js'
 import { NEEDS_CONDA } from '../helpers/sqlite-builds.js'
+import {
+  carryOver,
+  expectCommandsToWork,
+  expectSound,
+  recoverProject,
+  restoreLoneNode,
+  startStored
+} from '../helpers/stored-data.js'
 import { findMissing } from '../helpers/surface.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
 import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
 import { type Delivery, startReceiver } from '../helpers/webhook-receiver.js'
 
-/** CI runs the dearer tests for the previous release alone, so that it does not grow with each one. The long tier takes the others. */
-const isInDepth = (name: string): boolean => IS_LONG !== (PREVIOUS_RELEASE.name === `release 0.${name}`)
+const PREVIOUS = listReleases().at(-1) as string
+
+/** CI runs the dearer tests for the previous release alone, so that it does not grow with each one. */
+const isInDepth = (name: string): boolean => IS_LONG || name === PREVIOUS
+
+const NODE_PROGRAM = { binary: 'node', binargs: ['bin/contract.mjs'], resident: true, frames: true, onetimeusers: true }
+const PYTHON_PROGRAM = { ...NODE_PROGRAM, binary: 'python3', binargs: ['-B', 'bin/contract.py'] }
 
 /** The releases from this one on. */
 const since = (first: number): string[] => listReleases().filter((name) => Number(name) >= first)
 
-const startNetwork = (dir: string) => startDevnet(['--dir', dir], onCleanup)
+/** Starts a stored network. The long tier also deploys its renewed project, whose contract.json is `manifest`. */
+const resume = async (dir: string, manifest: object): Promise<RunningNetwork> =>
+  IS_LONG ? await carryOver(dir, await recoverProject(join(dir, 'node1'), manifest)) : await startStored(dir)
 
 /** Sends the inputs by way of each node, and compares the answers. */
 async function expectAnswers({ userUrls }: RunningNetwork, answers: Record<string, string>): Promise<void> {
@@ -98,19 +112,32 @@ async function expectOutcomes({ userUrls }: RunningNetwork, outcomes: Record<str
   await client.close()
 }
 
-const awaitNewestWire = (node: string) =>
-  waitUntil(
-    'the newest wire version',
-    async () => wireOf((await adminRequest(node, '/v1/config')).agreed) === WIRE.newest
-  )
+async function expectJobAndPrivateEvent({ userUrls }: RunningNetwork, secret: string): Promise<void> {
+  const keyPair = fromRecoveryPhrase(USER.phrase)
+  const client = await HotPocketClient.connect(userUrls, { keyPair })
+  onCleanup(() => client.close())
+  const { value: event } = await (await client.subscribe('whispered', { cursor: 0 }))[Symbol.asyncIterator]().next()
+  expect(await unseal(event?.value as string, keyPair)).toBe(secret)
+  const recently = Date.now() / 1000 - 120
+  await expect.poll(() => client.read<number>('rang'), { timeout: 120_000 }).toBeGreaterThanOrEqual(recently)
+  await client.close()
+}
 
-async function expectSound(dir: string, nodes: number, setAside: string[] = []): Promise<void> {
-  for (let number = 1; number <= nodes; number++) {
-    const node = join(dir, `node${number}`)
-    expect(await callCli(['ledger', 'verify', node])).toMatchObject({ code: 0, stderr: '' })
-    expect(listSetAside(join(node, 'hist'))).toEqual(setAside)
-    expect(await readFile(join(node, 'hist', 'format'), 'utf8')).toBe(`${STORAGE_FORMAT}\n`)
+/** The users' and the operators' routes answer with all the fields that the previous release had. */
+async function expectSurface({ userUrls }: RunningNetwork, dir: string, base: string): Promise<void> {
+  const faults: string[] = []
+  for (const { shape, status, ...question } of readReleaseSurface().userAnswers ?? []) {
+    const answer = await askOverHttp(userUrls[0] as string, question)
+    expect(answer.status, JSON.stringify([question, answer.value])).toBe(status)
+    faults.push(...findMissing(shape, answer.value, `${question.method} ${question.path}`))
   }
+  const place = await readPlace(dir, base)
+  for (const { shape, ...question } of readReleaseSurface().answers) {
+    const answer = await sendRequest(join(dir, 'node1'), fillIn(question, place))
+    faults.push(...findMissing(shape, answer, `${question.method} ${question.path}`))
+  }
+  // If a validator abstains or is late, a receipt names a round's number in place of "unanimous".
+  expect(faults.filter((fault) => !fault.includes('.next.attempt is no string'))).toEqual([])
 }
 
 async function replaceInFile(path: string, ...pairs: [old: string, text: string][]): Promise<void> {
@@ -140,10 +167,10 @@ function expectSigned({ id, headers, body }: Delivery, ...secrets: (string | und
 }
 
 describe.each(listReleases().filter(isInDepth))('the network that release 0.%s has stored', (name) => {
-  const { lastLedger, answers, events = [], outcomes = {}, guests } = readReleaseSample(name)
+  const { lastLedger, answers, events = [], outcomes = {}, guests, secret } = readReleaseSample(name)
 
   // Three of these four nodes go on as they are. The restored one abstains, so each of them is needed.
-  it('goes on with a node from its backup, and answers its operators and users as before', async () => {
+  it('goes on with a node from its backup, and has its data, events, outcomes, guests and jobs', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
     const dir = join(base, 'network')
@@ -155,7 +182,7 @@ describe.each(listReleases().filter(isInDepth))('the network that release 0.%s h
     const node = join(dir, 'node1')
     const [last] = await callJson<LedgerSummary[]>(['ledger', 'ls', node, '--count', '1'])
     expect(last?.seq).toBe(lastLedger)
-    const network = await startNetwork(dir)
+    const network = await resume(dir, name === '1' ? { binary: 'bin/counter.sh' } : NODE_PROGRAM)
     await waitUntil('the second node has every ledger', async () => {
       const { sync, seq } = await callJson<NodeStatus>(['status', second])
       return sync === 'synced' && seq >= lastLedger
@@ -172,23 +199,10 @@ describe.each(listReleases().filter(isInDepth))('the network that release 0.%s h
     if (guests !== undefined) {
       expect((await adminRequest(node, '/v1/guests')).map(({ publicKey }) => publicKey)).toEqual(guests)
     }
-    const faults: string[] = []
-    for (const { shape, status, ...question } of readReleaseSurface().userAnswers ?? []) {
-      const answer = await askOverHttp(network.userUrls[0] as string, question)
-      expect(answer.status, JSON.stringify([question, answer.value])).toBe(status)
-      faults.push(...findMissing(shape, answer.value, `${question.method} ${question.path}`))
-    }
-    const place = await readPlace(dir, base)
-    for (const { shape, ...question } of readReleaseSurface().answers) {
-      const answer = await sendRequest(node, fillIn(question, place))
-      faults.push(...findMissing(shape, answer, `${question.method} ${question.path}`))
-    }
-    // If a validator abstains or is late, a receipt names a round's number in place of "unanimous".
-    expect(faults.filter((fault) => !fault.includes('.next.attempt is no string'))).toEqual([])
-    await awaitNewestWire(node)
-    await expectAnswers(network, answers)
+    if (secret !== undefined) await expectJobAndPrivateEvent(network, secret)
+    if (!IS_LONG) await expectSurface(network, dir, base)
     await network.stop()
-    await expectSound(dir, 4)
+    await expectSound(dir)
   })
 })
 
@@ -218,23 +232,22 @@ describe.each(['2'].filter(isInDepth))('what else release 0.%s has stored', (nam
     const base = await makeTempDir()
     await unpackRelease(name, base)
     const dir = join(base, 'hotpocket-network')
-    const network = await startNetwork(dir)
+    await expectCommandsToWork(join(dir, 'node1'))
+    const network = await startStored(dir)
     const user = await HotPocketUser.connect(network.userUrls[0] as string)
     expect((await user.ask('one more')).outputs).toEqual(['count 4'])
-    await awaitNewestWire(join(dir, 'node1'))
-    expect((await user.ask('and another')).outputs).toEqual(['count 5'])
     await user.client.close()
     await network.stop()
-    await expectSound(dir, 3)
+    await expectSound(dir)
   })
 })
 
 describe.each(since(3).filter(isInDepth))('what else release 0.%s has stored', (name) => {
-  it('is a network with a database, which goes on', needsLanguage('python'), async () => {
+  it('is a network with a database, which has its rows', needsLanguage('python'), async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
     const dir = join(base, 'sqlite-network')
-    const network = await startNetwork(dir)
+    const network = await resume(dir, PYTHON_PROGRAM)
     const client = await HotPocketClient.connect(network.userUrls)
     onCleanup(() => client.close())
     expect(await client.request('three')).toEqual(['one', 'two', 'three'])
@@ -248,23 +261,7 @@ describe.each(since(3).filter(isInDepth))('what else release 0.%s has stored', (
       await expectMovedMigration(join(dir, 'node1'), project, 3)
     }
     await network.stop()
-    await expectSound(dir, 1)
-  })
-})
-
-describe.each(since(5).filter(isInDepth))('the counter that release 0.%s has stored', (name) => {
-  it('still runs its job, and has its private event for its user', async () => {
-    const base = await makeTempDir()
-    await unpackRelease(name, base)
-    const start = Math.floor(Date.now() / 1000)
-    const network = await startNetwork(join(base, 'network'))
-    const keyPair = fromRecoveryPhrase(USER.phrase)
-    const client = await HotPocketClient.connect(network.userUrls, { keyPair })
-    onCleanup(() => client.close())
-    const { value: event } = await (await client.subscribe('whispered', { cursor: 0 }))[Symbol.asyncIterator]().next()
-    expect(await unseal(event?.value as string, keyPair)).toBe(readReleaseSample(name).secret)
-    await expect.poll(() => client.read<number>('rang'), { timeout: 120_000 }).toBeGreaterThanOrEqual(start)
-    await network.stop()
+    await expectSound(dir)
   })
 })
 
@@ -273,46 +270,79 @@ describe.each(since(4).filter(isInDepth))('the adapted program that release 0.%s
     const base = await makeTempDir()
     await unpackRelease(name, base)
     const dir = join(base, 'adapted-network')
-    const network = await startNetwork(dir)
+    const data = since(6).includes(name) ? ['bin/throws'] : []
+    const network = await resume(dir, { adapter: 'stdio', binary: 'sh', binargs: ['bin/dice.sh'], data })
     const client = await HotPocketClient.connect(network.userUrls)
     onCleanup(() => client.close())
     expect(await client.request('show')).toBe(readReleaseSample(name).throws)
     await network.stop()
-    await expectSound(dir, 2)
+    await expectSound(dir)
+  })
+})
+
+describe('a web server whose node was killed just after its last answer', needsLanguage('python'), () => {
+  const NOTES = { '4': 'one:c1496cbf,two:6bff7857,three:4536a311', '6': 'one:98622de8,two:95a98e74,three:17bedb1f' }
+
+  /** The last note is in no saved state. Only the old adapter, with the random bytes of its time, can write it again. */
+  async function renew(name: keyof typeof NOTES, prepare?: (base: string, node: string) => Promise<void>) {
+    const base = await makeTempDir()
+    await unpackRelease(name, base, 'killed')
+    const dir = join(base, 'adapted-network')
+    await prepare?.(base, join(dir, 'node1'))
+    const network = await carryOver(dir, join(base, 'server'))
+    const ask = async (path: string, init?: RequestInit) =>
+      (await fetch(`${network.userUrls[0]?.replace(/^ws/, 'http')}${path}`, init)).text()
+    const post = (path: string) => ask(path, { method: 'POST', body: '{"text": "new"}' })
+    return { notes: await ask('/notes'), post, stop: network.stop }
+  }
+
+  const needs = skipFor(findTracingLack())
+  for (const name of IS_LONG ? (['4', '6'] as const) : (['4'] as const))
+    it(`has all that it answered under release 0.${name}`, needs, async () => {
+      const { notes, post, stop } = await renew(name)
+      expect(notes).toBe(NOTES[name])
+      expect(await post('/notes')).toBe('note 4')
+      await stop()
+    })
+
+  if (!IS_LONG) return
+  it('has that in a backup too', needs, async () => {
+    const { notes, stop } = await renew('4', async (base, node) => {
+      await callJson(['backup', node, join(base, 'killed.hpb')])
+      await restoreLoneNode(join(base, 'killed.hpb'), node)
+    })
+    expect(notes).toBe(NOTES['4'])
+    await stop()
+  })
+
+  it('has all that is in a backup which release 0.6 took under load', needs, async () => {
+    const { notes, post, stop } = await renew('6', (base, node) => restoreLoneNode(join(base, 'busy.hpb'), node))
+    // It was taken before the second note.
+    expect(notes).toBe('one:98622de8')
+    expect(await post('/draws')).toBe('draw 23')
+    await stop()
   })
 })
 
 describe.each(since(11).filter(isInDepth))('the command-line tool that release 0.%s has stored', (name) => {
-  it("keeps its options under today's adapter", async () => {
+  it("has its items and options, its files' times, and the file that was set aside", async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
     const dir = join(base, 'command-network')
     const recordedAside = listSetAside(join(dir, 'node1/hist'))
-    await cp(join(PACKAGE_DIR, 'dist/program/hp-adapter.mjs'), join(dir, 'node1/bin/hp-adapter.mjs'))
-    const network = await startNetwork(dir)
+    // The record's head has the time of the last deploy.
+    const readTimes = async () => (await readFile(join(dir, 'node1/state/.hp-times'))).subarray(32)
+    const times = since(12).includes(name) ? await readTimes() : undefined
+    const adapteroptions = { input: 'arguments', subcommands: ['add', 'list'], scratch: true, local: ['state/pid'] }
+    const network = await resume(dir, { adapter: 'stdio', binary: 'sh', binargs: ['bin/todo.sh'], adapteroptions })
     const client = await HotPocketClient.connect(network.userUrls)
     onCleanup(() => client.close())
     await expect(client.request('clear')).rejects.toThrow(/add.*list/)
     expect(await client.request('list')).toBe(readReleaseSample(name).items)
     await network.stop()
     expect(await readdir(join(dir, 'node1/state'))).not.toContain('pid')
-    await expectSound(dir, 1, recordedAside)
-  })
-})
-
-describe.each(since(12).filter(isInDepth))('the command whose state release 0.%s has guarded', (name) => {
-  it("keeps its files' times under today's adapter, and the file that was set aside", async () => {
-    const base = await makeTempDir()
-    await unpackRelease(name, base)
-    const dir = join(base, 'command-network')
-    const readTimes = () => readFile(join(dir, 'node1/state/.hp-times'))
-    const times = await readTimes()
-    await cp(join(PACKAGE_DIR, 'dist/program/hp-adapter.mjs'), join(dir, 'node1/bin/hp-adapter.mjs'))
-    const network = await startNetwork(dir)
-    const client = await HotPocketClient.connect(network.userUrls)
-    onCleanup(() => client.close())
-    await client.request('list')
-    await network.stop()
+    await expectSound(dir, recordedAside)
+    if (times === undefined) return
     expect(await readTimes()).toEqual(times)
     const aside = join(dir, 'node1/hist/set-aside')
     const strays = (await readdir(aside, { recursive: true })).filter((path) => path.endsWith('/stray'))
@@ -334,84 +364,78 @@ describe.each(since(6).filter(isInDepth))('the node that release 0.%s has stored
   })
 })
 
-describe.each(since(8).filter((name) => IS_LONG || isInDepth(name)))(
-  'the integrations that release 0.%s has stored',
-  (name) => {
-    /** @param isRestored whether the node is replaced by its backup */
-    async function expectToGoOn(isRestored: boolean): Promise<void> {
-      const { integrations, origin, waitingEvent, stopped, paySecrets, payAttempts, shared } =
-        readReleaseSample(name).office ?? expect.unreachable()
-      const { erp, books } = integrations
-      const base = await makeTempDir()
-      await unpackRelease(name, base)
-      const [dir, project] = [join(base, 'office-network'), join(base, 'office')]
-      const node = join(dir, 'node1')
-      if (isRestored) {
-        await rm(node, { recursive: true })
-        await callJson(['restore', join(base, 'office.hpb'), node])
-        await callJson(['forget-votes', node])
-      }
-      const receiver = await startReceiver()
-      receiver.respond = (response) => response.end('1.09')
-      const gotAt = (path: string) => receiver.got.filter(({ url }) => url === path)
-      await replaceInFile(join(node, 'cfg/integrations.json'), [origin, new URL(receiver.url).origin])
-      // A deploy would renew the library only after the job's missed runs.
-      await callJson(['init', project, '--libraries'])
-      await cp(join(project, 'bin/hp-contract.mjs'), join(node, 'bin/hp-contract.mjs'))
-      const start = Math.floor(Date.now() / 1000)
-      const network = await startNetwork(dir)
-      const url = network.userUrls[0] as string
-      const send = (text: string) => askWithToken(url, erp.token, '/v1/request', text)
-      const list = async (key: string): Promise<unknown[]> => JSON.parse(await send(`list ${key}`))
+describe.each(since(8).filter(isInDepth))('the integrations that release 0.%s has stored', (name) => {
+  /** @param isRestored whether the node is replaced by its backup */
+  async function expectToGoOn(isRestored: boolean): Promise<void> {
+    const { integrations, origin, waitingEvent, stopped, paySecrets, payAttempts, shared } =
+      readReleaseSample(name).office ?? expect.unreachable()
+    const { erp, books } = integrations
+    const base = await makeTempDir()
+    await unpackRelease(name, base)
+    const [dir, project] = [join(base, 'office-network'), join(base, 'office')]
+    const node = join(dir, 'node1')
+    if (isRestored) await restoreLoneNode(join(base, 'office.hpb'), node)
+    const receiver = await startReceiver()
+    receiver.respond = (response) => response.end('1.09')
+    const gotAt = (path: string) => receiver.got.filter(({ url }) => url === path)
+    await replaceInFile(join(node, 'cfg/integrations.json'), [origin, new URL(receiver.url).origin])
+    // A deploy would renew the library only after the job's missed runs.
+    await callJson(['init', project, '--libraries'])
+    await cp(join(project, 'bin/hp-contract.mjs'), join(node, 'bin/hp-contract.mjs'))
+    const start = Math.floor(Date.now() / 1000)
+    const network = await startStored(dir)
+    const url = network.userUrls[0] as string
+    const send = (text: string) => askWithToken(url, erp.token, '/v1/request', text)
+    const list = async (key: string): Promise<unknown[]> => JSON.parse(await send(`list ${key}`))
 
-      expect(await send('invoices/filed May')).toBe(erp.publicKey)
-      expect(await askWithToken(url, erp.token, '/v1/upload/may.txt', 'Pay', 'PUT')).toBe(`${erp.publicKey},may.txt,3`)
-      await awaitWebhook(node, 'books', { delivered: 2 })
-      expect(gotAt('/books')).toMatchObject([{ id: waitingEvent, data: 'April' }, { data: 'May' }])
-      for (const delivery of gotAt('/books')) {
-        expect(delivery).toMatchObject({ method: 'PUT', headers: { 'x-api-key': 'of the books' } })
-        expectSigned(delivery, books.secret)
-      }
-      await awaitWebhook(node, 'closed', { state: 'stopped' })
-      expect([gotAt('/closed'), gotAt('/rates')]).toEqual([[], []])
-
-      if (paySecrets !== undefined) {
-        await awaitWebhook(node, 'pay', { delivered: 1 })
-        expect(gotAt('/pay/charges')).toMatchObject([{ method: 'POST', body: 'amount=1999' }])
-        expectSigned(gotAt('/pay/charges')[0] as Delivery, ...paySecrets)
-      }
-      const rows = await adminRequest(node, '/v1/integrations')
-      expect(rows.find((row) => row.name === 'erp')?.sharing?.partner).toBe(shared?.partner)
-      expect(rows.find((row) => row.name === 'pay')?.webhook?.maxAttempts).toBe(payAttempts)
-
-      // The stored reply keeps a second one to its event from taking effect.
-      await callJson(['integration', 'resume', node, 'rates', '--from', '1'])
-      await send('rate EURCHF')
-      await awaitWebhook(node, 'rates', { delivered: 2 })
-      expect(gotAt('/rates')).toMatchObject([{ data: 'EURUSD' }, { data: 'EURCHF' }])
-      expect(await list('rates')).toEqual(['1.08', '1.09'])
-
-      const ticks = (await list('ticks')) as number[]
-      expect(ticks.filter((time) => time > stopped && time < start - 60)).toEqual([])
-      if (start > stopped + 60) expect(ticks.at(-1)).toBeGreaterThanOrEqual(start - 60)
-      await replaceInFile(join(project, 'bin/contract.mjs'), ['[plan2]', '[() => {}, plan2]'], ['plan2', 'plan'])
-      await expectMovedMigration(node, project, 1)
-
-      receiver.respond = (response) => response.writeHead(500).end()
-      await send('invoices/filed June')
-      await awaitWebhook(node, 'books', { state: 'failing' })
-      for (const { shape, ...question } of readReleaseSurface().officeAnswers ?? expect.unreachable()) {
-        const answer = await sendRequest(node, fillIn(question, { receiver: receiver.url, out: base }))
-        expect(findMissing(shape, answer, `${question.method} ${question.path}`)).toEqual([])
-      }
-      await network.stop()
-      await expectSound(dir, 1)
+    expect(await send('invoices/filed May')).toBe(erp.publicKey)
+    expect(await askWithToken(url, erp.token, '/v1/upload/may.txt', 'Pay', 'PUT')).toBe(`${erp.publicKey},may.txt,3`)
+    await awaitWebhook(node, 'books', { delivered: 2 })
+    expect(gotAt('/books')).toMatchObject([{ id: waitingEvent, data: 'April' }, { data: 'May' }])
+    for (const delivery of gotAt('/books')) {
+      expect(delivery).toMatchObject({ method: 'PUT', headers: { 'x-api-key': 'of the books' } })
+      expectSigned(delivery, books.secret)
     }
+    await awaitWebhook(node, 'closed', { state: 'stopped' })
+    expect([gotAt('/closed'), gotAt('/rates')]).toEqual([[], []])
 
-    if (isInDepth(name)) it('keep their tokens, and their webhooks go on where they were', () => expectToGoOn(false))
-    if (IS_LONG) it('do so after a restore too', () => expectToGoOn(true))
+    if (paySecrets !== undefined) {
+      await awaitWebhook(node, 'pay', { delivered: 1 })
+      expect(gotAt('/pay/charges')).toMatchObject([{ method: 'POST', body: 'amount=1999' }])
+      expectSigned(gotAt('/pay/charges')[0] as Delivery, ...paySecrets)
+    }
+    const rows = await adminRequest(node, '/v1/integrations')
+    expect(rows.find((row) => row.name === 'erp')?.sharing?.partner).toBe(shared?.partner)
+    expect(rows.find((row) => row.name === 'pay')?.webhook?.maxAttempts).toBe(payAttempts)
+
+    // The stored reply keeps a second one to its event from taking effect.
+    await callJson(['integration', 'resume', node, 'rates', '--from', '1'])
+    await send('rate EURCHF')
+    await awaitWebhook(node, 'rates', { delivered: 2 })
+    expect(gotAt('/rates')).toMatchObject([{ data: 'EURUSD' }, { data: 'EURCHF' }])
+    expect(await list('rates')).toEqual(['1.08', '1.09'])
+
+    const ticks = (await list('ticks')) as number[]
+    expect(ticks.filter((time) => time > stopped && time < start - 60)).toEqual([])
+    if (start > stopped + 60) expect(ticks.at(-1)).toBeGreaterThanOrEqual(start - 60)
+    await replaceInFile(join(project, 'bin/contract.mjs'), ['[plan2]', '[() => {}, plan2]'], ['plan2', 'plan'])
+    await expectMovedMigration(node, project, 1)
+
+    receiver.respond = (response) => response.writeHead(500).end()
+    await send('invoices/filed June')
+    await awaitWebhook(node, 'books', { state: 'failing' })
+    const questions = name === PREVIOUS ? (readReleaseSurface().officeAnswers ?? expect.unreachable()) : []
+    for (const { shape, ...question } of questions) {
+      const answer = await sendRequest(node, fillIn(question, { receiver: receiver.url, out: base }))
+      expect(findMissing(shape, answer, `${question.method} ${question.path}`)).toEqual([])
+    }
+    await network.stop()
+    await expectSound(dir)
   }
-)
+
+  it('keep their tokens, and their webhooks go on where they were', () => expectToGoOn(false))
+  if (IS_LONG) it('do so after a restore too', () => expectToGoOn(true))
+})
 
 describe.each(since(8))('the node with an encrypted backup that release 0.%s has stored', (name) => {
   const { publicKey, privateFiles, backup } = readReleaseSample(name).vault ?? expect.unreachable()
@@ -466,36 +490,28 @@ describe.each(since(8))('the node with an encrypted backup that release 0.%s has
 })
 
 describe.each(since(8).filter(isInDepth))('the web server that release 0.%s has stored', (name) => {
-  it('is still waited for as long as its adapter has learnt', skipFor(findTracingLack()), async () => {
-    const base = await makeTempDir()
-    await unpackRelease(name, base)
-    const dir = join(base, 'server-network')
-    const network = await startNetwork(dir)
-    const ask = async (method: string) =>
-      (await fetch(`${network.userUrls[0]?.replace(/^ws/, 'http')}/b`, { method })).text()
-    const { lateNotes } = readReleaseSample(name)
-    expect(await ask('GET')).toBe(lateNotes)
-    expect(await ask('POST')).toBe(`${lateNotes}/b`)
-    expect(await readFile(join(dir, 'node1/state/notes'), 'utf8')).toBe(`${lateNotes}/b`)
-    await expect.poll(() => ask('GET'), { timeout: 60_000 }).toBe(`${lateNotes}/b`)
-    await network.stop()
-    await expectSound(dir, 1)
-  })
-})
-
-describe.each(since(9).filter(isInDepth))('the web server that release 0.%s has stored', (name) => {
-  it("keeps its options and the times of its files under today's adapter", skipFor(findTracingLack()), async () => {
-    const base = await makeTempDir()
-    await unpackRelease(name, base)
-    const dir = join(base, 'server-network')
-    await cp(join(PACKAGE_DIR, 'dist/program/hp-adapter.mjs'), join(dir, 'node1/bin/hp-adapter.mjs'))
-    const network = await startNetwork(dir)
-    expect(await askLateServer(network.userUrls[0] as string)).toEqual({
-      savedMs: readReleaseSample(name).savedMs,
-      headers: expect.arrayContaining(['hp-readonly', 'order_id'])
-    })
-    await network.stop()
-  })
+  it(
+    "has its notes and its files' times, and is waited for when it saves late",
+    skipFor(findTracingLack()),
+    async () => {
+      const base = await makeTempDir()
+      await unpackRelease(name, base)
+      const dir = join(base, 'server-network')
+      // A deploy forgets the learnt wait, so the renewed project states it.
+      const adapteroptions = { linger: 1000, keepreader: true, reads: ['/about'] }
+      const network = await resume(dir, { adapter: 'http', binary: 'node', binargs: ['bin/app.cjs'], adapteroptions })
+      const ask = async (method: string) =>
+        (await fetch(`${network.userUrls[0]?.replace(/^ws/, 'http')}/b`, { method })).text()
+      const { lateNotes, savedMs } = readReleaseSample(name)
+      if (savedMs !== undefined) expect(await askLateServer(network.userUrls[0] as string)).toMatchObject({ savedMs })
+      expect(await ask('GET')).toBe(lateNotes)
+      expect(await ask('POST')).toBe(`${lateNotes}/b`)
+      expect(await readFile(join(dir, 'node1/state/notes'), 'utf8')).toBe(`${lateNotes}/b`)
+      await expect.poll(() => ask('GET'), { timeout: 60_000 }).toBe(`${lateNotes}/b`)
+      await network.stop()
+      await expectSound(dir)
+    }
+  )
 })
 
 describe.each(IS_LONG ? since(9) : [])('the restic repository that release 0.%s has stored', (name) => {
@@ -522,7 +538,7 @@ describe.each(since(10).filter(isInDepth))('the unfinished backfill that release
     await unpackRelease(release, base)
     const dir = join(base, 'backfill-network')
     const [first, second] = [join(dir, 'node1'), join(dir, 'node2')]
-    const network = await startNetwork(dir)
+    const network = await startStored(dir)
     const client = await HotPocketClient.connect(network.userUrls)
     onCleanup(() => client.close())
     expect(await client.request('hello')).toBe(greeting)
@@ -539,7 +555,7 @@ describe.each(since(10).filter(isInDepth))('the unfinished backfill that release
     expect(await callCli(args)).toMatchObject({ code: 0 })
     await network.stop()
     expect(await callJson(['ledger', 'verify', second])).toMatchObject({ firstSeq: 1, outputsMissing: 0 })
-    await expectSound(dir, 2)
+    await expectSound(dir)
   })
 
   it('has a backup, which an import of the whole one completes', async () => {
@@ -559,24 +575,19 @@ describe('the bank that release 0.3 has stored', needsLanguage('python'), () => 
     `sum 240000, balance ${balance}, rows ${payments}, payments ${payments}, names 2998, migrated 1`
 
   if (isInDepth('3'))
-    it("goes on with a restored node, first on its own library and then on today's", async () => {
+    it("goes on with a restored node and today's library", async () => {
       const base = await makeTempDir()
       await unpackRelease('3', base, 'bank')
       const [dir, project] = [join(base, 'network'), join(base, 'project')]
-      const nodes = [1, 2, 3, 4].map((number) => join(dir, `node${number}`))
       await rm(join(dir, 'node2'), { recursive: true })
       expect(await callCli(['restore', join(base, 'node2.hpb'), join(dir, 'node2')])).toMatchObject({ code: 0 })
-      const network = await startNetwork(dir)
+      const network = await carryOver(dir, project)
       const id = (await readFile(join(base, 'network.id'), 'utf8')).trim()
       const keyPair = await loadOrCreateKeyFile(join(base, 'user.key'))
       const client = await HotPocketClient.connect(network.userUrls, { keyPair, network: id })
       onCleanup(() => client.close())
       expect(await client.request('audit')).toBe(auditOf(160, 3))
       expect(await client.request('pay 5 2 40')).toBe('payment 4')
-      await awaitNewestWire(join(dir, 'node1'))
-
-      await callJson(['init', project, '--libraries'])
-      expect(await callCli(['deploy', ...nodes, project, '--wait', '200'])).toMatchObject({ code: 0 })
       await expect(client.request('pay 6 2 101')).rejects.toThrow('the balance is too low')
       expect(await client.request('pay 6 2 50')).toBe('payment 5')
       const paid: unknown[] = []
@@ -590,7 +601,7 @@ describe('the bank that release 0.3 has stored', needsLanguage('python'), () => 
         await reader.close()
       }
       await network.stop()
-      await expectSound(dir, 4)
+      await expectSound(dir)
     })
 
   it('has a receipt and an export that still verify', async () => {
@@ -606,20 +617,12 @@ describe('the bank that release 0.3 has stored', needsLanguage('python'), () => 
   })
 })
 
-describe('a project as init made it', () => {
-  for (const [release, project, language] of [
-    ['2', 'project', 'node'],
-    ['2', 'pyproject', 'python'],
-    ...since(3).map((name) => [name, 'project', 'node'] as const)
-  ] as const) {
-    if (!isInDepth(release)) continue
-    it(`runs with the ${language} library of release 0.${release}`, needsLanguage(language), async () => {
-      const base = await makeTempDir()
-      await unpackRelease(release, base)
-      const args = [MAIN, 'dev', '--once', '--nodes', '1', '--base-port', String(await findFreeRow(10))]
-      const running = promisify(execFile)(process.execPath, args, { cwd: join(base, project) })
-      running.child.stdin?.end('add 2\nadd 3\nadd many\nget')
-      expect((await running).stdout).toBe('2\n5\nerror: send "add <1 to 1000>" or "get"\n5\n')
-    })
-  }
-})
+if (!IS_LONG)
+  it('a project as the previous release made it runs with its own library', async () => {
+    const base = await makeTempDir()
+    await unpackRelease(PREVIOUS, base)
+    const args = [MAIN, 'dev', '--once', '--nodes', '1', '--base-port', String(await findFreeRow(10))]
+    const running = promisify(execFile)(process.execPath, args, { cwd: join(base, 'project') })
+    running.child.stdin?.end('add 2\nadd 3\nadd many\nget')
+    expect((await running).stdout).toBe('2\n5\nerror: send "add <1 to 1000>" or "get"\n5\n')
+  })

@@ -1,26 +1,20 @@
-/** A deterministic server runs on validators with and without the agreed world, as it did under release 0.8. */
+/** A deterministic server runs on validators with and without the agreed world. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { WIRE } from '../../../src/base/model/wire.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { withNodes } from '../../differential/sites.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { MAIN } from '../../helpers/node-process.js'
-import { buildRelease, hasCommit, OLD_RELEASES } from '../../helpers/old-release.js'
 import { writeTree } from '../../helpers/trees.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { NEEDS_TRACER } from '../../unit/adapters/world-helpers.js'
 
-const { commit } = OLD_RELEASES.find((each) => each.commit.startsWith('09bd261a'))!
+const manifestWith = (adapteroptions: object) =>
+  JSON.stringify({ adapter: 'http', binary: 'node', binargs: ['bin/app.cjs'], adapteroptions })
 const PROJECT = {
-  'contract.json': JSON.stringify({
-    adapter: 'http',
-    binary: 'node',
-    binargs: ['bin/app.cjs'],
-    adapteroptions: { timeout: 19 }
-  }),
+  'contract.json': manifestWith({ timeout: 19, times: false }),
   'bin/app.cjs': `
 const fs = require('fs')
 require('http').createServer(({ method, url }, response) => {
@@ -33,11 +27,10 @@ require('http').createServer(({ method, url }, response) => {
 it('gets times for its files from the first deploy at which all validators have it', {
   ...NEEDS_TRACER,
   timeout: 900_000
-}, async ({ skip }) => {
-  skip(!hasCommit(commit), 'this clone lacks release 0.8')
+}, async () => {
   const base = await makeTempDir()
-  const [main, project] = [buildRelease(commit, join(base, 'release')), writeTree(join(base, 'project'), PROJECT)]
-  await withNodes({ project, dir: join(base, 'net'), nodes: 2, main }, async (network) => {
+  const project = writeTree(join(base, 'project'), PROJECT)
+  await withNodes({ project, dir: join(base, 'net'), nodes: 2, main: MAIN }, async (network) => {
     const dirs = network.nodes.map(({ dir }) => dir)
     async function restart(index: number, sandbox: string) {
       await network.nodes[index]!.stop()
@@ -48,7 +41,7 @@ it('gets times for its files from the first deploy at which all validators have 
     async function deploy(lacksWorld: boolean) {
       await waitUntil('the first node knows of the second', async () => {
         const view = await adminRequest(dirs[0]!, '/v1/programs')
-        return view.wireVersion === WIRE.newest && view.lacksWorld === lacksWorld
+        return view.lacksWorld === lacksWorld
       })
       const { code, stderr } = await callCli(['deploy', ...dirs, project, '--wait', '300'])
       expect([code, stderr.includes('lacks the agreed world')], stderr).toEqual([0, lacksWorld])
@@ -60,11 +53,7 @@ it('gets times for its files from the first deploy at which all validators have 
     const datesOf = (path: string) =>
       Promise.all([0, 1].map(async (at) => (await fetch(network.originOf(at) + path)).headers.get('last-modified')))
 
-    for (const node of network.nodes) {
-      await node.stop()
-      node.main = MAIN
-    }
-    await Promise.all(network.nodes.map((_, index) => network.startNode(index)))
+    writeTree(project, { 'contract.json': manifestWith({ timeout: 19 }) })
     await restart(1, 'off')
     await deploy(true)
     await put('/old')

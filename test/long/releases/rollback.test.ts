@@ -1,4 +1,4 @@
-/** Releases 0.10 and 0.9 run on what this build has written, and this build on what they add. */
+/** The previous release runs on what this build has written, and this build on what that one adds. */
 import { execFile } from 'node:child_process'
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -14,7 +14,7 @@ import type { ClosedLedger } from '../../../src/storage/ledger/index.js'
 import { RECENT_LEDGERS } from '../../../src/storage/ledger/store.js'
 import { makeTempDir, onCleanup } from '../../helpers/cluster.js'
 import { MAIN, NodeProcess } from '../../helpers/node-process.js'
-import { buildRelease, OLD_RELEASES } from '../../helpers/old-release.js'
+import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
 import { findFreePort, HOST } from '../../helpers/ports.js'
 import { listSetAside } from '../../helpers/set-aside.js'
 import { waitUntil } from '../../helpers/wait.js'
@@ -44,11 +44,8 @@ const commandOf =
   async (...words: string[]) =>
     (await promisify(execFile)(process.execPath, [main, ...words])).stdout
 
-const base = await makeTempDir()
-const releaseOf = (version: string) => OLD_RELEASES.find(({ name }) => name === `release ${version}`)!
-const build = (version: string) => buildRelease(releaseOf(version).commit, join(base, version))
-const V0_9 = build('0.9')
-const [today, by0_9] = [commandOf(MAIN), commandOf(V0_9)]
+const PREVIOUS = buildRelease(PREVIOUS_RELEASE.commit, join(await makeTempDir(), 'release'))
+const [today, previous] = [commandOf(MAIN), commandOf(PREVIOUS)]
 
 async function makeProject(): Promise<string> {
   const project = join(await makeTempDir(), 'project')
@@ -171,7 +168,7 @@ async function appendIdleLedgers(dir: string, last: number): Promise<void> {
   await forgetVotes(dir)
 }
 
-it('a network that this build has founded and used rolls back to 0.9, and upgrades again', async () => {
+it('a network that this build has founded and used rolls back, and upgrades again', async () => {
   const [project, receiver, folder] = [await makeProject(), await startReceiver(), await makeTempDir()]
   await today('new', join(folder, 'validator'), '--binary', project)
   const validator = await adopt(join(folder, 'validator'))
@@ -189,26 +186,12 @@ it('a network that this build has founded and used rolls back to 0.9, and upgrad
     await office.request('call')
     await waitUntil(`the replies ${replies}`, async () => (await office.read('replies')) === replies)
   }
-  const deploy = async (env?: { MODE: string }) => {
-    await editJson(join(project, 'contract.json'), { env })
-    await today('deploy', validator.dir, project, '--wait')
-    await waitUntil('the new program', async () => (await office.read('mode')) === (env?.MODE ?? 'none'))
-  }
   await office.upload('first')
   await call(500, '500')
-  await deploy({ MODE: 'live' })
+  await editJson(join(project, 'contract.json'), { env: { MODE: 'live' } })
+  await today('deploy', validator.dir, project, '--wait')
+  await waitUntil('the new program', async () => (await office.read('mode')) === 'live')
   await office.upload('with-env')
-
-  // Release 0.9 does not run this program, and does no harm by trying.
-  await validator.stop()
-  validator.main = V0_9
-  await validator.start()
-  await validator.waitFor('its refusal', ({ conditions = [] }) =>
-    conditions.some(({ code }) => code === 'program-missing')
-  )
-  await start(validator, MAIN)
-  await deploy()
-  await office.upload('without-env')
 
   // The observer's backup gets enough ledgers for a quick restore to leave the uploads out.
   await waitUntil('the ledger that commits the last upload', async () => {
@@ -228,43 +211,43 @@ it('a network that this build has founded and used rolls back to 0.9, and upgrad
   await today('restore', whole, observer.dir, '--quick')
   await today('backup', observer.dir, partial)
 
-  // Its rotation would delete the only backup with the old ledgers.
-  await expect(start(observer, V0_9)).rejects.toThrow('has storage format 7')
-  await start(validator, V0_9)
+  await start(validator, PREVIOUS)
+  expect(await office.read('mode')).toBe('live')
   await call(200, '500,200')
   await office.upload('rolled-back')
-  await office.expectAll(by0_9)
+  await office.expectAll(previous)
 
-  // After the backfill, 0.9 reads the ledgers that it has prepended.
-  await startBoth(MAIN)
+  // The previous release completes a quick restore of this build.
+  await start(observer, PREVIOUS)
   await observer.waitFor('its history', ({ outputsAwaited }) => outputsAwaited === 0, 300_000)
+
+  await startBoth(MAIN)
   expect(await today('integration', 'ls', validator.dir)).toContain('gives a call up')
   await office.upload('upgraded')
-  await startBoth(V0_9)
-  await office.expectAll(by0_9)
-  const verify = async (dir: string) => JSON.parse(await by0_9('ledger', 'verify', dir, '--json'))
+  await startBoth(PREVIOUS)
+  await office.expectAll(previous)
+  const verify = async (dir: string) => JSON.parse(await previous('ledger', 'verify', dir, '--json'))
   expect(await verify(observer.dir)).toMatchObject({ ok: true, firstSeq: 1, outputsMissing: 0 })
-  expect(await by0_9('requests', observer.dir, '--search', 'with-env')).toContain('filed as')
+  expect(await previous('requests', observer.dir, '--search', 'with-env')).toContain('filed as')
   expect(receiver.got).toHaveLength(2)
   // `appendIdleLedgers` has set that journal aside.
   expect([validator, observer].map(({ dir }) => listSetAside(contractPaths(dir).hist))).toEqual([['journal-1'], []])
 
-  for (const backup of [whole, partial]) await by0_9('restore', backup, `${backup}.restored`)
+  for (const backup of [whole, partial]) await previous('restore', backup, `${backup}.restored`)
   expect(await verify(`${whole}.restored`)).toMatchObject({ ok: true, firstSeq: 1 })
   const { ok, firstSeq } = await verify(`${partial}.restored`)
   expect([ok, firstSeq > RECENT_LEDGERS]).toEqual([true, true])
 }, 1_200_000)
 
-it('a node rolls back to 0.10 with its webhook and its backup, and upgrades again', async () => {
+it('a node rolls back with its webhook and its backup, and upgrades again', async () => {
   const [project, receiver, folder] = [await makeProject(), await startReceiver(), await makeTempDir()]
-  const previous = build('0.10')
   await today('new', join(folder, 'validator'), '--binary', project)
   const validator = await adopt(join(folder, 'validator'))
   const webhook = ['--webhook', receiver.url, '--topic', 'api', '--api', '--reply']
   const added = await today('integration', 'add', validator.dir, 'pay', ...webhook, '--json')
   const office = new Office(validator, JSON.parse(added).token)
   receiver.respond = (response) => response.writeHead(200).end()
-  for (const [index, main] of [MAIN, previous, MAIN].entries()) {
+  for (const [index, main] of [MAIN, PREVIOUS, MAIN].entries()) {
     await start(validator, main)
     await office.upload(`file-${index}`)
     await office.request('call')
@@ -277,5 +260,5 @@ it('a node rolls back to 0.10 with its webhook and its backup, and upgrades agai
     expect(await readdir(join(folder, 'nightly'))).toHaveLength(1)
   }
   await today('backup', validator.dir, join(folder, 'node.hpb'))
-  await commandOf(previous)('restore', join(folder, 'node.hpb'), join(folder, 'restored'))
+  await previous('restore', join(folder, 'node.hpb'), join(folder, 'restored'))
 })

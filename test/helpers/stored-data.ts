@@ -1,0 +1,91 @@
+/**
+ * The way forward for a network that any release has stored. It never asks the old program, which a node must still
+ * execute, but through which it need not serve users.
+ */
+import { existsSync } from 'node:fs'
+import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { expect } from 'vitest'
+import { WIRE, wireOf } from '../../src/base/model/wire.js'
+import { STORAGE_FORMAT } from '../../src/base/util/storage-format.js'
+import { adminRequest, type VerifyResult } from '../../src/operator/admin-api/index.js'
+import { callCli, callJson } from './call-cli.js'
+import { makeTempDir, onCleanup } from './cluster.js'
+import { type RunningNetwork, startDevnet } from './release.js'
+import { listSetAside } from './set-aside.js'
+import { waitUntil } from './wait.js'
+
+/** What a deploy has added to the project's own files in `bin/`. */
+const ADDED_BY_DEPLOY = ['hp-adapter.mjs', 'hp-first-data', 'hp-public']
+const LIBRARIES = ['hp-contract.mjs', 'hp_contract.py']
+
+const listNodes = async (network: string): Promise<string[]> =>
+  (await readdir(network)).filter((name) => /^node\d$/.test(name)).map((name) => join(network, name))
+
+/** Recreates the project of a stored node from its `bin/`, since most samples do not include it. */
+export async function recoverProject(node: string, manifest: object): Promise<string> {
+  const project = join(await makeTempDir(), 'project')
+  const filter = (path: string) => !ADDED_BY_DEPLOY.includes(basename(path))
+  await cp(join(node, 'bin'), join(project, 'bin'), { recursive: true, filter })
+  await writeFile(join(project, 'contract.json'), JSON.stringify(manifest))
+  return project
+}
+
+/** Starts the network, and waits until it follows today's rules. */
+export async function startStored(network: string): Promise<RunningNetwork> {
+  const running = await startDevnet(['--dir', network], onCleanup)
+  for (const node of await listNodes(network)) {
+    const readWire = async () => wireOf((await adminRequest(node, '/v1/config')).agreed)
+    await waitUntil('the newest wire version', async () => (await readWire()) === WIRE.newest)
+  }
+  return running
+}
+
+/** Runs the commands for a stopped node. They get a copy, so that the node's own start still finds the stored files. */
+export async function expectCommandsToWork(stored: string): Promise<void> {
+  const dir = await makeTempDir()
+  const [node, restored] = [join(dir, 'node'), join(dir, 'restored')]
+  const [backup, ledgers] = [join(dir, 'node.hpb'), join(dir, 'ledgers.hpl')]
+  await cp(stored, node, { recursive: true, verbatimSymlinks: true, preserveTimestamps: true })
+  const { ok, checked } = await callJson<VerifyResult>(['ledger', 'verify', node])
+  expect(ok).toBe(true)
+  expect(await callJson(['replay', node])).toMatchObject({ ok: true, findings: [] })
+  await callJson(['ledger', 'export', node, ledgers])
+  expect(await callCli(['ledger', 'verify', ledgers])).toMatchObject({ code: 0 })
+  await callJson(['backup', node, backup])
+  await callJson(['restore', backup, restored, '--replay'])
+  expect(await callJson(['ledger', 'verify', restored])).toMatchObject({ ok: true, checked })
+  expect(await callJson(['state', 'hash', restored])).toMatchObject({ isIntact: true })
+  expect(await callJson(['query', backup, '--paths'])).toEqual(await callJson(['query', node, '--paths']))
+}
+
+/** Replaces the only node of a network with a backup, including the ledgers beyond the backup's state. */
+export async function restoreLoneNode(backup: string, node: string): Promise<void> {
+  await rm(node, { recursive: true })
+  await callJson(['restore', backup, node, '--replay'])
+  await callJson(['forget-votes', node])
+}
+
+/** Gives the project today's library or adapter, and deploys it. */
+export async function deployRenewed(network: string, project: string): Promise<void> {
+  if (LIBRARIES.some((name) => existsSync(join(project, 'bin', name)))) await callJson(['init', project, '--libraries'])
+  const { code, stderr } = await callCli(['deploy', ...(await listNodes(network)), project, '--wait', '200'])
+  expect(code, stderr).toBe(0)
+}
+
+/** Takes the whole way forward, and returns the running network. */
+export async function carryOver(network: string, project: string): Promise<RunningNetwork> {
+  await expectCommandsToWork(join(network, 'node1'))
+  const running = await startStored(network)
+  await deployRenewed(network, project)
+  return running
+}
+
+/** The stopped nodes have intact ledgers in today's format, and have set nothing new aside. */
+export async function expectSound(network: string, setAside: string[] = []): Promise<void> {
+  for (const node of await listNodes(network)) {
+    expect(await callCli(['ledger', 'verify', node])).toMatchObject({ code: 0, stderr: '' })
+    expect(listSetAside(join(node, 'hist'))).toEqual(setAside)
+    expect(await readFile(join(node, 'hist', 'format'), 'utf8')).toBe(`${STORAGE_FORMAT}\n`)
+  }
+}
