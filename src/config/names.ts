@@ -53,7 +53,7 @@ export const nameKey: KeySpec<string> = {
   scope: 'node'
 }
 
-/** Names a new node after its host. Release 0.9 refuses `name` in hp.cfg, so a default there would prevent a rollback. */
+/** Names a new node after its host. `name` in hp.cfg overrides it. */
 export async function saveDefaultName(dir: string, host = hostname()): Promise<void> {
   const whole = host.replace(/\..*/, '')
   // The hosts of one fleet mostly differ at the end.

@@ -1,4 +1,4 @@
-/** The key `env` of contract.json. Each variable is a setting `env=NAME=value`, which release 0.9 refuses to run. */
+/** The key `env` of contract.json. Each variable is a setting `env=NAME=value`. */
 import { type KeySpec, showValue, WrongValue } from './specs.js'
 
 /** An adapter gets all of them in one variable, and Linux allows that 128 KiB. */

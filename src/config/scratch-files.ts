@@ -8,9 +8,9 @@ import { basename, join } from 'node:path'
 import { listIfThere, removeAll, statOrNull } from '../base/util/files.js'
 import { contractPaths } from './paths.js'
 
-const COMMANDS = ['replay', 'dry-run', 'stdout'] as const
-/** The name of `stdout` before release 0.10. */
-const STDOUT_COPY = 'stdout-[0-9a-f]{12}\\.tmp'
+const COMMANDS = ['replay', 'dry-run'] as const
+/** Releases up to 0.12 may have left a copy of a backup that was meant for the standard output. */
+const STDOUT_COPY = 'stdout-([0-9a-f-]{36}|[0-9a-f]{12}\\.tmp)'
 const SCRATCH = new RegExp(`^((${COMMANDS.join('|')})-[0-9a-f-]{36}|${STDOUT_COPY})(\\.\\w+\\.part)?$`)
 /** A file that is being written changes all the time, and a reader that has opened it needs no name. */
 const ABANDONED_MS = 30 * 60_000

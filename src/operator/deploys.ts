@@ -27,7 +27,7 @@ import { checkStoredProgram } from '../governance/deploy/outdated.js'
 import { checkBudget } from '../governance/programs/budget.js'
 import { findDeployedBinary } from '../governance/programs/command.js'
 import { checkReplaceable } from '../governance/programs/folders.js'
-import { checkTakesVariables, describeTooNew } from '../governance/programs/manifest.js'
+import { describeTooNew } from '../governance/programs/manifest.js'
 import { commandOf, readManifest } from '../governance/programs/published.js'
 import { AdminError, type DeploymentsView, type ProgramView } from './admin-api/index.js'
 import type { NodeView } from './node-view.js'
@@ -76,8 +76,7 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<strin
     return []
   }
   const manifest = await programs.fetcher.program(hash, signal).catch(refuse)
-  const variables = checkTakesVariables(manifest, programs.settingsOr(config.contract.settings), node.network.peers())
-  const tooNew = describeTooNew(manifest, wireOf(node.chain.agreed)) ?? variables.refusal
+  const tooNew = describeTooNew(manifest, wireOf(node.chain.agreed))
   if (tooNew !== null) throw new AdminError('bad-request', tooNew)
   const command = await findDeployedBinary(manifest, commandOf(config).binary)
   try {
@@ -86,7 +85,7 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<strin
     throw new AdminError('bad-request', `the program starts with ${command}, which this node cannot run: install it`)
   }
   await refuseOutdated(node, hash)
-  return variables.notes
+  return []
 }
 
 async function refuseOutdated({ chain, config }: NodeView, hash: Hash): Promise<void> {

@@ -1,9 +1,8 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync, readlinkSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { ENDS_WITH_PARENT } from '../../src/cli/start/parent.js'
 import {
   AdminError,
@@ -133,14 +132,6 @@ export class NodeProcess {
     try {
       return await adminRequest(this.dir, '/v1/status', { timeoutMs: 10_000 })
     } catch (error) {
-      // Tests run such releases to get their data. Only their own command tells their status.
-      if (String(error).includes('a release before 0.9')) {
-        const asking = promisify(execFile)(process.execPath, [this.main, 'status', this.dir, '--json'])
-        return await asking.then(
-          ({ stdout }) => JSON.parse(stdout),
-          () => null
-        )
-      }
       if (error instanceof AdminError) return null
       throw error
     }

@@ -1,8 +1,7 @@
 /** The key `env` of contract.json. */
 import { describe, expect, it } from 'vitest'
-import { VERSION } from '../../src/base/util/package.js'
 import { prepareProgram } from '../../src/cli/project/prepare.js'
-import { checkTakesVariables, manifestHash } from '../../src/governance/programs/manifest.js'
+import { manifestHash } from '../../src/governance/programs/manifest.js'
 import { brief, openAdapted } from '../helpers/adapted.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { type Tree, writeTree } from '../helpers/trees.js'
@@ -59,21 +58,5 @@ describe('the variables of a program', () => {
   it('are advised for .env, which "include" refuses', async () => {
     const { notes } = await prepare({}, { 'bin/.env': '', 'bin/.editorconfig': '' })
     expect(notes.join()).toMatch(/needs bin\/\.editorconfig, name it in "include".*\.env into "env"/)
-  })
-
-  it('are not approved while a validator could not run them', async () => {
-    const { manifest } = await prepare({ env: { A: '1' } })
-    const judge = (version: string | null, { inUnl = true, running = [] as string[], program = manifest } = {}) =>
-      checkTakesVariables(program, running, [
-        { publicKey: 'ab'.repeat(32), inUnl, agent: version && `hp-p2p/${version}` }
-      ])
-    const approved = { refusal: null, notes: [] }
-    expect(judge('0.9.0').refusal).toContain('upgrade all nodes')
-    expect(judge(null).refusal).toContain('may be older')
-    for (const version of [VERSION, '0.10.0', '1.0.0']) expect(judge(version)).toEqual(approved)
-    expect(judge('0.9.0', { inUnl: false })).toEqual({ refusal: null, notes: [expect.stringContaining('abab')] })
-    expect(judge(null, { inUnl: false })).toEqual(approved)
-    expect(judge(null, { running: ['env=A=0'] })).toEqual(approved)
-    expect(judge('0.9.0', { program: { ...manifest, settings: [] } })).toEqual(approved)
   })
 })

@@ -63,7 +63,7 @@ export const CONFIRM_REFUSALS = {
   too_large: 'the read or its answer is too large',
   failed: 'the contract failed in the read',
   busy: 'too many reads wait',
-  unavailable: 'too few validators have signed: they may be down, behind, older than release 0.10, or serve no reads',
+  unavailable: 'too few validators have signed: they may be down, behind, or serve no reads',
   no_agreement: "the validators' answers differ: the read may depend on the node or on the real clock"
 }
 

@@ -90,14 +90,11 @@ const RULES_OF_SERVICE = {
 export const WIRE = {
   oldest: 2,
   newest: 10,
-  /** A peer must support this version, that of release 0.9, even while an older one is in force. */
+  /** A peer must support this version, even while an older one is in force. */
   oldestPeer: 10,
   ...RULES_OF_HISTORY,
   ...RULES_OF_SERVICE
 } as const
-
-/** What to do about a peer below `WIRE.oldestPeer`. Release 0.10 runs beside every release from 0.3 on. */
-export const OUTDATED_REMEDY = 'upgrade all nodes to hp-p2p 0.10 first, or stop them all and upgrade them together'
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */
 export const YOUNG_LEDGERS = 16

@@ -13,17 +13,14 @@ export const STORAGE_FORMAT = 6
 /** A later release may write more after the number. */
 const NUMBER = /^[1-9][0-9]{0,8}(?=\s|$)/
 
-/**
- * Stands for this release's format while a restored node lacks history that its backup has. Release 0.9 would take that
- * history for pruned, and rotate the backup away. It reads the number alone, and so refuses the directory.
- */
+/** Releases 0.10 to 0.12 wrote this for format 6 during a quick restore. So the next format must be 8. */
 const INCOMPLETE = '7 until the rest of a restored backup is here\n'
 
 const fileIn = (hist: string): string => join(hist, 'format')
 
 /** Returns null if the mark is no number. */
 export function parseFormat(mark: string): number | null {
-  if (mark === INCOMPLETE) return STORAGE_FORMAT
+  if (mark === INCOMPLETE) return 6
   const found = NUMBER.exec(mark)
   return found === null ? null : Number(found[0])
 }
@@ -46,10 +43,6 @@ export async function readFormatFile(hist: string): Promise<number | null> {
 }
 
 export async function writeFormatFile(hist: string): Promise<void> {
-  if ((await readFormatFile(hist)) !== STORAGE_FORMAT) await replaceFile(fileIn(hist), `${STORAGE_FORMAT}\n`)
-}
-
-export async function markIncomplete(hist: string, isIncomplete: boolean): Promise<void> {
-  const isMarked = (await readFile(fileIn(hist), 'latin1').catch(() => null)) === INCOMPLETE
-  if (isMarked !== isIncomplete) await replaceFile(fileIn(hist), isIncomplete ? INCOMPLETE : `${STORAGE_FORMAT}\n`)
+  const mark = `${STORAGE_FORMAT}\n`
+  if ((await readFile(fileIn(hist), 'latin1').catch(() => null)) !== mark) await replaceFile(fileIn(hist), mark)
 }

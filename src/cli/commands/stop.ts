@@ -43,7 +43,7 @@ export function askBeforeStop(dir: string, timeoutS = STATUS_WAIT_S): Promise<No
 }
 
 /**
- * The node may have the only copy of a key whose file was deleted or cut off, which release 0.11 would have written back.
+ * The node may have the only copy of a key whose file was deleted or cut off.
  * Scripts rely on a stop after any other change, such as a new key or a wiped `seckeyfile`, so those only get `warnOfMissingKeys`.
  */
 async function refuseLossOfKey(dir: string, status: NodeStatus | null): Promise<void> {

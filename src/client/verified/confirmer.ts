@@ -98,7 +98,7 @@ export class Confirmer {
   }
 
   async #confirm(body: Uint8Array, question: string, ending: Ending): Promise<Confirmed> {
-    if (!this.calls.serves('confirm')) throw this.#failure('it runs a release before 0.10')
+    if (!this.calls.serves('confirm')) throw this.#failure('it confirms no reads')
     body[0] = this.#wantsQuorum ? WANTS_QUORUM : 0
     const reply = await this.#call(body, ending)
     try {

@@ -11,6 +11,7 @@ import { type Network, RequestError } from '../../network/index.js'
 import type { KeptRange, SharedLedgers } from '../../storage/ledger/index.js'
 
 const SERVICE = 'holdings'
+const VERSION = 2
 const RANGES_MAX = 4096
 const ANSWER_BYTES = 256 * 1024
 /** An operator's command waits for the answer, and gives up on its node after 10 s. */
@@ -46,10 +47,6 @@ export function holdingsOf(ledgers: SharedLedgers, { list, knownUntil, areExpect
 export const holds = ({ ledgers }: Holdings, seq: number): boolean =>
   ledgers.some(({ first, last }) => first <= seq && seq <= last)
 
-/** True for the answer of release 0.9, whose store cannot grow backwards. */
-export const isBeforeBackfill = (answer: Holdings | null): boolean =>
-  answer !== null && answer.awaitedFrom === undefined
-
 export async function serveHoldings(
   network: Pick<Network, 'handle'>,
   ledgers: SharedLedgers,
@@ -61,11 +58,7 @@ export async function serveHoldings(
     rateLimit: { perSecond: 10, burst: 40 },
     parallel: { perPeer: 1, observers: 4 }
   }
-  await network.handle(SERVICE, 1, options, async () => {
-    const { awaitedFrom: _, hasBackup: __, ...known } = holdingsOf(ledgers, holes)
-    return pb.Holdings.encode(known)
-  })
-  await network.handle(SERVICE, 2, options, async () => pb.Holdings.encode(holdingsOf(ledgers, holes)))
+  await network.handle(SERVICE, VERSION, options, async () => pb.Holdings.encode(holdingsOf(ledgers, holes)))
 }
 
 /** Returns null if the peer gives no valid answer. */
@@ -77,11 +70,7 @@ export async function fetchHoldings(
   try {
     const timeouts = { totalMs: ANSWER_MS, slackMaxMs: ANSWER_MS }
     const options = { maxResponseBytes: ANSWER_BYTES, timeouts, ...(signal && { signal }) }
-    const ask = (version: number) => network.request(peer, SERVICE, new Uint8Array(), { ...options, version })
-    const answer = await ask(2).catch((error: unknown) => {
-      if (error instanceof RequestError && error.code === 'unsupported') return ask(1)
-      throw error
-    })
+    const answer = await network.request(peer, SERVICE, new Uint8Array(), { ...options, version: VERSION })
     const limits = { ledgers: RANGES_MAX, holes: RANGES_MAX }
     const holdings = decodeCanonical(pb.Holdings, answer, { maxBytes: ANSWER_BYTES, name: 'holdings', limits })
     if (isAscending(holdings.ledgers) && isAscending(holdings.holes)) return holdings

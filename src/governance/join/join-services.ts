@@ -52,7 +52,7 @@ export async function serveJoining(
   }
   await network.handle(JOIN_SERVICES.start, 1, limits, (request) => serveStart(ledgers, request))
   await network.handle(JOIN_SERVICES.quickStart, 1, limits, async (request) =>
-    allowQuickStart(network, ledgers, await countWanted(ledgers, request))
+    allowQuickStart(ledgers, await countWanted(ledgers, request))
   )
 }
 

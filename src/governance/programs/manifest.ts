@@ -20,7 +20,6 @@ import * as pb from '../../base/codec/pb/join.js'
 import { taggedHash } from '../../base/crypto/index.js'
 import type { Hash } from '../../base/model/index.js'
 import { WIRE } from '../../base/model/wire.js'
-import { abbreviate } from '../../base/util/format.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { keyOfSetting, parseSettings, SETTINGS_MAX, toSettings } from '../../config/index.js'
 
@@ -197,36 +196,6 @@ export function describeTooNew(manifest: ContractManifest, wireVersion: number):
   const feature = setting === undefined ? describeNewFeature(manifest) : `the setting ${setting}`
   if (feature === null) return null
   return `the program has ${feature}, which older releases cannot take, and the network is at wire version ${wireVersion}: upgrade all validators, so that it moves to ${needed}`
-}
-
-const hasVariables = (settings: string[]): boolean => settings.some((setting) => keyOfSetting(setting) === 'env')
-
-/**
- * Release 0.9 refuses a program with `env`, and would stop executing. No wire version tells it from 0.10, so each validator
- * must show its release. If the running program has `env` too, an absent validator must not hold up a bug fix.
- *
- * @param running the settings of the program in force
- */
-export function checkTakesVariables(
-  { settings = [] }: ProgramCommand,
-  running: string[],
-  peers: { publicKey: string; inUnl: boolean; agent: string | null }[]
-): { refusal: string | null; notes: string[] } {
-  if (!hasVariables(settings)) return { refusal: null, notes: [] }
-  const need = 'the program has "env", which needs release 0.10'
-  const old = peers.filter(({ agent }) => /^hp-p2p\/0\.\d\./.test(agent ?? ''))
-  const blocking = [...old, ...peers.filter(({ agent }) => !agent)].find(({ inUnl }) => inUnl)
-  if (blocking !== undefined && !hasVariables(running)) {
-    const why = blocking.agent
-      ? 'is older: upgrade all nodes first'
-      : 'may be older: connect it to this node, or remove it'
-    return { refusal: `${need}, and the validator ${abbreviate(blocking.publicKey)} ${why}`, notes: [] }
-  }
-  const names = old.map(({ publicKey }) => abbreviate(publicKey)).join(', ')
-  return {
-    refusal: null,
-    notes: names ? [`${need}, so these nodes cannot run it until they are upgraded: ${names}`] : []
-  }
 }
 
 /**

@@ -19,7 +19,7 @@ import type { HelloInfo, SelfDescription } from '../types.js'
 import type { Deadline } from '../wire/deadline.js'
 import { decodeLenient, fromHex, wellFormed } from '../wire/decode.js'
 import { FRAME_MESSAGE, FrameReader, writeFrame } from '../wire/frames.js'
-import { checkVersionOverlap } from './versions.js'
+import { checkRelease, checkVersionOverlap, OLD_RELEASE } from './versions.js'
 
 export const HELLO_PROTOCOL = '/hp/hello/1'
 export const GOODBYE_PROTOCOL = '/hp/goodbye/1'
@@ -149,6 +149,8 @@ function sentence(whose: string, things: string[]): string {
 
 /** Returns the refusal for a peer with an incompatible version or of another network, or null. */
 export function judgeHello(ours: HelloInfo, theirs: HelloInfo): HelloDecision | null {
+  const tooOld = checkRelease(theirs)
+  if (tooOld !== null) return { accepted: false, code: OLD_RELEASE, reason: tooOld }
   const gap = checkVersionOverlap(ours, theirs)
   if (gap !== null) return { accepted: false, code: 'version', reason: gap }
   const differences = findDifferences(ours, theirs)

@@ -1,7 +1,7 @@
 /** Negotiates the wire version in the hello handshake. Each side offers a range of versions, and they must overlap. */
 
 import type { PublicKey } from '../../base/model/index.js'
-import { OUTDATED_REMEDY, WIRE } from '../../base/model/wire.js'
+import { WIRE } from '../../base/model/wire.js'
 import type { HelloInfo, LocalNode } from '../types.js'
 
 type Versions = Pick<HelloInfo, 'protocolVersion' | 'newestVersion'>
@@ -10,10 +10,22 @@ export function newestOf({ protocolVersion, newestVersion = 0 }: Versions): numb
   return Math.max(protocolVersion, newestVersion)
 }
 
+/** The code of the refusal that `checkRelease` explains. */
+export const OLD_RELEASE = 'old-release'
+
+/**
+ * Returns the reason for a peer whose release must not run beside this one, and otherwise null. The wire version cannot
+ * tell, because releases 0.9 to 0.12 share one.
+ */
+export function checkRelease({ agent }: Pick<HelloInfo, 'agent'>): string | null {
+  const release = /^hp-p2p\/(0\.(?:\d|1[01]))\./.exec(agent)?.[1]
+  if (release === undefined) return null
+  return `your release ${release} is too old for this node: upgrade all nodes to hp-p2p 0.12 first, or stop them all and upgrade them together`
+}
+
 /** Tells a peer why its release is no longer accepted. */
 export function describeOutdated(version: number, needed: number): string {
-  const remedy = version < WIRE.oldestPeer ? OUTDATED_REMEDY : 'update hp-p2p'
-  return `your protocol version ${version} is too old for this network, which needs ${needed}: ${remedy}`
+  return `your protocol version ${version} is too old for this network, which needs ${needed}: update hp-p2p`
 }
 
 /** Returns the reason for the peer if the two ranges have no version in common, and otherwise null. */

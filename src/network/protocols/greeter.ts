@@ -186,7 +186,7 @@ export class Greeter {
   }
 
   #decide(ours: HelloInfo, theirs: HelloInfo, remote: string): HelloDecision {
-    // This comes before the versions, so that an older release learns of the recovery too.
+    // This comes before the versions, so that a peer that is too old learns of the recovery too.
     const branch = ours.networkId === theirs.networkId ? this.#parts.options.node.judgeBranch?.(theirs) : null
     if (typeof branch === 'string') return { accepted: false, code: 'recovery', reason: branch }
     const judged = judgeHello(ours, theirs)

@@ -11,7 +11,6 @@ import { addAbortSignal } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import type { PublicKey } from '../../base/model/index.js'
 import type { SkippedEvent } from '../../base/model/webhook.js'
-import { OUTDATED_REMEDY } from '../../base/model/wire.js'
 import { holdsLock, readNodePid } from '../../base/system/directory-lock.js'
 import { asOwnerOf, closedError } from '../../base/system/directory-owner.js'
 import type { Send } from '../../base/util/send.js'
@@ -143,37 +142,10 @@ async function explainSilence(dir: string, error: AdminError): Promise<AdminErro
   return error
 }
 
-/**
- * A node may not have been restarted since an upgrade. If it is older than 0.9, these answers can lack fields that commands
- * need. This names the newest such field of each. Other calls are let through, so that nightly backups go on.
- */
-const NEWEST_FIELDS: Record<string, string> = {
-  '/v1/id': 'fullNetworkId',
-  '/v1/status': 'conditions',
-  '/v1/config': 'reachesQuorum',
-  '/v1/programs': 'lacksWorld'
-}
-
-function isOutdated(path: string, answer: unknown): boolean {
-  const field = NEWEST_FIELDS[path]
-  return field !== undefined && typeof answer === 'object' && answer !== null && !(field in answer)
-}
-
-const outdatedError = (dir: string): AdminError =>
-  new AdminError(
-    'failed',
-    `the node on ${resolve(dir)} runs a release before 0.9: restart it with this one. If its peers are as old, ${OUTDATED_REMEDY}`
-  )
-
 export const START_ADVICE = ': start it with `hp-p2p run`'
 
 async function connectError(dir: string, error: unknown): Promise<AdminError> {
-  if (error instanceof AdminError) {
-    if (error.code === 'timeout') return await explainSilence(dir, error)
-    const mayBeUnknown = error.code === 'not-found' || error.code === 'bad-request'
-    const status = mayBeUnknown ? await exchange(dir, '/v1/status', null, {}).catch(() => null) : null
-    return isOutdated('/v1/status', status) ? outdatedError(dir) : error
-  }
+  if (error instanceof AdminError) return error.code === 'timeout' ? await explainSilence(dir, error) : error
   const code = errorCodeOf(error)
   const where = resolve(dir)
   if (GONE.has(code ?? '')) {
@@ -235,9 +207,7 @@ async function exchange(dir: string, path: string, body: string | null, options:
 function ask(dir: string, path: string, body: string | null, options: CallOptions): Promise<unknown> {
   return asOwnerOf(dir, async () => {
     try {
-      const answer = await exchange(dir, path, body, options)
-      if (isOutdated(path, answer)) throw outdatedError(dir)
-      return answer
+      return await exchange(dir, path, body, options)
     } catch (error) {
       options.signal?.throwIfAborted()
       throw await connectError(dir, error)
@@ -288,8 +258,7 @@ export async function adminExportState(dir: string, signal: AbortSignal): Promis
 }
 
 /**
- * Like `adminPost`, but the node streams the file to `send`. 'not-reachable' and 'not-found', which a node before
- * release 0.10 answers, come only before the first byte.
+ * Like `adminPost`, but the node streams the file to `send`. 'not-reachable' comes only before the first byte.
  */
 export async function adminStreamFile<P extends '/v1/backup' | '/v1/export'>(
   dir: string,

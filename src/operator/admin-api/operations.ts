@@ -81,7 +81,6 @@ export interface BackupResult {
   stateRoot: Hash
   /** The backup lacks ledgers or outputs that the node has yet to fetch. This is the N of `-from-N` in its name. */
   awaitedBefore?: number | undefined
-  /** Releases before 0.11 do not report it. */
   ledgers?: SavedLedgers | undefined
   /** The program in force is missing or damaged, so no older backup gives way to this one. */
   lacksProgram?: boolean | undefined

@@ -271,7 +271,7 @@ export interface DoctorCheck {
   found: string
   /** The remedy, or null if no action is needed. */
   advice: string | null
-  /** The condition that the check has found. Every warning and problem has one, from release 0.9 on. */
+  /** The condition that the check has found. Every warning and problem has one. */
   code?: string
   breaks?: Condition['breaks']
   subject?: string

@@ -5,7 +5,6 @@
  */
 
 import type { PublicKey } from '../../base/model/index.js'
-import { OUTDATED_REMEDY } from '../../base/model/wire.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { explainAbstention, isAbstentionCause } from '../../consensus/abstention.js'
 import type { NonVotingReason } from '../../network/index.js'
@@ -123,7 +122,7 @@ export function describeObstacle(obstacle: Obstacle): string {
     case 'frozen':
       return 'is connected, but has stopped answering'
     case 'too-old':
-      return `is too old: it speaks wire version ${obstacle.wireVersion}, and the network needs ${obstacle.needed}`
+      return 'runs a release that is too old for this network'
     case 'lagging':
       return `is not in sync yet${obstacle.seq === null ? '' : `: it is at ledger ${obstacle.seq} of ${obstacle.tip}`}`
     case 'unheard':
@@ -171,7 +170,7 @@ function adviseOn(obstacle: Obstacle, outlook: Outlook, isHaltSure: boolean): st
     case 'frozen':
       return 'check its machine and its link, and restart it if it hangs'
     case 'too-old':
-      return `install the current release of hp-p2p on it. If a quorum is that old, ${OUTDATED_REMEDY}`
+      return 'install the current release of hp-p2p on it'
     case 'lagging':
       return `wait while it catches up; if it does not, run ${ASK_IT}`
     case 'unheard':

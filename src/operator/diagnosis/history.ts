@@ -24,7 +24,7 @@ const WAITING_ADVICE =
   'keep the nodes that have them running. If there are none, stop this node and give `hp-p2p ledger import` a backup that has them'
 const PAUSED_ADVICE = 'let that finish; if it hangs, end it or the program that reads its output'
 const OLDER_ADVICE =
-  'connect a node of release 0.10 or later that has them, or stop this node and give `hp-p2p ledger import` a backup or an export that has them'
+  'connect a node that has them, or stop this node and give `hp-p2p ledger import` a backup or an export that has them'
 
 function examineOlder(
   { left, leftMs, obstacle, isPaused }: NonNullable<HistoryStatus['older']>,

@@ -6,7 +6,7 @@ import type { DoctorCheck } from '../admin-api/index.js'
 import { raise } from './check.js'
 
 const LESS_LOAD = 'lower the load, or raise `minroundtime` if ledgers are short'
-const OTHERS = 'The other validators make room for a validator for about seven minutes, and those of 0.11 not at all'
+const OTHERS = 'The other validators make room for a validator for about seven minutes'
 
 const about = (ms: number): string => describeSpan(Math.max(1000, ms))
 

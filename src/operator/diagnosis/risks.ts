@@ -42,7 +42,7 @@ function examineErasure(ownMs: number, others: Keeper[]): DoctorCheck[] {
 
 /**
  * Warns if fewer than two nodes keep the full history. It reports nothing if that is unknown, because an absent
- * validator or a peer of an older release may keep it.
+ * validator may keep it.
  *
  * If this node or a validator limits its history to a time, the network is meant to forget, and the warning is about
  * the nodes that do not.

@@ -9,6 +9,7 @@ import type { PublicKey } from '../../base/model/index.js'
 import { WIRE, wireOf } from '../../base/model/wire.js'
 import { forcesAbstention, isAbstentionCause } from '../../consensus/abstention.js'
 import type { NonVotingReason, PeerInfo } from '../../network/index.js'
+import { OLD_RELEASE } from '../../network/index.js'
 import type { NodeView } from '../node-view.js'
 
 /** Validators resend their messages until the ledger closes: every second, or every four in a large network. */
@@ -27,7 +28,7 @@ const REACH_REPORTED_MS = 10_000
 export type Obstacle =
   | { cause: 'down' | 'unreachable' | 'banned' | 'frozen' | 'cut-off' | 'unheard' | 'shut-out' }
   | { cause: 'refused'; by: 'us' | 'peer'; isOverRecovery: boolean }
-  | { cause: 'too-old'; wireVersion: number; needed: number }
+  | { cause: 'too-old' }
   | { cause: 'lagging'; seq: number | null; tip: number }
   | { cause: 'self-reported'; reason: NonVotingReason }
 
@@ -100,7 +101,8 @@ export class Voters {
     if (refusal?.code === 'recovery') return { cause: 'refused', by: refusal.by, isOverRecovery: true }
     if (refusal?.code === 'restricted' && refusal.by === 'peer') return { cause: 'shut-out' }
     const needed = Math.max(WIRE.oldestPeer, wireOf(agreed))
-    if (wireVersion !== null && wireVersion < needed) return { cause: 'too-old', wireVersion, needed }
+    if (wireVersion !== null && wireVersion < needed) return { cause: 'too-old' }
+    if (refusal?.code === OLD_RELEASE && refusal.by === 'us') return { cause: 'too-old' }
     if (refusal !== undefined) return { cause: 'refused', by: refusal.by, isOverRecovery: false }
     if (!agreed.unl.includes(publicKey) || !this.isReachedByOthers(publicKey)) return { cause: 'down' }
     const witnesses = this.#witnesses()

@@ -25,9 +25,7 @@
  * - not needed: they have all arrived, or there was no such restore.
  */
 
-import { dirname } from 'node:path'
 import type { History } from '../../base/model/history.js'
-import { markIncomplete } from '../../base/util/storage-format.js'
 import { orNull } from './errors.js'
 import { covers, isRaised } from './history-window.js'
 import { KEYS } from './keys.js'
@@ -62,11 +60,8 @@ export class OlderLedgers {
 
   /** The oldest ledger that a quick restore has left in its backup, until all of them are here with their outputs. */
   get backupFrom(): number | undefined {
-    return this.#needsBackup(this.#stored) ? this.#stored?.backupFrom : undefined
-  }
-
-  #needsBackup(stored: OlderRecord | null): boolean {
-    return stored?.backupFrom !== undefined && (stored.backupFrom < this.store.first() || stored.lacksOutputs === true)
+    const backupFrom = this.#stored?.backupFrom
+    return backupFrom !== undefined && (backupFrom < this.store.first() || this.lacksOutputs) ? backupFrom : undefined
   }
 
   get lacksOutputs(): boolean {
@@ -137,15 +132,13 @@ export class OlderLedgers {
   /** Stores the record, or the state 'none' if no ledger is left to fetch. */
   async #save(record: OlderRecord): Promise<void> {
     const { store } = this
-    const { history, from = 1, backupFrom } = record
+    const { history, from = 1 } = record
     const newestMissing = await orNull(store.header(store.first() - 1))
     const isComplete =
       newestMissing !== null && (newestMissing.seq < from || !covers(history, store.tipLink().header, newestMissing))
     const isEmpty = store.tip().seq < store.first()
     const isNew = this.#stored === null ? isEmpty || undefined : record.isNew
     const next = isComplete ? endWait({ ...record, isNew }) : { ...record, isNew }
-    // What has arrived is on disk already, so the mark may go first. After a crash, the record then leads here again.
-    if (backupFrom !== undefined || isComplete) await markIncomplete(dirname(store.path), this.#needsBackup(next))
     const bytes = encodeRecord(next)
     if (this.#stored === null || !bytes.equals(encodeRecord(this.#stored))) await store.putMeta(META, bytes)
     this.#stored = next

@@ -101,15 +101,6 @@ export function parseHeaders(headers: unknown): Record<string, string> {
   return Object.fromEntries(checked)
 }
 
-/**
- * Returns an integration as the store's file holds it. Release 0.8 would ignore `api`, post its envelope with the API key,
- * and count the events as delivered. It refuses to start with this form instead.
- */
-export function toRecord(integration: Integration): object {
-  const { webhook } = integration
-  return webhook?.api ? { ...integration, webhook: 'needs hp-p2p 0.9 or later', apiWebhook: webhook } : integration
-}
-
 /** Reads the store's file, or an export. @throws IntegrationError */
 export function parseRecords(text: string): Integration[] {
   // The parser's error would quote the file.
@@ -127,6 +118,7 @@ function parseRecord(record: unknown, index: number): Integration {
   const damaged = new IntegrationError(`integration ${index + 1} is damaged`)
   if (!isObject(record)) throw damaged
   const { name, seed, tokenHash, addedMs } = record
+  // Releases 0.9 to 0.12 stored a webhook with `api` under this name.
   const webhook = record.apiWebhook ?? record.webhook
   if (!matches(seed, HEX_32) || !matches(tokenHash, HEX_32) || typeof addedMs !== 'number') throw damaged
   const { publicKey } = createKeyPair(Buffer.from(seed, 'hex'))

@@ -15,15 +15,7 @@ import { Mutex } from '../../base/util/mutex.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
-import {
-  checkName,
-  type GivenWebhook,
-  IntegrationError,
-  parseHeaders,
-  parseRecords,
-  parseWebhook,
-  toRecord
-} from './records.js'
+import { checkName, type GivenWebhook, IntegrationError, parseHeaders, parseRecords, parseWebhook } from './records.js'
 import { createToken } from './token-form.js'
 import type { Integration, Webhook } from './types.js'
 
@@ -35,8 +27,7 @@ const WEBHOOKS_MAX = 200
 const hashOf = (token: string): string => hash('sha256', token)
 const createSecret = (): string => `whsec_${randomBytes(32).toString('base64')}`
 
-const formatRecords = (all: readonly Integration[]): string =>
-  `${JSON.stringify({ integrations: all.map(toRecord) }, null, 2)}\n`
+const formatRecords = (all: readonly Integration[]): string => `${JSON.stringify({ integrations: all }, null, 2)}\n`
 
 /** `before` is missing after `add`, and `after` after `remove`. */
 export type IntegrationListener = (change: { before?: Integration; after?: Integration }) => void

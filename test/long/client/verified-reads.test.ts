@@ -1,12 +1,10 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
-import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { HotPocketClient } from '../../../src/client/node.js'
 import { runCli } from '../../helpers/cli.js'
 import { startCounters } from '../../helpers/counter-cluster.js'
-import { buildRelease, hasCommit, OLD_RELEASES } from '../../helpers/old-release.js'
 
 const SLOW = { timeout: 200_000 }
 
@@ -131,26 +129,3 @@ it(
     expect(cluster.nodes.flatMap((node) => node.faults())).toEqual([])
   }
 )
-
-it('nodes of release 0.9 sign nothing and are not believed, but can be trusted', { timeout: 400_000 }, async ({
-  skip
-}) => {
-  const { commit } = OLD_RELEASES.find(({ name }) => name === 'release 0.9') as { commit: string }
-  skip(!hasCommit(commit), `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`)
-  const main = buildRelease(commit, join(cluster.dir, 'release'))
-  const rollBack = async (node: typeof own) => {
-    await node.stop()
-    await Object.assign(node, { main }).start()
-    await cluster.waitUntilReady()
-  }
-  const returning = await connect([other.userUrl], [own.userUrl])
-  await rollBack(own)
-  await rollBack(cluster.node(2))
-  await expect.poll(() => returning.url, SLOW).toBe(own.userUrl)
-  const client = await connect([own.userUrl, other.userUrl], [])
-  const id = await client.request('order')
-  expect([await client.read('count'), client.url]).toEqual([id, other.userUrl])
-  await rollBack(cluster.node(3))
-  await expect(client.read('count')).rejects.toMatchObject({ code: 'unproven' })
-  expect(await returning.read('count', { after: client.seenSeq })).toBe(id)
-})

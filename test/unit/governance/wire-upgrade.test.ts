@@ -52,14 +52,14 @@ it('starts at 4 with a new field in the genesis, and stops beyond its own versio
   expect(() => createUpgrade({}, { wireVersion: WIRE.newest + 1 })).toThrow(/update hp-p2p/)
 })
 
-it('takes release 0.9 at any version in force, and tells an older one the remedy', () => {
+it('takes a peer that has the newest version at any version in force, and tells an older one the remedy', () => {
   const ours = offerTo('ann', { oldestWire: () => WIRE.oldest })
   for (const protocolVersion of [6, 9, 10]) {
     const theirs = { protocolVersion, newestVersion: 10 }
     expect([checkVersionOverlap(ours, theirs), checkVersionOverlap(theirs, ours)]).toEqual([null, null])
   }
   for (const theirs of [{ protocolVersion: 2 }, { protocolVersion: 6, newestVersion: 9 }])
-    expect(checkVersionOverlap(ours, theirs)).toMatch(/too old .* needs 10: .* 0.10 first, or stop them all/)
+    expect(checkVersionOverlap(ours, theirs)).toMatch(/too old .* needs 10: update hp-p2p$/)
   expect(checkVersionOverlap({ protocolVersion: 11 }, { protocolVersion: 10 })).toMatch(/needs 11: update hp-p2p$/)
   expect(checkVersionOverlap(ours, { protocolVersion: WIRE.newest + 1 })).toMatch(/this node needs an update/)
 })

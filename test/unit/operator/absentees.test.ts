@@ -11,7 +11,13 @@ const GONE = { connected: false, isResponsive: false }
 
 it.each([
   ['unreachable', GONE, /other validators reach it/, /firewalls/],
-  ['too-old', { ...GONE, lastWireVersion: 4 }, /speaks wire version 4, and the network needs 10/, /install/],
+  ['too-old', { ...GONE, lastWireVersion: 4 }, /too old/, /install/],
+  [
+    'too-old',
+    { ...GONE, lastWireVersion: 10, refusal: { by: 'us' as const, code: 'old-release' } },
+    /too old/,
+    /install/
+  ],
   ['banned', { ...GONE, bannedUntil: 1 }, /banned on this node/, /peers unban/],
   ['frozen', { isResponsive: false, seq: TIP - 1 }, /stopped answering/, /restart it/],
   ['lagging', { heardAgoMs: NEVER, seq: TIP - 1 }, /at ledger 99 of 100/, /catches up/],

@@ -243,7 +243,7 @@ export class GossipIntake {
     const isValid = (): boolean => isSignatureValid(SIGNING_DOMAINS.vote, signed)
     const first = this.#heard.get(seq, `${step} true`) ?? this.#heard.get(seq, `${step} false`)
     const conflicts = first !== null && Buffer.compare(first.payload, signed.payload) !== 0
-    // The pair is not gossiped, because nodes of 0.9 would penalize its sender.
+    // The pair is not gossiped, because the message `evidence` holds only proposals.
     if (conflicts && this.evidence.wants({ validator: signed.key, kind: 'vote', seq })) {
       if (!isValid()) return 'reject'
       this.evidence.keep('vote', seq, [first, signed])

@@ -21,7 +21,7 @@ import { Journal, openJournalFile } from './journal.js'
 const JOURNAL = 'journal'
 /** A loss that is dated further ahead was noted by a wrong clock, and could make the node abstain for years. */
 const CLOCK_AHEAD_MS = 3_600_000
-/** A leading 0 marks a ledger's number. Release 0.10 reads that as a loss in 1970, which is long over. */
+/** A leading 0 marks a ledger's number. */
 const JOURNAL_NOTE = /^([0-9a-f]{32}) (?:0(\d{0,14})|(\d{1,15}))$/
 /** `forget-votes` writes this in place of the note. */
 const FORGOTTEN = 'forgotten'

@@ -53,7 +53,7 @@ export async function findRoots(network: Network, signal: AbortSignal): Promise<
   const ask = async (peer: PublicKey): Promise<void> => {
     const asking = AbortSignal.any([signal, ending.signal])
     const root = await askStateRoot(network, peer, asking)
-    // Earlier releases pin a root only when a request names it.
+    // Only a peer that can serve this root counts.
     if (!(await keepsRoot(network, peer, root, asking))) return
     votes.set(root, (votes.get(root) ?? 0) + 1)
     hasNamed()

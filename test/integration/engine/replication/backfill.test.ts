@@ -122,16 +122,16 @@ async function startNode(store: LedgerStore, peers: Record<string, Services> = {
 }
 
 const startPeer = async (held: number[]) => (await startNode((await open(held)).ledgers)).services
-const ofOlderRelease = ({ holdings: _, ...services }: Services): Services => services
+const withoutHoldings = ({ holdings: _, ...services }: Services): Services => services
 
 async function expectWhole(ledgers: KeptLedgers, busy = BUSY): Promise<void> {
   for (const seq of busy) expect(textsOf(await ledgers.getOutputs(seq))).toEqual([`${seq}`])
 }
 
-it('fetches outputs of any age from an older release, and awaits them from its first moment', async () => {
+it('fetches outputs of any age from a peer that does not say what it holds, and awaits them from its first moment', async () => {
   const busy = [1, 7, 1023, 1024, 1099]
   const openLong = sparseChain(1100, busy)
-  const old = ofOlderRelease((await startNode((await openLong()).ledgers)).services)
+  const old = withoutHoldings((await startNode((await openLong()).ledgers)).services)
   const { ledgers } = await openLong([])
   const node = await startNode(ledgers, { old })
   expect(node.awaitedAtStart).toBeGreaterThan(0)
@@ -243,7 +243,7 @@ it('goes on after the disk has failed to read', async () => {
 
 it('asks rarely for what nobody has, but never gives up, and forgets what is pruned', async () => {
   const [own, theirs] = [await open(BUSY.slice(2)), await open([])]
-  const node = await startNode(own.ledgers, { old: ofOlderRelease((await startNode(theirs.ledgers)).services) })
+  const node = await startNode(own.ledgers, { old: withoutHoldings((await startNode(theirs.ledgers)).services) })
   await pass(601_000)
   expect(node.asked.length).toBeLessThanOrEqual(2 * 10)
   expect([node.backfill.awaited, node.backfill.status.missing?.count]).toEqual([0, 2])

@@ -1,5 +1,3 @@
-import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ClassicLevel } from 'classic-level'
 import { pino } from 'pino'
@@ -111,32 +109,19 @@ it('awaits older ledgers after a raise of the history, but not after an upgrade'
   expect(firsts).toEqual([undefined, undefined, undefined, undefined, 51, 51, 1])
 })
 
-it('shuts out release 0.9 only while a restored backup has ledgers or outputs that the store lacks', async () => {
+it('needs a restored backup only while that has ledgers or outputs that the store lacks', async () => {
   const whole = await recentStore(STEPS, 0)
   let store = await recentStore(STEPS, 90)
-  // That release reads the leading number.
-  const formatFor09 = async () => Number.parseInt(await readFile(join(store.path, '..', 'format'), 'utf8'), 10)
-  await store.markFormat()
   await grow(store, whole, 10)
-  expect(await formatFor09()).toBe(6)
+  expect(store.older.backupFrom).toBeUndefined()
   await store.older.expect('full', { backupFrom: 1, backupId: 'restored' })
   await store.older.noteOutputs(true)
   await grow(store, whole, 80)
   await store.close()
   store = await openAt(store.path)
-  await store.markFormat()
-  expect([await formatFor09(), store.older.pending.backupId]).toEqual([7, 'restored'])
+  expect([store.older.backupFrom, store.older.pending.backupId]).toEqual([1, 'restored'])
   await store.older.noteOutputs(false)
-  expect(await formatFor09()).toBe(6)
-})
-
-it('lets release 0.9 in again once the history is whole, even if the record of the restore is lost', async () => {
-  const [whole, store] = [await recentStore(STEPS, 0), await recentStore(STEPS, 90)]
-  await store.older.expect('full', { backupFrom: 1 })
-  await store.putMeta('older-ledgers', Buffer.from('damaged'))
-  await store.older.load()
-  await grow(store, whole, 90)
-  expect(await readFile(join(store.path, '..', 'format'), 'utf8')).toBe('6\n')
+  expect(store.older.backupFrom).toBeUndefined()
 })
 
 it('keeps its first ledger while a reader has pinned it', async () => {

@@ -106,7 +106,7 @@ describe('a gateway', () => {
     expect(site.at(0).readCount).toBeLessThanOrEqual(CONFIRM_LIMITS.rounds)
     const old = new Site()
     for (const validator of old.validators.slice(1)) validator.handler = undefined
-    await expect((await visit(old)).read('who')).rejects.toThrow('older than release 0.10')
+    await expect((await visit(old)).read('who')).rejects.toThrow('too few validators have signed')
   })
 
   it('gives private events only to their reader', async () => {
