@@ -72,8 +72,6 @@ export class Consensus {
   readonly #slowValidators: SlowValidatorDetector
   readonly #timeouts: RoundTimeouts
   #hasHeardProposal = false
-  /** Whether this validator's proposal in the last ledger named users. If not, validators of 0.9 attest to it late. */
-  #hadUsers = false
   #early = new EarlyMessages()
 
   constructor(options: ConsensusOptions) {
@@ -251,7 +249,7 @@ export class Consensus {
   /** The validators whose proposals, votes or attestations are missing, although those of a quorum have come. */
   #findLate(): PublicKey[] {
     const { counted } = this.#results
-    const isAttested = this.#hadUsers && this.#scheduler.awaitsAttestations && counted.size >= this.#quorum
+    const isAttested = this.#scheduler.awaitsAttestations && counted.size >= this.#quorum
     const late = isAttested ? this.#unl.filter((validator) => !counted.has(validator)) : this.#decision.late
     return late.filter((validator) => this.#slowValidators.isWatched(validator))
   }
@@ -363,7 +361,6 @@ export class Consensus {
     this.#emit({ type: 'close', ledger, certificate })
     const own = this.#decision.rollCall.proposalOf(this.#self)
     const isIncluded = own !== undefined && ledger.header.proposals.includes(own.hash)
-    this.#hadUsers = isIncluded && (own.users.length > 0 || own.inputs.length > 0)
     this.#slowValidators.ledgerClosed(proposers, this.#mayVote() && !isIncluded)
     this.#tip = nextTip(this.#tip, ledger)
     this.#abstention.ledgerClosed(this.#tip, this.#members, this.#quorum)

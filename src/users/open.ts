@@ -56,7 +56,7 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
       events.settled(settlement)
     },
     connections: () => gateway.server,
-    deliverWithProofs: (outputs, mayHear) => proofs.deliver(outputs, mayHear),
+    deliverWithProofs: (outputs) => proofs.deliver(outputs),
     inputsAnswered: signed.inputsAnswered,
     forgetPruned: () => events.forgetPruned(),
     readers: reads.readers

@@ -131,7 +131,7 @@ export interface UserLayer {
   /** The connections, to which the engine itself sends other outputs, at most once. Null while no server listens. */
   connections(): ConnectedUsers | null
   /** Sends outputs to the users who want the validators' signatures on them, and returns those users. */
-  deliverWithProofs(outputs: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[]
+  deliverWithProofs(outputs: SettledOutputs): PublicKey[]
   /** Learns once what became of a user's inputs other than batches: why they have no output, or what that is. */
   inputsAnswered(origin: string | undefined, loss: string | undefined, output: Uint8Array | undefined): void
   /** Drops what is cached of pruned ledgers. */

@@ -163,7 +163,7 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'a late attestation is not counted',
     SLOW,
     CORE,
-    'const isAttested = this.#hadUsers',
+    'const isAttested = this.#scheduler.awaitsAttestations',
     'const isAttested = false'
   ),
   mutant('a slow validator is left in', SLOW, SELECTION, 'while (leftOut.size < spare)', 'while (false)'),

@@ -16,13 +16,14 @@ function attestations(indices: number[], changes: Partial<Attestation> = {}): Co
   return indices.map((index) => ({ type: 'attestation', attestation: { validator: unl[index]!, ...said } }))
 }
 
-/** A validator that lacks only the attestation of validator 3. */
+/** A validator that lacks only the attestation of validator 3, and counts that wait although it had no users. */
 function waitForLast(): Validator {
   const validator = new Validator(4, { tip })
   expect(validator.apply(executed(), ...attestations([0, 1, 2]))).toMatchObject([
     { type: 'attest', seq: 7, lcl: tip.hash, result },
     { timer: { kind: 'attest' }, delayMs: 250 },
-    { timer: { kind: 'confirm' }, delayMs: 1000 }
+    { timer: { kind: 'confirm' }, delayMs: 1000 },
+    { timer: { kind: 'tick' } }
   ])
   return validator
 }

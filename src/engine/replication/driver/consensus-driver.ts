@@ -150,10 +150,6 @@ export class ConsensusDriver {
   get isValidator(): boolean {
     return this.#core.isValidator
   }
-  /** True when this validator had no users in the last ledger. Validators of 0.9 then send it their attestations late. */
-  get hadNoUsers(): boolean {
-    return this.#effects.hadNoUsers
-  }
   /** The time since the first proposal for the ledger being decided. Null while nobody has proposed. */
   get decidingMs(): number | null {
     return this.#effects.decidingMs

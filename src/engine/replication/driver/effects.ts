@@ -61,7 +61,6 @@ export class Effects {
   #beganMs: number | null = null
   #closedMs = performance.now()
   readonly #delay = new QuorumDelay((key) => this.#options.peers.roundTripMs?.(key) ?? null)
-  #hadNoUsers = false
 
   constructor(options: ConsensusDriverOptions, driver: Driver) {
     this.#options = options
@@ -69,10 +68,6 @@ export class Effects {
     this.#core = driver.core
     this.#own = driver.own
     this.#intake = driver.intake
-  }
-
-  get hadNoUsers(): boolean {
-    return this.#hadNoUsers
   }
 
   get decidingMs(): number | null {
@@ -206,7 +201,6 @@ export class Effects {
     const beganMs = this.#beganMs ?? performance.now()
     this.#beganMs = null
     this.#closedMs = performance.now()
-    this.#hadNoUsers = this.#options.pool.hasProposedNoUsers(ledger.header.proposals)
     await this.#options.chain.append(run, beganMs)
     await this.#own.ledgerClosed(ledger.header.seq)
     this.#options.pool.forgetBefore(ledger.header.seq)

@@ -267,13 +267,6 @@ export class ProposalPool {
     return this.#checked.get(hash)?.whole
   }
 
-  /** Whether this node's proposal is among these, and names no user. */
-  hasProposedNoUsers(hashes: readonly Hash[]): boolean {
-    const proposals = hashes.map((hash) => this.#checked.get(hash)?.proposal)
-    const own = proposals.find((proposal) => proposal?.validator === this.#options.signer.publicKey)
-    return own?.users.length === 0 && own.inputs.length === 0
-  }
-
   /** Drops what belongs to ledgers before `seq`. */
   forgetBefore(seq: number): void {
     this.#oldest = Math.max(this.#oldest, seq)

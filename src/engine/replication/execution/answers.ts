@@ -52,16 +52,8 @@ export class Answers {
     return (this.#options.users.server?.users().length ?? 0) > 0
   }
 
-  connectedUsers(): Set<PublicKey> {
-    return new Set(this.#options.users.server?.users().map(({ key }) => key))
-  }
-
-  /**
-   * Callers may give the same ledger again, and in any order.
-   *
-   * @param audience limits the answer to these users
-   */
-  async give(settlement: Settlement, audience: ReadonlySet<PublicKey> | null = null): Promise<void> {
+  /** Callers may give the same ledger again, and in any order. */
+  async give(settlement: Settlement): Promise<void> {
     const { ledger } = settlement
     const { timeMs } = ledger.header
     const recorded = settlement.status === 'ok' ? this.#openAnswers(ledger, settlement.outputs) : null
@@ -70,7 +62,7 @@ export class Answers {
     // An earlier process may have answered this ledger, even if its execution record has since been lost.
     if (timeMs <= this.#markAtStartMs) return
     // A ledger beyond the mark has certainly not been answered, so it is sent without waiting for the store's record.
-    const send = () => this.#send(settlement, recorded, (user) => audience?.has(user) ?? true)
+    const send = () => this.#send(settlement, recorded)
     const notified = this.#mark.take(timeMs) ? send() : null
     await this.#executions.answerOnce(ledger, () => notified ?? send())
   }
@@ -84,7 +76,7 @@ export class Answers {
   }
 
   /** @returns the users who were sent anything */
-  #send(settlement: Settlement, recorded: RecordedAnswers | null, mayHear: (user: PublicKey) => boolean): PublicKey[] {
+  #send(settlement: Settlement, recorded: RecordedAnswers | null): PublicKey[] {
     const { users, chain } = this.#options
     const { server, layer } = users
     users.answered?.(settlement.ledger.header.seq)
@@ -93,11 +85,10 @@ export class Answers {
     // Clients take any other status than `ok` as a sign that the inputs had no effect, and may send them again.
     const status = settlement.status === 'state-only' ? 'ok' : settlement.status
     const loss = lossOf(settlement)
-    const notified = new Set(layer?.deliverWithProofs(resultOf(settlement), mayHear))
+    const notified = new Set(layer?.deliverWithProofs(resultOf(settlement)))
     const contents = new Map<PublicKey, Uint8Array>()
     for (const output of outputsOf(settlement)) {
       const { user } = output
-      if (!mayHear(user)) continue
       const content = recorded?.restOf(output) ?? output.content
       if (content.length === 0) continue
       contents.set(user, content)
@@ -105,7 +96,6 @@ export class Answers {
         if (server.deliver(user, message) > 0) notified.add(user)
     }
     for (const [user, ids] of inputIdsByUser(ledger)) {
-      if (!mayHear(user)) continue
       layer?.inputsAnswered(users.pending?.costs.originOf(user), loss?.reason, contents.get(user))
       if (loss !== null && server.notify(user, loss) > 0) notified.add(user)
       // This notice comes last, because clients take it as the end of what these inputs have caused.

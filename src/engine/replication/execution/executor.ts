@@ -14,7 +14,7 @@
  * result as certain. When the backlog is long, the executor copies a newer state and fast-forwards to it.
  */
 
-import type { AgreedResult, ExecutionResult, Ledger, PublicKey } from '../../../base/model/index.js'
+import type { AgreedResult, ExecutionResult, Ledger } from '../../../base/model/index.js'
 import { workOf } from '../../../base/model/retry.js'
 import { LOG_EVENT } from '../../../base/util/log-events.js'
 import { NodeError } from '../../../base/util/node-error.js'
@@ -50,8 +50,6 @@ export class Executor implements LedgerListener {
   readonly #runs: LedgerRuns
   /** The last run, until the next ledger settles it. */
   #unsettled: Run | null = null
-  /** The users who may get the early answer of that run; null for all who are connected by then. */
-  #audience: ReadonlySet<PublicKey> | null = null
   /** The newest result that consensus has reported as certain, ahead of the ledger that records it. */
   #certain: { seq: number; result: ExecutionResult } | null = null
   #working: Promise<void> | null = null
@@ -216,12 +214,10 @@ export class Executor implements LedgerListener {
 
   /** Hands a result to consensus, for the next proposal. */
   #report(run: Run): void {
-    const { ledgers, backlog, answers, pending, driver } = this.#options
+    const { ledgers, backlog, pending, driver } = this.#options
     const { seq } = run.ledger.header
     this.#signal.throwIfAborted()
     this.#unsettled = run
-    // Another node may answer well before this one. A user who moves here in between must not be answered again.
-    this.#audience = driver.hadNoUsers ? answers.connectedUsers() : null
     const { isSkipped, startsServer } = run
     backlog.executed(seq, { isSkipped, startsServer })
     ledgers.holdFrom(seq)
@@ -241,7 +237,7 @@ export class Executor implements LedgerListener {
     if (ledger.header.seq !== this.#certain?.seq || !isAwaited || !isSame(result, this.#certain.result)) return
     this.agreedState.certain(this.#unsettled)
     answers
-      .give({ status: 'ok', ledger, outputs, stateRoot: result.stateRoot }, this.#audience)
+      .give({ status: 'ok', ledger, outputs, stateRoot: result.stateRoot })
       .catch((error: unknown) => lifecycle.fail(error))
     if (ledger.header.seq === ledgers.tip().seq) pending.usersAnswered()
   }

@@ -60,12 +60,12 @@ export class OutputProofs implements LedgerListener {
     this.#signer.settled(result)
   }
 
-  /** Queues the outputs of the connected users who pass `mayHear`, and returns those users. */
-  deliver(result: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[] {
+  /** Queues the outputs of the connected users, and returns those users. */
+  deliver(result: SettledOutputs): PublicKey[] {
     const { ledgers, lifecycle, signal } = this.#options
     if (this.audience.isEmpty || signal.aborted) return []
     const { seq } = result
-    const outputs = result.outputs.filter(({ user }) => this.audience.has(user) && mayHear(user))
+    const outputs = result.outputs.filter(({ user }) => this.audience.has(user))
     if (outputs.length === 0) return []
     this.#queue.add(seq, outputs, this.#signer.treeOf(result))
     const tip = ledgers.tip()

@@ -84,8 +84,6 @@ class Rig {
   /** What a full read of the state would find. */
   damagedFile: string | null = null
   metaDir = join(tmpdir(), 'hp-no-state')
-  users = [USER]
-  readonly audiences: unknown[] = []
   readonly options: ExecutorOptions
   readonly executor: Executor
   readonly fastForward: FastForward
@@ -127,7 +125,7 @@ class Rig {
         configurable: true
       }),
       runner: { ...fakes.contract, setLimits: () => {}, stop: async () => {} },
-      driver: { executed: fakes.onExecuted, hadNoUsers: fakes.hadNoUsers },
+      driver: { executed: fakes.onExecuted },
       pending: new PendingInputs(),
       network: fakes,
       peers: fakes,
@@ -189,7 +187,6 @@ class Rig {
         rig.asked.push(seq)
         return answerOf(seq)
       },
-      hadNoUsers: false,
       genesisConfig: {},
       findRoots: async (): Promise<Hash[]> => [],
       copyState: async (root: Hash) => {
@@ -204,12 +201,7 @@ class Rig {
     }
   }
 
-  connectedUsers(): Set<string> {
-    return new Set(this.users)
-  }
-
-  async give(settlement: Settlement, audience?: unknown): Promise<void> {
-    this.audiences.push(audience)
+  async give(settlement: Settlement): Promise<void> {
     const { seq } = settlement.ledger.header
     if (seq === this.backlog.newest) this.certain.push(settlement)
     else if (seq < (this.settled.at(-1)?.ledger.header.seq ?? 0)) this.late.push(settlement)
@@ -462,18 +454,6 @@ describe('a result that is certain before the next ledger', () => {
     expect(rig.certain.length).toBe(1)
     rig.executor.resultCertain(2, resultOf(2))
     expect(rig.certain[1]).toMatchObject({ ledger: { header: { seq: 2 } } })
-    await rig.lifecycle.stop()
-  })
-
-  it.each([
-    ['only the users of before, where attestations come late', true, new Set([USER])],
-    ['users who connected after the execution too', false, null]
-  ])('reaches %s', async (_name, hadNoUsers, audience) => {
-    const rig = new Rig({ hadNoUsers })
-    await rig.waitUntilIdle()
-    rig.users = [USER, 'cd'.repeat(32)]
-    rig.executor.resultCertain(1, resultOf(1))
-    expect(rig.audiences).toEqual([audience])
     await rig.lifecycle.stop()
   })
 

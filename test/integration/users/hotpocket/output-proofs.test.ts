@@ -96,7 +96,7 @@ async function start(count: number): Promise<void> {
 async function execute(seq: number, indexes: number[], stateRoot = STATE): Promise<void> {
   for (const each of indexes.map(member)) {
     each.proofs.settled({ seq, stateRoot, outputs: outputsOf(seq) })
-    each.proofs.deliver({ seq, stateRoot, outputs: outputsOf(seq) }, () => true)
+    each.proofs.deliver({ seq, stateRoot, outputs: outputsOf(seq) })
     each.tipSeq = seq + 1
     each.proofs.ledgerClosed({ header: { seq: seq + 1 }, hash: STATE, config: null } as Ledger)
   }

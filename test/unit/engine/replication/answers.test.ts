@@ -61,14 +61,6 @@ test('a new ledger is answered without waiting for the store, which then records
   expect((await rig.ledgers.executions.get(1, settlementOf(1).ledger.hash)).told).toEqual([USER])
 })
 
-test('a user outside the audience gets neither the answer nor its notice, also when the ledger is agreed later', async () => {
-  await answers.give(settlementOf(1), new Set([ABSENT]))
-  await give(1)
-  expect([told, settled]).toEqual([[], []])
-  await answers.give(settlementOf(2), new Set([USER]))
-  expect([told, settled.length]).toEqual([['2'], 1])
-})
-
 test('answers are given once, however often and late they are learnt', async () => {
   await give(1, 1, 5, 1, 3, 3)
   await give(5, 3)

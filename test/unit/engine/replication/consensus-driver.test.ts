@@ -149,50 +149,47 @@ it('repeats its proposal to a validator that connects, but only once the proposa
 })
 
 it.each([
-  ['no users', 1, null, true],
-  ['a user who only listens', 1, 0, false],
-  ['a user with an input', 0, null, false]
-])(
-  'attests to all peers at once after a ledger in which it had %s',
-  async (_name, withUser, withListener, hadNoUsers) => {
-    const published: unknown[][] = []
-    let onPublish = (): void => {}
-    const { driver, pool } = await startDriver(new MemoryFile(), {
-      publish: (_, bytes, ...how) => {
-        published.push([decodeConsensusMessage(bytes, OPTIONS.maxGossipBytes).type, ...how])
-        onPublish()
-      }
-    })
-    const [user] = makeUsers(1) as [ProposalUser]
-    const input = {
-      kind: 'unsigned' as const,
-      user: user.key,
-      ordinal: 0,
-      id: '04'.repeat(32),
-      content: Buffer.from('input')
+  ['no users', 1, null],
+  ['a user who only listens', 1, 0],
+  ['a user with an input', 0, null]
+])('attests to all peers at once after a ledger in which it had %s', async (_name, withUser, withListener) => {
+  const published: unknown[][] = []
+  let onPublish = (): void => {}
+  const { driver, pool } = await startDriver(new MemoryFile(), {
+    publish: (_, bytes, ...how) => {
+      published.push([decodeConsensusMessage(bytes, OPTIONS.maxGossipBytes).type, ...how])
+      onPublish()
     }
-    const draft = { seq: 1, lcl: genesis.hash, timeMs: 1, result: UNCHANGED, approvals: [] }
-    const proposals = [0, 1, 2].map((index) => {
-      const users = index === withUser || index === withListener ? [user] : []
-      const selection = { users, inputs: index === withUser ? [input] : [] }
-      const { proposal } = pool.create({ ...draft, timeMs: index + 1, selection })
-      return Object.assign(proposal, { validator: SIGNERS[index]!.publicKey })
-    })
-    const ledger = closeLedger(tipOf(genesis), proposals, config)
-    await driver.certified(ledger, { seq: 1, round: 0, hash: ledger.hash, signatures: [] })
-    // A read at another node misses a write for as long as the attestation waits, for a timer or for some peers only.
-    vi.useFakeTimers({ toFake: ['setTimeout'] })
-    onTestFinished(() => void vi.useRealTimers())
-    await new Promise<void>((resolve) => {
-      onPublish = resolve
-      driver.executed(1, { ...UNCHANGED, outputsRoot: '02'.repeat(32) })
-    })
-    expect(published).toEqual([['attestation', false]])
-    driver.inputsWaiting()
-    await vi.waitFor(() => expect(published).toHaveLength(2), 20_000)
-    expect([published[1], driver.hadNoUsers]).toEqual([['proposal', false], hadNoUsers])
+  })
+  const [user] = makeUsers(1) as [ProposalUser]
+  const input = {
+    kind: 'unsigned' as const,
+    user: user.key,
+    ordinal: 0,
+    id: '04'.repeat(32),
+    content: Buffer.from('input')
   }
-)
+  const draft = { seq: 1, lcl: genesis.hash, timeMs: 1, result: UNCHANGED, approvals: [] }
+  const proposals = [0, 1, 2].map((index) => {
+    const users = index === withUser || index === withListener ? [user] : []
+    const selection = { users, inputs: index === withUser ? [input] : [] }
+    const { proposal } = pool.create({ ...draft, timeMs: index + 1, selection })
+    return Object.assign(proposal, { validator: SIGNERS[index]!.publicKey })
+  })
+  const ledger = closeLedger(tipOf(genesis), proposals, config)
+  await driver.certified(ledger, { seq: 1, round: 0, hash: ledger.hash, signatures: [] })
+  // A read at another node misses a write for as long as the attestation waits, for a timer or for some peers only.
+  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+  await new Promise<void>((resolve) => {
+    onPublish = resolve
+    driver.executed(1, { ...UNCHANGED, outputsRoot: '02'.repeat(32) })
+  })
+  expect(published).toEqual([['attestation', false]])
+  driver.inputsWaiting()
+  await vi.waitFor(() => expect(published).toHaveLength(2), 20_000)
+  expect(published[1]).toEqual(['proposal', false])
+})
 
 function makeUsers(count: number): ProposalUser[] {
   const proof = { expiryMs: 1, nonce: new Uint8Array(16).fill(1), signature: new Uint8Array(64).fill(2) }
