@@ -8,13 +8,14 @@
 
 static long long load_total(void) {
   long long total = 0;
-  FILE *file = fopen(TOTAL, "r");
+  FILE *file = hp_fopen(TOTAL, "r");
   if (file && (fscanf(file, "%lld", &total) != 1 || fclose(file))) errx(1, TOTAL " is damaged");
   return total;
 }
 
+/* Unlike fopen, hp_fopen undoes the write if the request is refused later. */
 static void save_total(long long total) {
-  FILE *file = fopen(TOTAL, "w");
+  FILE *file = hp_fopen(TOTAL, "w");
   if (!file || fprintf(file, "%lld", total) < 0 || fclose(file)) err(1, TOTAL);
 }
 

@@ -2,6 +2,8 @@
 #include "hp.h"
 
 #include <err.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +20,16 @@ enum { MAX_USER_MESSAGES = 4096, MAX_USER_OUTPUT = 8 << 20, MAX_OUTPUT = 32 << 2
 /* The current user's output, and the current request's id. A plain line has an empty id. */
 static FILE *output;
 static char id[65];
+static bool is_read, is_refused;
+
+/* How to undo one change of the current request. The newest comes first. */
+static struct undo {
+  struct undo *older;
+  char *path;
+  mode_t mode; /* 0 if nothing was there. */
+  char *content; /* NULL if the request only appends. */
+  size_t length;
+} *undos;
 
 /* Every input is a regular file or /dev/null, so its size is known. */
 static char *read_all(int fd, size_t *length) {
@@ -27,6 +39,76 @@ static char *read_all(int fd, size_t *length) {
   *length = info.st_size;
   return data;
 }
+
+/* Notes what is at the path before a change. Returns false, with errno set, if the change could not be undone. */
+static bool remember(const char *path, bool only_appends) {
+  struct stat info;
+  if (is_read) return errno = EROFS, false;
+  if (lstat(path, &info) != 0) {
+    if (errno != ENOENT) return false;
+    info = (struct stat){0};
+  } else if (!S_ISREG(info.st_mode) && !S_ISDIR(info.st_mode)) {
+    return errno = EINVAL, false;
+  }
+  struct undo *undo = malloc(sizeof *undo);
+  if (!undo) err(1, "%s", path);
+  *undo = (struct undo){.older = undos, .path = strdup(path), .mode = info.st_mode, .length = info.st_size};
+  if (!undo->path) err(1, "%s", path);
+  if (S_ISREG(info.st_mode) && !only_appends) {
+    int fd = open(path, O_RDONLY);
+    if (fd < 0) err(1, "%s", path);
+    undo->content = read_all(fd, &undo->length);
+    close(fd);
+  }
+  undos = undo;
+  return true;
+}
+
+static bool put_back(const struct undo *undo) {
+  if (undo->mode == 0) return remove(undo->path) == 0 || errno == ENOENT;
+  if (S_ISDIR(undo->mode)) return mkdir(undo->path, undo->mode & 0777) == 0 || errno == EEXIST;
+  if (!undo->content) return truncate(undo->path, undo->length) == 0;
+  int fd = open(undo->path, O_WRONLY | O_CREAT | O_TRUNC, undo->mode & 0777);
+  return fd >= 0 && write(fd, undo->content, undo->length) == (ssize_t)undo->length && close(fd) == 0;
+}
+
+static void forget_newest(void) {
+  struct undo *undo = undos;
+  undos = undo->older;
+  free(undo->path);
+  free(undo->content);
+  free(undo);
+}
+
+/* A change that cannot be undone fails the whole ledger, which the node then undoes. */
+static void end_request(bool has_succeeded) {
+  /* A file that is still open must not be written after it is put back. */
+  if (undos && fflush(NULL)) err(1, "a file of the state");
+  for (; undos; forget_newest()) {
+    if (!has_succeeded && !put_back(undos)) err(1, "undoing a change of %s", undos->path);
+  }
+  is_refused = false;
+}
+
+/* A call that has failed has changed nothing. */
+static int settle(int result) {
+  int error = errno;
+  if (result != 0) forget_newest();
+  errno = error;
+  return result;
+}
+
+FILE *hp_fopen(const char *path, const char *mode) {
+  if (*mode == 'r' && !strchr(mode, '+')) return fopen(path, mode);
+  if (!remember(path, *mode == 'a')) return NULL;
+  FILE *file = fopen(path, mode);
+  settle(file ? 0 : -1);
+  return file;
+}
+
+int hp_remove(const char *path) { return remember(path, false) ? settle(remove(path)) : -1; }
+
+int hp_mkdir(const char *path) { return remember(path, true) ? settle(mkdir(path, 0777)) : -1; }
 
 static void write_answer(const char *kind, const char *prefix, const char *text) {
   /* A plain answer must not pass for several messages, a frame or a node's notice. */
@@ -52,7 +134,10 @@ void hp_answer(const char *format, ...) {
   free(text);
 }
 
-void hp_refuse(const char *reason) { write_answer("error", "error: ", reason); }
+void hp_refuse(const char *reason) {
+  is_refused = true;
+  write_answer("error", "error: ", reason);
+}
 
 /* Sets the id and copies the payload. Returns the payload's length, or -1 for a malformed frame. */
 static ssize_t parse_frame(const char *frame, const char *end, char *payload) {
@@ -108,6 +193,7 @@ static size_t serve_user(struct hp_request *request, int source, int target, siz
     at = serve_message(request, at, input + length, handle);
     if (fflush(output)) err(1, "output");
     if (size <= room) fitting = size;
+    end_request(!is_refused && size <= room);
   }
   if (fclose(output) || (fitting > 0 && write(target, answers, fitting) != (ssize_t)fitting)) err(1, "output");
   free(answers);
@@ -126,6 +212,7 @@ void hp_serve(hp_handler *handle) {
   size_t length, room = MAX_OUTPUT;
   char *list = read_all(STDIN_FILENO, &length);
   struct hp_request request = {.read_only = strstr(list, "\"readonly\": true") != NULL};
+  is_read = request.read_only;
   sscanf(after(list, "\"time\":"), " \"%lld", &request.time);
   sscanf(after(list, "\"lcl\":"), " \"%64[0-9a-f]", request.ledger_hash);
   /* Each user takes more than 64 bytes of the list. */

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdio.h>
 
 /* One message of a user. It is valid until the handler returns. */
 struct hp_request {
@@ -24,7 +25,19 @@ void hp_serve(hp_handler *handle);
 /* Answers the current request with a text, which is formatted as by printf. */
 void hp_answer(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Fails the current request, and tells the user why. Files that the handler has written stay, so check before you write. */
+/* Fails the current request, and tells the user why. What it has changed through the calls below is undone. */
 void hp_refuse(const char *reason);
+
+/*
+ * Like fopen, but what the handler writes lasts only if its request succeeds. Close the file before the handler returns.
+ * To write, the path must not be a symbolic link, and the request must not be a read.
+ */
+FILE *hp_fopen(const char *path, const char *mode);
+
+/* Like remove, but the file or empty folder comes back if the request fails. */
+int hp_remove(const char *path);
+
+/* Like mkdir, but the folder goes if the request fails. */
+int hp_mkdir(const char *path);
 
 #endif

@@ -29,7 +29,7 @@ interface Library {
 
 const LIKE_JAVASCRIPT = likeJavaScript('../reference/contract-library.md')
 const SMALL =
-  'It has only requests, answers and reads: keep your data in files under `state/`. Its programs cannot be [resident](../contracts.md#resident-programs), so a node restarts them for each ledger.'
+  'It has only requests, answers, reads and files: keep your data under `state/`, and change it through the calls below, so that a failed request is undone. Its programs cannot be [resident](../contracts.md#resident-programs), so a node restarts them for each ledger.'
 
 const LIBRARIES: Record<string, Library> = {
   'contract-library': {
@@ -83,7 +83,8 @@ const LIBRARIES: Record<string, Library> = {
     intro: `The library is the module \`hp\` in your project.\n${SMALL}`,
     describe: () =>
       describeDeclarations('rust', readRust(read('templates/rust/src/hp.rs')), {
-        'Serve requests': ['serve', 'Request']
+        'Serve requests': ['serve', 'Request'],
+        'Change files': ['write', 'append', 'remove', 'create_dir']
       })
   },
   'c-contract': {
@@ -93,7 +94,8 @@ const LIBRARIES: Record<string, Library> = {
     intro: `The library is the files \`hp.h\` and \`hp.c\` in your project.\n${SMALL}`,
     describe: () =>
       describeDeclarations('c', readHeader(read('templates/c/hp.h')), {
-        'Serve requests': ['hp_serve', 'hp_handler', 'struct hp_request', 'hp_answer', 'hp_refuse']
+        'Serve requests': ['hp_serve', 'hp_handler', 'struct hp_request', 'hp_answer', 'hp_refuse'],
+        'Change files': ['hp_fopen', 'hp_remove', 'hp_mkdir']
       })
   }
 }

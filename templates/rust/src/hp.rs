@@ -1,9 +1,11 @@
 //! Whole messages and their answers for an hp-p2p contract, as protocols/messages.md of hp-p2p specifies them.
 
-use std::fs::File;
+use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::io::FromRawFd;
 use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 
 const START: u8 = 0x1e;
 /// Further messages of a user in one ledger are dropped, so that nobody can exhaust its time or output.
@@ -24,6 +26,94 @@ pub struct Request<'a> {
     pub time: u64,
     /// The ledger's hash, in hex. As a seed, it gives all nodes the same random numbers.
     pub ledger_hash: &'a str,
+}
+
+/// What was at a path before a change.
+enum Before {
+    Nothing,
+    Folder,
+    Length(u64),
+    Content(Vec<u8>, Permissions),
+}
+
+/// The changes of the current request, oldest first. None in a read.
+static UNDOS: Mutex<Option<Vec<(PathBuf, Before)>>> = Mutex::new(None);
+
+fn change(path: &Path, only_adds: bool, act: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    let refuse = |reason| io::Error::new(io::ErrorKind::PermissionDenied, reason);
+    let mut undos = UNDOS.lock().unwrap();
+    let undos = undos
+        .as_mut()
+        .ok_or_else(|| refuse("a read cannot change the state"))?;
+    let before = match fs::symlink_metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Before::Nothing,
+        Err(error) => return Err(error),
+        Ok(found) if found.is_dir() => Before::Folder,
+        Ok(found) if !found.is_file() => return Err(refuse("only files and folders can change")),
+        Ok(found) if only_adds => Before::Length(found.len()),
+        Ok(found) => Before::Content(fs::read(path)?, found.permissions()),
+    };
+    // A write that fails may have begun.
+    undos.push((path.into(), before));
+    act()
+}
+
+fn remove_entry(path: &Path) -> io::Result<()> {
+    if fs::symlink_metadata(path)?.is_dir() {
+        fs::remove_dir(path)
+    } else {
+        fs::remove_file(path)
+    }
+}
+
+/// A change that cannot be undone fails the whole ledger, which the node then undoes.
+fn end_request(has_succeeded: bool) -> io::Result<()> {
+    let mut undos = UNDOS.lock().unwrap();
+    for (path, before) in undos.iter_mut().flat_map(|list| list.drain(..).rev()) {
+        match before {
+            _ if has_succeeded => {}
+            Before::Nothing if !path.exists() => {}
+            Before::Nothing => remove_entry(&path)?,
+            Before::Folder => fs::create_dir_all(path)?,
+            Before::Length(length) => OpenOptions::new().write(true).open(path)?.set_len(length)?,
+            Before::Content(content, permissions) => {
+                fs::write(&path, content)?;
+                fs::set_permissions(path, permissions)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Like `fs::write`, but the change lasts only if the request succeeds. It fails in a read, and for a symbolic link.
+#[allow(dead_code)]
+pub fn write(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
+    let (path, content) = (path.as_ref(), content.as_ref());
+    change(path, false, || fs::write(path, content))
+}
+
+/// Like `write`, but adds to the end of the file.
+#[allow(dead_code)]
+pub fn append(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
+    let (path, content) = (path.as_ref(), content.as_ref());
+    change(path, true, || {
+        let mut file = OpenOptions::new().create(true).append(true).open(path)?;
+        file.write_all(content)
+    })
+}
+
+/// Removes a file or an empty folder, which comes back if the request fails.
+#[allow(dead_code)]
+pub fn remove(path: impl AsRef<Path>) -> io::Result<()> {
+    let path = path.as_ref();
+    change(path, false, || remove_entry(path))
+}
+
+/// Like `fs::create_dir`, but the folder goes if the request fails.
+#[allow(dead_code)]
+pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
+    let path = path.as_ref();
+    change(path, true, || fs::create_dir(path))
 }
 
 struct Message<'a> {
@@ -133,7 +223,7 @@ fn encode(id: Option<&[u8]>, answer: Result<String, String>) -> Vec<u8> {
 /// Runs the contract: calls `handle` for each message of this ledger in the agreed order, and then returns.
 ///
 /// The text of an `Ok` is the answer. An `Err` fails the request, and tells the user why. A panic also fails only its
-/// request. Files that a failed request has written stay, so check before you write.
+/// request. What a failed request has changed through `write`, `append`, `remove` and `create_dir` is undone.
 pub fn serve(mut handle: impl FnMut(&Request) -> Result<String, String>) -> io::Result<()> {
     let mut list = String::new();
     io::stdin().read_to_string(&mut list)?;
@@ -147,6 +237,7 @@ pub fn serve(mut handle: impl FnMut(&Request) -> Result<String, String>) -> io::
         &words[index.expect("a node must start this contract: try `hp-p2p dev`") + 1..]
     };
     let read_only = words.windows(2).any(|pair| pair == ["readonly", "true"]);
+    *UNDOS.lock().unwrap() = (!read_only).then(Vec::new);
     let (time, ledger_hash) = (after("time")[0].parse().unwrap(), after("lcl")[0]);
     // SAFETY: The node has opened each descriptor for this process, and names it once.
     let open = |fd: &str| unsafe { File::from_raw_fd(fd.parse().unwrap()) };
@@ -182,8 +273,11 @@ pub fn serve(mut handle: impl FnMut(&Request) -> Result<String, String>) -> io::
                         .unwrap_or_else(|_| Err("the contract failed on this request".into()))
                 });
             let mut data = quote.map_or(Vec::new(), |frame| [&[START], frame].concat());
+            let is_answered = answer.is_ok();
             data.extend(encode(id, answer));
-            if written + data.len() > limit {
+            let fits = written + data.len() <= limit;
+            end_request(is_answered && fits)?;
+            if !fits {
                 break;
             }
             written += data.len();

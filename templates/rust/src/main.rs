@@ -19,9 +19,9 @@ fn handle(request: &hp::Request) -> Result<String, String> {
     if request.read_only {
         return Err("a read cannot change the state".into());
     }
-    // An error does not undo a write, so all checks come first.
     let total = (total + amount).to_string();
-    fs::write(TOTAL, &total).unwrap();
+    // Unlike `fs::write`, this is undone if the request fails later.
+    hp::write(TOTAL, &total).unwrap();
     println!("{} adds {amount}", &request.user[..8]);
     Ok(total)
 }
