@@ -1,17 +1,29 @@
-/** Tells which release a program's adapter is from, by its last lines (scripts/state-versions.mjs). */
+/** Tells which release a program's adapter is from, by its last line (scripts/state-versions.mjs). */
 import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { ifThere } from '../base/util/files.js'
+import { ADAPTER_FILE } from './options.js'
 
 const STATEMENT = /hp-p2p adapter, version (\d+)\.(\d+)\.\S+\s*$/
-const DEFAULTS = /^\/\/! defaults of release (\d+)$/m
 const TAIL_BYTES = 128
-/** Releases 0.3 and 0.4 state no version, and no option tells them apart. */
+/** Releases 0.3 and 0.4 state no version. */
 const UNSTATED = 4
 const MINORS_PER_MAJOR = 1000
+/** An older adapter expects other things of its node, and would give wrong answers. */
+const OLDEST_SERVED = 12
 
-/** Returns the minor version: 9 for release 0.9. A build between two releases counts as the one whose defaults it has. */
-export async function findAdapterRelease(file: string): Promise<number> {
-  const tail = (await readFile(file)).subarray(-TAIL_BYTES).toString()
-  const [, major, minor] = STATEMENT.exec(tail) ?? []
-  const stated = minor === undefined ? UNSTATED : MINORS_PER_MAJOR * Number(major) + Number(minor)
-  return Math.max(stated, Number(DEFAULTS.exec(tail)?.[1] ?? 0))
+/** Returns the minor version, such as 12 for release 0.12, or null if the program in `root`/bin has no adapter. */
+export async function findAdapterRelease(root: string): Promise<number | null> {
+  const adapter = await ifThere(readFile(join(root, ADAPTER_FILE)))
+  if (!adapter) return null
+  const [, major, minor] = STATEMENT.exec(adapter.subarray(-TAIL_BYTES).toString()) ?? []
+  return minor === undefined ? UNSTATED : MINORS_PER_MAJOR * Number(major) + Number(minor)
+}
+
+export const isOutdatedAdapter = (release: number | null): boolean => release !== null && release < OLDEST_SERVED
+
+/** Returns why a node serves no users through the program in `root`/bin, or null. Users see this text. */
+export async function checkAdapter(root: string): Promise<string | null> {
+  if (!isOutdatedAdapter(await findAdapterRelease(root))) return null
+  return `the program's adapter is older than release 0.${OLDEST_SERVED}: the operators must deploy its project again`
 }

@@ -1,4 +1,4 @@
-/** A web server that an older release has put under its adapter, on real nodes of that release and then of this one. */
+/** A web server that the previous release has put under its adapter, on real nodes of that release and then of this one. */
 
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -8,9 +8,8 @@ import { adminRequest } from '../../src/operator/admin-api/index.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
-import { IS_LONG } from '../helpers/long.js'
 import { skipFor } from '../helpers/needs.js'
-import { buildRelease, hasCommit, OLD_RELEASES, PREVIOUS_RELEASE } from '../helpers/old-release.js'
+import { buildRelease, hasCommit, PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { type RunningNetwork, startDevnet } from '../helpers/release.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
 import { writeTree } from '../helpers/trees.js'
@@ -54,10 +53,11 @@ require('http').createServer(async ({ method, url, socket }, response) => {
 
 const addressOf = (userUrl: string | undefined, path: string) => new URL(path, userUrl?.replace(/^ws/, 'http'))
 
-it.for(IS_LONG ? OLD_RELEASES.slice(0, -1).filter(({ wire }) => wire >= 6) : [PREVIOUS_RELEASE])(
-  'an adapted server of $name goes on before and after a new deploy, and its ledgers replay',
+it(
+  'an adapted server of the previous release goes on before and after a new deploy, and its ledgers replay',
   skipFor(findTracingLack()),
-  async ({ wire, commit }, { skip }) => {
+  async ({ skip }) => {
+    const { commit } = PREVIOUS_RELEASE
     skip(!hasCommit(commit), `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`)
     const base = await makeTempDir()
     const [dir, project] = [join(base, 'network'), writeTree(join(base, 'project'), PROJECT)]
@@ -78,22 +78,20 @@ it.for(IS_LONG ? OLD_RELEASES.slice(0, -1).filter(({ wire }) => wire >= 6) : [PR
       }
       return adapters
     }
-    // Release 0.3 had no agreed world, and 0.4 no agreed timers.
-    const oldPaths = [wire >= 7 ? '/world' : '/', ...(wire >= 8 ? ['/timers'] : [])]
+    const paths = ['/world', '/timers']
 
     const old = buildRelease(commit, join(base, 'release'))
     const first = await startDevnet(['--dir', dir, '--contract', project, '--nodes', '2'], onCleanup, old)
-    const oldAdapter = await post(first, '/', ...oldPaths)
+    const oldAdapter = await post(first, '/', ...paths)
     await first.stop()
 
     const network = await startDevnet(['--dir', dir], onCleanup)
-    expect(await post(network, ...oldPaths)).toEqual(oldAdapter)
+    expect(await post(network, ...paths)).toEqual(oldAdapter)
     const isNewest = async () => wireOf((await adminRequest(nodes[0], '/v1/config')).agreed) === WIRE.newest
     await waitUntil('the newest wire version', isNewest)
-    // The adapter of 0.3 kills its server.
-    expect(await post(network, ...oldPaths, ...(wire >= 7 ? ['/later'] : []))).toEqual(oldAdapter)
+    expect(await post(network, ...paths, '/later')).toEqual(oldAdapter)
     expect(await callCli(['deploy', ...nodes, project, '--wait', '200'])).toMatchObject({ code: 0 })
-    const newAdapter = await post(network, '/world', '/timers', '/world', '/timers')
+    const newAdapter = await post(network, ...paths, ...paths)
     expect(new Set([...oldAdapter, ...newAdapter]).size).toBe(2)
     await network.stop()
 

@@ -92,7 +92,7 @@ export async function exchange(
   const isLarge = upload !== undefined || size > SMALL_BODY_BYTES
   if (isLarge && typeof result !== 'string' && !result.isCut && result.status < 400) {
     const end = await awaitReading(connection, endMs, server)
-    // Servers of release 0.8 could ignore a body, but got no uploads.
+    // A server may ignore an ordinary body, but must not confirm an upload that it has not read.
     if (end === 'time' || (end === 'unread' && upload !== undefined && result.status < 300)) result = end
     if (isBodyLost) result = 'broken'
   }

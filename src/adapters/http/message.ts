@@ -49,10 +49,7 @@ export const WRITES: Header = ['hp-adapter', 'writes']
  */
 export const SAVES_LATE: Header = ['hp-saves-late', '1']
 
-/**
- * The node asks for HEAD in a read by a GET with this header. Older adapters drop it, and their GET tells the length of the
- * body, which their HEAD would not.
- */
+/** The node asks for HEAD in a read by a GET with this header. */
 export const AS_HEAD: Header = ['hp-method', 'HEAD']
 /** The response to HEAD has this header in the place of `Content-Length`, which no message holds. */
 export const HEAD_LENGTH = 'hp-length'

@@ -7,7 +7,7 @@
  * - In memory (tmpfs), no time tells, so the file is a suspect: its content is compared. If large mapped files make that
  *   slow, the node is asked for a copy on its disk. Other servers stay in memory, which keeps their listings sorted.
  *
- * Node.js cannot watch for closes, so the node lends a module for it. At an older node, or on a disk that behaves
+ * Node.js cannot watch for closes, so the node lends a module for it. Without that, or on a disk that behaves
  * otherwise, the suspects are a guess: the writable mappings, and GDBM files, which are often mapped for one request only.
  */
 import * as fs from 'node:fs'

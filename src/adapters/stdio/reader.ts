@@ -194,7 +194,6 @@ export class CommandReader {
     return { copy, writable: this.#writable }
   }
 
-  /** A node before release 0.11 offers a command no room on its disk. */
   #listPlaces(): string[] {
     if (!IS_SANDBOXED) return [resolve(this.stateDir, '../adapter-copy')]
     return [this.folders.makeLasting(), READ_ROOM]

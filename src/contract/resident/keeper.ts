@@ -10,7 +10,7 @@ import { ASKS_FOR_DISK } from '../../base/model/close-watch.js'
 import { setActiveTimeout } from '../../base/util/active-clock.js'
 import { specOf } from '../fdlist/run.js'
 import { adapterOf } from '../run/agreed-world.js'
-import { emptyRoom, fitsMemory, withCloseWatch } from '../run/read-room.js'
+import { emptyRoom, fitsMemory, hasRoom, withCloseWatch } from '../run/read-room.js'
 import type { RunContext } from '../run/types.js'
 import type { StartSpec } from '../start/types.js'
 import type { ReadRoom } from '../types.js'
@@ -97,7 +97,7 @@ export class ProcessKeeper {
     const { execution, options, spec } = context
     const period = periodFor(context)
     const room = options.readOnly?.room
-    const started = withCloseWatch(specOf(context), room)
+    const started = withCloseWatch(specOf(context), hasRoom(execution, options) ? room : undefined)
     const copy = started.view?.stateCopy
     if (copy && this.#needsDisk(spec)) copy.isInMemory = false
     const process = await ResidentProcess.start(context, started)

@@ -13,15 +13,14 @@ import type { Execution } from '../types.js'
 /** By the name of the note's file. */
 const KINDS = {
   'late-save': {
-    /** The words of all adapters since release 0.4. A folder alone, whose name ends with a slash, is no sign of a save. */
+    /** A folder alone, whose name ends with a slash, is no sign of a save. */
     words:
       /^\[adapter\] Warning: (the server wrote .{0,400}?[^/\n] (?:\d{1,6} ms after its response|after the ledger of its last request had ended|when it was stopped))\./m,
     describe: (words: string, seq: number) =>
       `an answered write can be lost: in ledger ${seq}, ${words}, which is later than its settings allow`
   },
   'lost-write': {
-    /** Adapters up to release 0.8 do not call it a warning. */
-    words: /\[adapter\] (?:Warning: )?The server has written to (.{1,400}?) between reads, which is thrown away\./,
+    words: /\[adapter\] Warning: The server has written to (.{1,400}?) between reads, which is thrown away\./,
     describe: (name: string, seq: number) =>
       `a write was thrown away: at ledger ${seq}, the server wrote to ${name} after it had answered a read`
   }

@@ -1,10 +1,9 @@
 /**
  * Where the http adapter's sandboxed reads keep their copy of the state. Programs show and store absolute paths, so the copy
  * lies where ledgers have the state. It is in memory while it is small, and else in a folder on the disk, the room.
- * An adapter of release 0.7 or earlier expects the agreed state in that place, and keeps its copy in /tmp or in the room.
- * So does the stdio adapter, most of whose reads need no copy.
+ * The stdio adapter has the agreed state in that place, because most of its reads need no copy.
  */
-import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync } from 'node:fs'
 import { unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CLOSE_WATCH, MEMORY_WATCH } from '../../base/model/close-watch.js'
@@ -14,9 +13,6 @@ import type { View } from '../sandbox/layout.js'
 import type { StartSpec } from '../start/types.js'
 import type { Execution, ReadRoom, RunnerOptions } from '../types.js'
 import { adapterOf } from './agreed-world.js'
-
-/** An adapter that has this text looks there for the agreed state (src/adapters/http/copy-layout.ts). */
-const AGREED_STATE = '/hp-agreed-state'
 
 /**
  * In this folder, the adapter leaves large responses for the node (src/adapters/http/response-spool.ts). It lies beside the
@@ -30,20 +26,11 @@ const WATCH_MODULE = join(PACKAGE_DIR, 'dist/program/close-watch.cjs')
 
 let starts = 0
 
-function adapterHas({ dir }: { dir: string }, text: string): boolean {
-  const adapter = join(dir, 'bin/hp-adapter.mjs')
-  return existsSync(adapter) && readFileSync(adapter).includes(text)
-}
-
-/** Tells what keeps the program in this node's directory from getting close-watch.ts. */
-export function findWatchObstacle(dir: string): 'adapter' | 'module' | null {
-  if (!adapterHas({ dir }, CLOSE_WATCH)) return 'adapter'
-  return existsSync(WATCH_MODULE) ? null : 'module'
-}
+export const hasCloseWatch = (): boolean => existsSync(WATCH_MODULE)
 
 /** Lends the adapter close-watch.ts. */
 export function withCloseWatch(spec: StartSpec, room: ReadRoom | undefined): StartSpec {
-  if (room === undefined || findWatchObstacle(spec.dir) !== null) return spec
+  if (room === undefined || !hasCloseWatch()) return spec
   const variable = room.showsMappedWrites ? CLOSE_WATCH : MEMORY_WATCH
   if (spec.view === undefined) return { ...spec, env: { ...spec.env, [variable]: WATCH_MODULE } }
   const packages = findNativePackages(WATCH_MODULE).map(({ name, from }) => ({
@@ -59,9 +46,8 @@ export function withCloseWatch(spec: StartSpec, room: ReadRoom | undefined): Sta
 export const fitsMemory = ({ limits }: StartSpec, room: ReadRoom | undefined): boolean =>
   (room?.stateBytes() ?? 0) <= limits.tmpBytes / 2
 
-/** Returns undefined for an older adapter. */
 export function planStateCopy(spec: StartSpec, { readOnly }: RunnerOptions): View['stateCopy'] {
-  if (readOnly === undefined || !adapterHas(spec, AGREED_STATE)) return undefined
+  if (readOnly === undefined) return undefined
   return { agreed: readOnly.stateDir, isInMemory: fitsMemory(spec, readOnly.room), start: ++starts }
 }
 

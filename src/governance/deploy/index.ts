@@ -4,9 +4,10 @@
  */
 
 import type { Logger } from 'pino'
+import { checkAdapter } from '../../adapters/release.js'
 import type { Hash } from '../../base/model/index.js'
 import { messageOf } from '../../base/util/thrown.js'
-import type { NodeConfig } from '../../config/index.js'
+import { isDeployed, type NodeConfig } from '../../config/index.js'
 import type { AgreedChain } from '../../engine/api/engine.js'
 import type { Network } from '../../network/index.js'
 import { orNull, type SharedLedgers } from '../../storage/ledger/index.js'
@@ -25,7 +26,7 @@ export interface DeployParts {
   ledgers: SharedLedgers
   state: Pick<SharedState, 'pin'>
   network: Network
-  chain: Pick<AgreedChain, 'isValidator'>
+  chain: Pick<AgreedChain, 'agreed' | 'isValidator'>
   approvals: { readonly program: Hash | undefined }
   signal: AbortSignal
   log: Logger
@@ -63,7 +64,23 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
   const reason = hash === undefined ? null : await checkStoredProgram(config.dir, hash).catch(messageOf)
   const outdated = hash === undefined || reason === null ? undefined : { hash, reason }
   const originalBinary = commandOf(config).binary
-  const programs = new Programs({ store, fetcher, outdated, originalBinary, findNeeded, eraseSeedData, signal, log })
+  const checkBin = () => checkAdapter(config.dir)
+  // A restored node has the original program in bin/ until it installs the one in force.
+  const isInPlace = chain.agreed.program === undefined || (await isDeployed(config.dir))
+  // The first execution reports a bin/ that cannot be read.
+  const refusal = isInPlace ? await checkBin().catch(() => null) : null
+  const programs = new Programs({
+    store,
+    fetcher,
+    outdated,
+    checkBin,
+    refusal,
+    originalBinary,
+    findNeeded,
+    eraseSeedData,
+    signal,
+    log
+  })
   await serveSettings(network, () => programs.settingsOr(config.contract.settings))
   return programs
 }

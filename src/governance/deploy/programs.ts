@@ -24,6 +24,10 @@ export interface ProgramsOptions {
   fetcher: ProgramFetcher
   /** The approval that the node had stored at its start, if that program is too old to be deployed. */
   outdated?: { hash: Hash; reason: string } | undefined
+  /** Says why no users are served through the program that lies in bin/ now, or returns null. */
+  checkBin?: () => Promise<string | null>
+  /** That reason for the program in force at the node's start. */
+  refusal?: string | null
   /** The executable of the original program. */
   originalBinary: string
   /** Lists the programs that the store must keep, with the time of a ledger that the list takes into account. */
@@ -56,16 +60,23 @@ export class Programs {
   readonly #mutex = new Mutex()
   readonly #reads = new Set<Promise<unknown>>()
   #problem: string | null = null
+  #refusal: string | null
 
   constructor(options: ProgramsOptions) {
     this.#options = options
     this.store = options.store
     this.fetcher = options.fetcher
+    this.#refusal = options.refusal ?? null
   }
 
   /** Why the needed program is not in bin/, or null. */
   get problem(): string | null {
     return this.#problem
+  }
+
+  /** Why this node refuses users' requests and reads, or null. It executes ledgers all the same. */
+  get refusal(): string | null {
+    return this.#refusal
   }
 
   /** Why this node's approval of a program must not be proposed, or null. */
@@ -188,7 +199,10 @@ export class Programs {
   async #switchTo(next: Installed, write: () => Promise<void>): Promise<void> {
     this.#replaced = this.#installed ?? this.#replaced
     this.#installed = null
-    this.#switching = Promise.allSettled(this.#reads).then(write)
+    this.#switching = Promise.allSettled(this.#reads).then(async () => {
+      await write()
+      this.#refusal = (await this.#options.checkBin?.()) ?? null
+    })
     try {
       await this.#switching
       this.#installed = next

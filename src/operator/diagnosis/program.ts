@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { contractPaths, NETWORK_ENDS_READS } from '../../config/index.js'
-import { findWatchObstacle } from '../../contract/run/read-room.js'
+import { hasCloseWatch } from '../../contract/run/read-room.js'
 import type { FailureStreak } from '../../engine/api/status.js'
 import { findProgram } from '../../governance/deploy/store.js'
 import { findMissingExecutable, findOtherNodejs } from '../../governance/programs/other-nodejs.js'
@@ -153,8 +153,10 @@ function examineFaults({ engine }: NodeView, { lastExecution: last }: NodeStatus
 export function examineProgram(node: NodeView, status: NodeStatus): DoctorCheck[] {
   const unmet = describeUnmetNeeds(node)
   const { note } = node.engine.status.partyLine
+  const { refusal } = node.programs
   return [
     examineContract(node, status),
+    ...(refusal ? [raise('adapter-outdated', refusal)] : []),
     ...examineResults(status, node.config.dir),
     ...(note === null ? [] : [raise(`party-line-${note.kind}`, note.text)]),
     ...examineRejections(node, status),
@@ -166,10 +168,6 @@ export function examineProgram(node: NodeView, status: NodeStatus): DoctorCheck[
 }
 
 const MISSED_WRITES = {
-  adapter: [
-    "the program's adapter is older than release 0.10",
-    'if the server uses mmap, upgrade all nodes and deploy again'
-  ],
   module: ['this installation lacks close-watch.cjs', 'install hp-p2p again'],
   disk: [
     "this file system's timestamps are unreliable",
@@ -177,10 +175,9 @@ const MISSED_WRITES = {
   ]
 } as const
 
-export function examineMappedWrites(dir: string, settings: string[], areShown: boolean): DoctorCheck[] {
-  const obstacle = settings.includes('adapter=http') && (findWatchObstacle(dir) ?? (areShown ? null : 'disk'))
-  if (!obstacle) return []
-  const [cause, advice] = MISSED_WRITES[obstacle]
+export function examineMappedWrites(settings: string[], areShown: boolean): DoctorCheck[] {
+  if (!settings.includes('adapter=http') || (areShown && hasCloseWatch())) return []
+  const [cause, advice] = MISSED_WRITES[hasCloseWatch() ? 'disk' : 'module']
   return [check('mapped writes', 'note', `${cause}, so a write through mmap by a GET can be lost`, advice)]
 }
 
@@ -188,11 +185,7 @@ export function examineMappedWrites(dir: string, settings: string[], areShown: b
 export async function examineProgramFiles(node: NodeView): Promise<DoctorCheck[]> {
   const checks = await examineInterpreter(node)
   checks.push(
-    ...examineMappedWrites(
-      node.config.dir,
-      node.programs.settingsOr(node.config.contract.settings),
-      node.state.showsMappedWrites
-    )
+    ...examineMappedWrites(node.programs.settingsOr(node.config.contract.settings), node.state.showsMappedWrites)
   )
   const withheld: string[] = []
   try {

@@ -1,15 +1,12 @@
 /** The times of a command's files, through the node's own runner, state and replica. */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { AdapterOptions } from '../../../src/adapters/options.js'
 import { openAdapted } from '../../helpers/adapted.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { deployOver } from '../../helpers/deploy-over.js'
 import { installed } from '../../helpers/devnet-talk.js'
 import { skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
-import { writeTree } from '../../helpers/trees.js'
 
 const FILES = { 'bin/db': '1', 'state/Makefile': 'page: price\n\t@cp price page\n', 'state/d/old': '' }
 const LIST = 'find . -printf "%p %T@\\n" | sort; ls -A; stat -c "%n %.9Y" . * d/*'
@@ -110,16 +107,6 @@ describe("a command's files", skipFor(findTracingLack()), () => {
       'the program exited with 1',
       '2'
     ])
-  })
-
-  it('keep their times in a deploy over another build with the same defaults', async () => {
-    const { dir } = await open()
-    const adapter = readFileSync(join(dir, 'bin/hp-adapter.mjs'), 'utf8')
-    const network = { dir: writeTree(await makeTempDir(), { 'state/.hp-times': '' }) }
-    for (const options of [{}, { times: true }]) {
-      const old = { name: 'stdio', options, release: 11, adapter } as const
-      expect(await deployOver(old, { name: 'stdio' }, network)).toEqual({ options, notes: [] })
-    }
   })
 
   it.each([{ times: false }, { scratch: false }, { world: false }])('have no record with %j', async (options) => {

@@ -54,7 +54,6 @@ async function open(start: string, { others, place, seesCloses }: Scene, store: 
   return Object.assign(writes, { ledger: () => writeFileSync(join(state, 'z/store'), `ledger ${++version}`) })
 }
 
-const nodeWith = async (adapter: string) => writeTree(await makeTempDir(), { 'bin/hp-adapter.mjs': adapter })
 
 const many = Object.fromEntries(Array.from({ length: 1100 }, (_, at) => [`a/${at}`, '']))
 
@@ -114,8 +113,7 @@ describe('a server in memory that holds a file', NEEDS, () => {
   })
 
   it('loses no write and stays in memory if the disk fails the probe', async () => {
-    const dir = await nodeWith(CLOSE_WATCH)
-    const { env } = withCloseWatch({ dir } as StartSpec, { showsMappedWrites: false } as ReadRoom)
+    const { env } = withCloseWatch({} as StartSpec, { showsMappedWrites: false } as ReadRoom)
     const large = { others: { large: 'a'.repeat(10 * 2 ** 20) }, place: '/dev/shm' }
     const [printed, writes] = [listen(), await open('kept = open_map("large")', large)]
     vi.stubEnv(MEMORY_WATCH, env[MEMORY_WATCH])
@@ -145,11 +143,10 @@ describe('a server in memory that holds a file', NEEDS, () => {
   })
 })
 
-it('doctor says what a web server can lose with an old adapter, or on a disk that fails the probe', async () => {
-  const [old, present, http] = [await nodeWith(''), await nodeWith(CLOSE_WATCH), ['adapter=http']]
-  expect(JSON.stringify(examineMappedWrites(present, http, false))).toMatch(/file system.*by a GET can be lost/)
-  expect(JSON.stringify(examineMappedWrites(old, http, true))).toContain('deploy again')
-  expect([examineMappedWrites(present, http, true), examineMappedWrites(old, [], false)]).toEqual([[], []])
+it('doctor says what a web server can lose on a disk that fails the probe', () => {
+  const http = ['adapter=http']
+  expect(JSON.stringify(examineMappedWrites(http, false))).toMatch(/file system.*by a GET can be lost/)
+  expect([examineMappedWrites(http, true), examineMappedWrites([], false)]).toEqual([[], []])
 })
 
 it.each([true, false])(

@@ -5,10 +5,8 @@ import { gzipSync } from 'node:zlib'
 import { expect, it } from 'vitest'
 import { withNodes } from '../../differential/sites.js'
 import { GalleryNetwork } from '../../gallery/network.js'
-import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { MAIN } from '../../helpers/node-process.js'
-import { buildRelease, hasCommit, OLD_RELEASES } from '../../helpers/old-release.js'
 import { writeTree } from '../../helpers/trees.js'
 
 const PROJECT = {
@@ -57,31 +55,16 @@ it('stores a gzip object with its metadata, and carries 100 MiB both ways', { ti
   })
 })
 
-it('keeps unpacking for a server of 0.8, and carries a large body after a deploy', { timeout: 900_000 }, async ({
-  skip
-}) => {
-  const { commit } = OLD_RELEASES.find(({ name }) => name === 'release 0.8')!
-  skip(!hasCommit(commit), 'this clone lacks release 0.8')
+it('unpacks for a server with "verbatim": false, and carries a large body to all nodes', { timeout: 900_000 }, async () => {
   const base = await makeTempDir()
-  const main = buildRelease(commit, join(base, 'release'))
-  const json = JSON.stringify({ ...JSON.parse(PROJECT['contract.json']), adapteroptions: { timeout: 19 } })
+  const adapteroptions = { timeout: 19, maxbody: 100, verbatim: false }
+  const json = JSON.stringify({ ...JSON.parse(PROJECT['contract.json']), adapteroptions })
   const project = writeTree(join(base, 'project'), { ...PROJECT, 'contract.json': json })
-  await withNodes({ project, dir: join(base, 'net'), nodes: 2, main }, async (network) => {
+  await withNodes({ project, dir: join(base, 'net'), nodes: 2, main: MAIN }, async (network) => {
     const [atFirst, atSecond] = [askerOf(network, 0), askerOf(network, 1)]
-    const expectUnpacking = async (text: string) => {
-      await atFirst('/a.gz', { method: 'PUT', body: gzipSync(text), headers })
-      await network.settle()
-      expect(`${await atFirst('/body')} ${await atFirst('/meta')}`).toBe(`${text} undefined undefined`)
-    }
-    for (const node of network.nodes) {
-      await node.stop()
-      node.main = MAIN
-    }
-    await Promise.all(network.nodes.map((_, index) => network.startNode(index)))
-    await expectUnpacking('old adapter')
-    const dirs = network.nodes.map(({ dir }) => dir)
-    expect(await callCli(['deploy', ...dirs, writeTree(project, PROJECT), '--wait', '300'])).toMatchObject({ code: 0 })
-    await expectUnpacking('new adapter')
+    await atFirst('/a.gz', { method: 'PUT', body: packed, headers })
+    await network.settle()
+    expect(`${await atFirst('/body')} ${await atFirst('/meta')}`).toBe('text undefined undefined')
 
     const body = randomBytes(7 * 2 ** 20)
     await atFirst('/large', { method: 'PUT', body })

@@ -107,18 +107,6 @@ describe('the route to the http adapter', () => {
       expect((await call(`${method} /a`, { body })).given).toEqual([`request ${method} /a HTTP/1.1\n\n<a/>\n`])
   })
 
-  it('says what to do if the adapter of release 0.3 cannot read a request', async () => {
-    const { node, ask } = await startAdapted()
-    const payload = Buffer.from('the message is no HTTP request: it must begin with a method and a path')
-    node.decide = async () => ({ status: 'answered', seq: 7, answers: [{ kind: 'error', payload }] })
-    const { status, headers, text } = await ask('/a', { method: 'MKCOL' })
-    expect([status, headers.allow, text]).toEqual([
-      405,
-      expect.stringContaining('PUT'),
-      expect.stringContaining('deploy')
-    ])
-  })
-
   it('tells the scheme that a listed proxy names, unless a repetition at a node of 0.3 would then run again', async () => {
     const headers = { Host: 'localhost', 'X-Forwarded-Proto': 'https', Cookie: `a=${'b'.repeat(20_000)}` }
     const isTold = async (proxies: string[], idempotentAfterMs: number) => {

@@ -10,7 +10,7 @@ import { adapterParts } from '../../helpers/adapter-parts.js'
 import { startHttp } from '../users/http/helpers.js'
 
 const WROTE = 'HTTP 405\nhp-adapter: writes\nhp-wrote: n=state/seats\n\nread'
-const WROTE_IN_0_6 = `HTTP 200\nhp-adapter: wrote state:${'a'.repeat(32)} id\n\nread`
+const ANSWERED = `HTTP 200\nhp-adapter: wrote state:${'a'.repeat(32)} id\n\nread`
 const COOKIE = 'HTTP 200\nhp-adapter: wrote cookie\nset-cookie: id=12345678\n\n'
 const VOID: Outcome = { status: 'not_executed', code: 'void', reason: 'nodes differ' }
 const answered = (text: string): Outcome => ({
@@ -45,7 +45,7 @@ it.each([
 })
 
 describe('a read that has changed the state', () => {
-  it.each([WROTE, WROTE_IN_0_6])('gets what a POST would get, however often that fails (%#)', async (read) => {
+  it.each([WROTE, ANSWERED])('gets what a POST would get, however often that fails (%#)', async (read) => {
     const { node, ask } = await start(read)
     const outcomes: [Outcome, number, string][] = [
       [answered('HTTP 500\n\ntaken'), 500, 'taken'],
@@ -63,9 +63,9 @@ describe('a read that has changed the state', () => {
 
   it.each([
     [WROTE, 1, 405],
-    [WROTE_IN_0_6, 0, 200]
+    [ANSWERED, 0, 200]
   ])(
-    'keeps its answer as a HEAD or a signed read only in a program of release 0.6 (%#)',
+    'keeps its answer as a HEAD or a signed read only if the adapter has sent that along (%#)',
     async (read, sent, status) => {
       const { node, ask } = await start(read)
       await ask('/book', { method: 'HEAD' })
@@ -78,7 +78,7 @@ describe('a read that has changed the state', () => {
 
   it.each([
     [WROTE, 403],
-    [WROTE_IN_0_6, 200]
+    [ANSWERED, 200]
   ])('does the same in a network that takes no unsigned requests (%#)', async (read, status) => {
     const { node, ask } = await start(read)
     node.changedFacts = { signedOnly: true }
@@ -89,8 +89,8 @@ describe('a read that has changed the state', () => {
     expect((await ask('/book')).text).toBe('ledger')
   })
 
-  it('keeps its answer in a program of release 0.6 if its line ends make that too large for a ledger', async () => {
-    const { node, ask } = await start(WROTE_IN_0_6 + '12,34\n'.repeat(950_000))
+  it('keeps an answer that came along if its line ends make that too large for a ledger', async () => {
+    const { node, ask } = await start(ANSWERED + '12,34\n'.repeat(950_000))
     const { status, text } = await ask('/table.csv')
     expect([status, text.length, node.submitted.length]).toEqual([200, 5_700_004, 0])
   })

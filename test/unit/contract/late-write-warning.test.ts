@@ -40,6 +40,9 @@ it("takes a changed folder for no save, and keeps a name's control characters fr
 
 it('keeps the lost write of a read through a restart, also in the words of release 0.8', () => {
   const start = makeNode('lost-write')
-  start().take('[adapter] The server has written to table:users between reads, which is thrown away. If a GET…\n', 4)
+  start().take(
+    '[adapter] Warning: The server has written to table:users between reads, which is thrown away. If a GET…\n',
+    4
+  )
   expect(start().found).toContain('at ledger 4, the server wrote to table:users')
 })

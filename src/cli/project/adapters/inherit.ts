@@ -5,7 +5,6 @@
  *
  * Invariant: an operator who deploys the same project after the quorum gets the same arguments, and so the same hash.
  */
-import { join } from 'node:path'
 import { adaptedOf, toArguments } from '../../../adapters/arguments.js'
 import { BYTECODE, SEED_DATA } from '../../../adapters/data.js'
 import { ADAPTER_FILE, OPTION_ROWS } from '../../../adapters/options.js'
@@ -56,7 +55,7 @@ export async function inheritOptions(
   if (now === null) return { manifest: next, notes }
   const hasSameAdapter = adapterHashOf(next) === adapterHashOf(current)
   const isCurrent = old === null || hasSameAdapter
-  const release = isCurrent ? Number.POSITIVE_INFINITY : await findAdapterRelease(join(network.dir, ADAPTER_FILE))
+  const release = isCurrent ? Number.POSITIVE_INFINITY : ((await findAdapterRelease(network.dir)) ?? 0)
   const deploy = { ...network, old, release, hasSameAdapter, hasSameFiles: listOwn(next) === listOwn(current) }
   for (const rule of rules) {
     const ruling = await rule(now, deploy)

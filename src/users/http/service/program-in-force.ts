@@ -4,10 +4,8 @@
  * expects framed messages, and the options of its adapter.
  */
 
-import { join } from 'node:path'
 import { adaptedOf } from '../../../adapters/arguments.js'
-import { ADAPTER_FILE, type AdapterOptions, OPTIONS } from '../../../adapters/options.js'
-import { findAdapterRelease } from '../../../adapters/release.js'
+import type { AdapterOptions } from '../../../adapters/options.js'
 import type { Hash } from '../../../base/model/index.js'
 import { NodeError } from '../../../base/util/node-error.js'
 import { contractPaths, type NodeConfig } from '../../../config/index.js'
@@ -64,15 +62,11 @@ export class ProgramInForce {
 
   /** Returns null unless the program has the http adapter. */
   findHttpOptions(): Promise<Partial<AdapterOptions> | null> {
-    return this.use(async (bin, { program }) => {
+    return this.use(async (_, { program }) => {
       const { settings, args } = program ?? this.#parts.config.contract
       if (!settings?.includes('adapter=http')) return null
-      if (this.#adapter === null || this.#adapter.hash !== program?.hash) {
-        const command = adaptedOf({ args })
-        const release = command === null ? 0 : await findAdapterRelease(join(bin, '..', ADAPTER_FILE))
-        const options = release < OPTIONS.verbatim.changed.release ? undefined : command?.options
-        this.#adapter = { hash: program?.hash, options: options ?? { verbatim: false } }
-      }
+      if (this.#adapter === null || this.#adapter.hash !== program?.hash)
+        this.#adapter = { hash: program?.hash, options: adaptedOf({ args })?.options ?? { verbatim: false } }
       return this.#adapter.options
     })
   }

@@ -56,7 +56,7 @@ export interface ContractReadsOptions {
   chain: Pick<AgreedChain, 'agreed'>
   state: SharedState
   engine: Pick<Engine, 'leaseState' | 'noteAdapterRead' | 'status'>
-  programs: Pick<Programs, 'use'>
+  programs: Pick<Programs, 'use' | 'refusal'>
   createRunner: typeof createRunner
   findCutOff?: () => CutOff | null
   log: Logger
@@ -351,6 +351,8 @@ export class ContractReads implements Reads, OrderedReads {
       work: (runner, startMs) =>
         this.#options.programs.use(config.program, async (installed) => {
           if (installed.program?.hash !== config.program) return 'switched'
+          const { refusal } = this.#options.programs
+          if (refusal) throw new ReadError('unavailable', refusal)
           const whole = Object.assign(execution, installed)
           if (adapterOf(whole.program ?? this.#options.config.contract) !== null)
             Object.assign(whole, { changed: await this.#advanceCopy(runner, lease) })

@@ -32,6 +32,7 @@ export type SignedRequestsParts = LedgerResultsOptions &
     engine: Engine
     ledgers: SearchedLedgers
     gateway: { recentRequests: RecentCalls }
+    programs: { readonly refusal: string | null }
   }
 
 export interface SignedRequests extends LedgerListener {
@@ -62,6 +63,8 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
   return {
     requests: {
       submit: (submission) => {
+        const reason = parts.programs.refusal
+        if (reason !== null) return Promise.resolve({ status: 'refused', code: 'not_updated', reason })
         const { origin } = submission
         const outcome = verified.submit(submission)
         // A rejection is the caller's to handle.

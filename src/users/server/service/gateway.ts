@@ -31,6 +31,7 @@ export interface GatewayOptions {
   chain: Pick<AgreedChain, 'agreed'>
   wire: { willReachSoon(version: number): boolean }
   engine: Engine
+  programs: { readonly refusal: string | null }
   createUserServer(options: UserServerOptions): UserServer
   log: Logger
 }
@@ -76,7 +77,7 @@ export class Gateway {
   }
 
   async listen({ reads, hotPocket, http, calls }: UserServices): Promise<void> {
-    const { config, networkId, chain, engine, log } = this.#options
+    const { config, networkId, chain, engine, programs, log } = this.#options
     const { host, port, limits, tls } = config.users
     engine.openIntake()
     if (port === null && hotPocket === undefined) return
@@ -98,6 +99,7 @@ export class Gateway {
       protocol: createPrototypeProtocol(reads, calls, this.conditions),
       onInput: (sender, content) => {
         if (chain.agreed.signedOnly) return { taken: false, reason: SIGNED_ONLY }
+        if (programs.refusal !== null) return { taken: false, reason: programs.refusal }
         return engine.submitInput(sender, content)
       },
       isCrowded: engine.status.isCrowded,

@@ -68,6 +68,7 @@ class Node {
         status: this.status
       },
       chain: { agreed: network.config },
+      programs: { refusal: null },
       gateway: { recentRequests: new RecentCalls(() => undefined) },
       network: { handle, request: this.askPeer },
       signal: stopping.signal,

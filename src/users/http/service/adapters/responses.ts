@@ -12,17 +12,12 @@ import {
 } from '../../../../adapters/http/message.js'
 import type { RequestAnswer } from '../../../../base/model/index.js'
 import { sendAnswer } from '../../api/answers.js'
-import { badRequest, HttpError } from '../../errors.js'
+import { HttpError } from '../../errors.js'
 import type { Exchange } from '../../exchange.js'
 import { asBuffer, NOTHING } from './messages.js'
 import type { SpooledResponses } from './spooled-responses.js'
 
 const FILE_PIECE_BYTES = 1024 * 1024
-/** A program keeps the adapter with which it was deployed. That of release 0.3 refuses other methods and larger heads. */
-const OLD_ADAPTER = {
-  methods: ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'],
-  refusal: 'the message is no HTTP request'
-}
 
 /**
  * Response headers that a program may not set. The node sets `hp-*`, `date` and `idempotency-key` itself. The others
@@ -82,30 +77,9 @@ export function toResponse(answer: RequestAnswer | null): HttpResponse {
   }
 }
 
-/**
- * Explains a refusal by the adapter of an older release. The node has already parsed the message with the newest
- * adapter's parser, so only an older one can fail at it.
- *
- * @throws HttpError
- */
-function checkAdapter({ method }: Exchange, refusal: string): void {
-  if (!refusal.startsWith(OLD_ADAPTER.refusal)) return
-  const remedy = 'deploy the program again with a newer release of hp-p2p'
-  if (OLD_ADAPTER.methods.includes(method))
-    throw badRequest(`this program's adapter takes only 16 KiB of headers: send fewer cookies, or ${remedy}`)
-  const headers = { Allow: OLD_ADAPTER.methods.join(', ') }
-  throw new HttpError(405, 'wrong_method', `this program's adapter takes only ${headers.Allow}: ${remedy}`, { headers })
-}
-
 /** The node frames the response itself, so nothing in a program's answer can begin a second one. */
 export async function send(exchange: Exchange, answer: RequestAnswer | null): Promise<void> {
-  if (answer?.kind === 'error') {
-    checkAdapter(exchange, asBuffer(answer.payload).toString())
-    return await sendAnswer(exchange, answer)
-  }
-  const response = toResponse(answer)
-  // An older adapter does not tell the length of a HEAD's body, and 0 would be wrong.
-  await sendResponse(exchange, { ...response, headers: [...response.headers, [HEAD_LENGTH, '-']] })
+  await (answer?.kind === 'error' ? sendAnswer(exchange, answer) : sendResponse(exchange, toResponse(answer)))
 }
 
 export async function sendResponse(exchange: Exchange, response: HttpResponse): Promise<void> {

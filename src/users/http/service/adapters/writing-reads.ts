@@ -3,7 +3,7 @@
  *
  * Invariant: a read that has changed the state gets a ledger or an error. The budget and its guesses about who calls only
  * choose between those two. A read that has merely set a first cookie has written nothing, and may keep its own answer.
- * So do those reads of a program of release 0.6 whose writes that release never stored, such as signed ones.
+ * So may a read that can have no ledger, if the adapter has sent its answer along.
  */
 import type { Logger } from 'pino'
 import type { HttpRequest } from '../../../../adapters/http/message.js'
@@ -35,7 +35,7 @@ export interface ReadCase
   isSigned: boolean
   /** The network refuses unsigned requests. */
   isSignedOnly: boolean
-  /** The read's answer is too large for a ledger. Adapters up to release 0.7 measure it in another way. */
+  /** The read's answer is too large for a ledger. */
   isLarge: boolean
   /** What is left of its address's budget. */
   leftBytes: number
