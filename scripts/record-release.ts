@@ -226,7 +226,7 @@ async function recordAdapted(): Promise<string> {
 async function recordCommand(): Promise<string> {
   await mkdir('todo/bin', { recursive: true })
   await writeFile('todo/bin/todo.sh', TODO)
-  const adapteroptions = { input: 'arguments', subcommands: ['add', 'list'], scratch: true, local: ['state/pid'] }
+  const adapteroptions = { input: 'arguments', subcommands: ['add', 'list'], local: ['state/pid'] }
   const manifest = { adapter: 'stdio', binary: 'sh', binargs: ['bin/todo.sh'], adapteroptions }
   await writeFile('todo/contract.json', JSON.stringify(manifest))
   const { userUrls, stop } = await start('--dir', 'command-network', '--contract', './todo', '--nodes', '1')

@@ -36,9 +36,9 @@ const DISGUISED_VALUES = [
 function disguise(key: string, value: unknown): string[] | null {
   const start = `${DISGUISE}${key}=`
   if (key === 'keepreader') return [DISGUISE + key]
-  if (key === 'entropy' || key === 'stdout' || key === 'keepcache') return [start + value]
+  if (key === 'entropy' || key === 'stdout') return [start + value]
   if (!Array.isArray(value)) return null
-  if (key === 'disposable' || key === 'inherited') return ['', ...value].map((entry) => start + encodeURI(entry))
+  if (key === 'disposable') return ['', ...value].map((entry) => start + encodeURI(entry))
   if (key !== 'subcommands') return null
   // There may be more subcommands than patterns, so they are one text, in pieces.
   return (
@@ -74,6 +74,10 @@ function split(argument: string): Pair {
   return [key, text]
 }
 
+/** Stored programs have these, and a deploy tells the operator that they end. */
+const isRetired = (pair: Pair): boolean =>
+  /^(inherited|keeplocks|keepcache)=|^(portrule=first|scratch=false)$/.test(pair.join('='))
+
 function decodeValue({ type }: Option, texts: string[]): unknown {
   if (type === 'list') return texts.filter((text) => text !== '')
   const text = texts.at(-1) ?? ''
@@ -83,7 +87,7 @@ function decodeValue({ type }: Option, texts: string[]): unknown {
 
 /** For these, an empty list or `false` is the same as no option, and has no argument. */
 const isUnset = (key: string, value: unknown): boolean =>
-  key === 'keepreader' ? !value : Array.isArray(value) && value.length === 0 && !/^(disposable|inherited)$/.test(key)
+  key === 'keepreader' ? !value : Array.isArray(value) && value.length === 0 && key !== 'disposable'
 
 export function toArguments({ name, options, words, unknown = [] }: AdaptedCommand): string[] {
   // The order is fixed, because the arguments are part of the program's hash.
@@ -99,7 +103,8 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   const name = ADAPTER_NAMES.find((each) => each === given)
   const end = rest.indexOf('--')
   if (name === undefined || end < 0 || end === rest.length - 1) return null
-  const pairs = toPairs(rest.slice(0, end))
+  const all = toPairs(rest.slice(0, end))
+  const [retired, pairs] = [all.filter(isRetired), all.filter((pair) => !isRetired(pair))]
   if (pairs.some(([key]) => key === '')) return null
   const options: Record<string, unknown> = {}
   for (const [key, row] of OPTION_ROWS) {
@@ -110,7 +115,8 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
     if (!isUnset(key, value)) options[key] = value
   }
   const unknown = pairs.flatMap(([key, text]) => (OPTION_ROWS.has(key) ? [] : `${key}=${text}`))
-  return { name, options, words: rest.slice(end + 1), ...(unknown.length > 0 && { unknown }) }
+  const others = { ...(unknown.length > 0 && { unknown }), ...(retired.length > 0 && { retired }) }
+  return { name, options, words: rest.slice(end + 1), ...others }
 }
 
 /** Returns null for a program without an adapter. */

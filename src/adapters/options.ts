@@ -1,12 +1,13 @@
 /**
  * The adapter's options. `AdapterOptions` says what each means, and its row of `OPTIONS` has all the rest: validation,
- * the command line (arguments.ts), the reference and a deploy's inheritance are derived from that table.
+ * the command line (arguments.ts) and the reference are derived from that table. A changed default needs a row in
+ * src/cli/project/adapters/changed-defaults.ts.
  */
 import { DATA_PATHS_MAX, isDataPath } from './data.js'
 import { DEFAULT_DISPOSABLE, DISPOSABLE_MAX, isDisposableEntry } from './http/disposable.js'
 import { PORT_RULES, type PortRule } from './http/port-choice.js'
 import { checkPatternIntent, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
-import { isLocalPath, LOCAL_PATHS_MAX, type PathOptions, placeLocalPaths } from './local.js'
+import { isLocalPath, LOCAL_PATHS_MAX } from './local.js'
 
 export const ADAPTER_NAMES = ['stdio', 'http'] as const
 export type AdapterName = (typeof ADAPTER_NAMES)[number]
@@ -43,18 +44,14 @@ export interface AdapterOptions {
   input?: 'stdin' | 'arguments'
   /** What a user's arguments must begin with, as in `["list", "remote add"]`. It needs `"input": "arguments"`. */
   subcommands?: string[]
-  /**
-   * With `true`, which `input` implies, a read that tries to change data is refused. With `false`, a command runs as in release
-   * 0.10: without empty folders, `local`, file times and agreed bytes in libgcrypt, and its reads cannot write at all. A deploy
-   * keeps a command that has run that way as it is, unless this is `true`.
-   */
+  /** It has no effect: a read may always write scratch files. */
   scratch?: boolean
   /**
    * Adds the first 4 KiB of standard error to the answer, and the last words on both streams to the error of a command that
    * fails. That text must be the same on all nodes.
    */
   stderr: boolean
-  /** With `false`, `stderr` never shows a failed command's standard output. A deploy keeps that for an older command, unless this is `true`. */
+  /** With `false`, `stderr` never shows a failed command's standard output. */
   stdout?: boolean
   /**
    * Restarts the servers for reads whenever the state changes, even if only SQLite databases have changed, and after
@@ -79,7 +76,7 @@ export interface AdapterOptions {
   world?: boolean
   /**
    * With `false`, files keep no modification times, and a server's responses lose `Last-Modified`. With `true`, they
-   * keep them even on nodes without the agreed world. `deploy` sets that if no validator lacks it, except for an older command.
+   * keep them even on nodes without the agreed world. `deploy` sets that if no validator lacks it.
    */
   times?: boolean
   /** With `false`, libgcrypt and C++'s `random_device` get no agreed bytes. */
@@ -101,7 +98,7 @@ export interface AdapterOptions {
   reads?: string[]
   /**
    * With `false`, nodes unpack a request's body in gzip, refuse other codings, and drop the body of a GET and headers with
-   * names such as `order_id`. A deploy keeps a server that has run that way as it is, unless this is `true`.
+   * names such as `order_id`.
    */
   verbatim?: boolean
   /**
@@ -114,27 +111,18 @@ export interface AdapterOptions {
    * replaces the default, which is `["cache/", ".cache/", "__pycache__/", "*.log"]`, and lacks `cache/` and `*.log` under `stdio`.
    */
   disposable?: string[]
-  /** `deploy` sets this in place of `disposable`, for a network whose earlier adapter threw more away. */
-  inherited?: string[]
   /** With `false`, the commands do not compile a Python server's modules, so the server does that at each start. */
   bytecode?: boolean
-  /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. Under `stdio`, those in the state need `scratch`. */
+  /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. */
   local?: string[]
-  /**
-   * With `false`, the program has no home folder. Otherwise its home is the state. A deploy keeps a program that has
-   * run without one as it is, unless this is `true`.
-   */
+  /** With `false`, the program has no home folder. Otherwise its home is the state. */
   home?: boolean
   /** With `true`, installed packages find `data` and `local` from their own location too. Each node then copies them. */
   copypackages?: boolean
   /** The key `data` of contract.json. */
   data?: string[]
-  /** `deploy` sets this when it replaces nothing but an older adapter, or when the command names a new port. */
+  /** `deploy` sets this when it replaces nothing but the adapter, or when the command names a new port. */
   portrule?: PortRule
-  /** `deploy` sets this for a network whose earlier adapter left LMDB's lock files in the state. */
-  keeplocks?: boolean
-  /** `deploy` sets this for a network whose earlier adapter threw a read's writes to `cache/` away. */
-  keepcache?: boolean
   /** `check` sets this for the run in which it finds out what the program needs. */
   survey?: boolean
   /** `check` sets this to count the server's starts. */
@@ -161,27 +149,12 @@ interface Kind {
   range?: [number, number]
 }
 
-/** A release whose adapter behaves differently by default than the one before. */
-export interface Change {
-  /** The minor version: 9 is release 0.9. */
-  release: number
-  /** Set if only one adapter has changed. */
-  adapter?: AdapterName
-  /** The value that gives the earlier behaviour. `deploy` sets it for a program that has run that way. */
-  keeps?: boolean
-  /** Set if only programs with certain other options are affected. */
-  affects?(options: Partial<AdapterOptions>): boolean
-  /** What `deploy` then prints. */
-  note?: string
-}
-
 export interface Option extends Kind {
   /** Set if only one adapter reads it. */
   adapter?: AdapterName
   default?: number | boolean
   /** The commands set it, and `adapteroptions` cannot. */
   isInternal?: true
-  changed?: Change
 }
 
 const SWITCH: Kind = { type: 'switch', accepts: (value) => typeof value === 'boolean', must: 'be true or false' }
@@ -230,63 +203,22 @@ export const OPTIONS = {
   port: { ...between(1, 65_535), adapter: 'http' },
   maxbody: { ...between(1, MAXBODY_MAX), adapter: 'http' },
   stderr: { ...SWITCH, adapter: 'stdio', default: false },
-  // The project has allowed only standard error, and half of an answer may hold what its user must not see.
-  stdout: {
-    ...SWITCH,
-    adapter: 'stdio',
-    changed: {
-      release: 12,
-      keeps: false,
-      affects: ({ stderr }) => stderr === true,
-      note: 'users go on seeing only the standard error of a command that fails: "stdout": true in "adapteroptions" adds the end of its standard output'
-    }
-  },
+  stdout: { ...SWITCH, adapter: 'stdio' },
   restart: { ...SWITCH, adapter: 'http', default: false },
   keepreader: { ...SWITCH, adapter: 'http' },
   shutdown: { ...SWITCH, adapter: 'http' },
   world: SWITCH,
-  // A command may delete or rebuild files by their age. A server gets its times from a deploy (times-rule.ts).
-  times: {
-    ...SWITCH,
-    changed: {
-      release: 12,
-      adapter: 'stdio',
-      keeps: false,
-      note: 'the command goes on seeing one time on all older files, which misleads make and rsync: "times": true in "adapteroptions" lets files keep their times'
-    }
-  },
-  // A deploy keeps nothing: a server whose results depended on the processor's bytes was void.
-  entropy: { ...SWITCH, adapter: 'http', default: true, changed: { release: 12 } },
+  times: SWITCH,
+  entropy: { ...SWITCH, adapter: 'http', default: true },
   bytecode: { ...SWITCH, adapter: 'http' },
-  // Writes to the home folder that have failed so far would succeed, and might differ between nodes.
-  home: {
-    ...SWITCH,
-    changed: {
-      release: 6,
-      keeps: false,
-      note: 'the program stays without a home folder, as before: "home": true in "adapteroptions" gives it one'
-    }
-  },
+  home: SWITCH,
   copypackages: SWITCH,
-  // The server may be unable to unpack gzip, and `X_User` may pass for a header that only a proxy may set.
-  verbatim: {
-    ...SWITCH,
-    adapter: 'http',
-    changed: {
-      release: 9,
-      keeps: false,
-      note: 'nodes go on unpacking gzip bodies for this server, and dropping headers with an underscore: "verbatim": true in "adapteroptions" gives it what the client sent'
-    }
-  },
-  // The files of `local` were agreed data, and would be deleted.
+  verbatim: { ...SWITCH, adapter: 'http' },
   scratch: {
     ...SWITCH,
-    adapter: 'stdio',
-    changed: {
-      release: 11,
-      keeps: false,
-      note: 'the command runs as before: "scratch": true in "adapteroptions" gives it empty folders for each run, reads that may write scratch files, and agreed bytes in libgcrypt'
-    }
+    accepts: (value) => value === true,
+    must: 'be removed, and then the files of "local" are deleted from the state after each run',
+    adapter: 'stdio'
   },
   writes: {
     ...listOf(WRITING_PATHS_MAX, isPathPattern, 'paths as a URL spells them, such as ["/logout", "/confirm/*"]'),
@@ -309,23 +241,7 @@ export const OPTIONS = {
   input: { ...oneOf('stdin', 'arguments'), adapter: 'stdio' },
   subcommands: { ...SUBCOMMANDS, adapter: 'stdio' },
   data: { ...listOf(DATA_PATHS_MAX, (path) => isDataPath(String(path)), 'paths in bin/'), isInternal: true },
-  // The values of these two depend on the network, so `deploy` has a function for each.
-  inherited: { ...DISPOSABLE, adapter: 'http', isInternal: true, changed: { release: 7 } },
-  portrule: { ...oneOf(...PORT_RULES), adapter: 'http', isInternal: true, changed: { release: 5 } },
-  // LMDB's lock files were agreed data, and would be deleted.
-  keeplocks: { ...SWITCH, adapter: 'http', isInternal: true, changed: { release: 10, keeps: true } },
-  // A query that fills a cache would be refused.
-  keepcache: {
-    ...SWITCH,
-    adapter: 'stdio',
-    isInternal: true,
-    changed: {
-      release: 12,
-      keeps: true,
-      affects: (options) => hasScratchRules(options) && options.disposable === undefined,
-      note: 'what a read writes to a folder named cache is thrown away, as before, unless its message names the file: "disposable" in "adapteroptions" replaces that rule'
-    }
-  },
+  portrule: { ...oneOf(...PORT_RULES), adapter: 'http', isInternal: true },
   survey: { ...SWITCH, isInternal: true },
   announce: { ...SWITCH, isInternal: true }
 } satisfies Record<keyof AdapterOptions, Option>
@@ -342,8 +258,7 @@ export const DEFAULT_OPTIONS = Object.fromEntries(
 
 export const bodyBytesOf = ({ maxbody = 0 }: Partial<AdapterOptions>): number => maxbody * 2 ** 20
 
-export const disposableOf = ({ disposable, inherited }: Partial<AdapterOptions>): string[] =>
-  disposable ?? inherited ?? DEFAULT_DISPOSABLE
+export const disposableOf = ({ disposable }: Partial<AdapterOptions>): string[] => disposable ?? DEFAULT_DISPOSABLE
 
 /** The budget that an adapter proposes to the node, for a `timeout` in seconds. */
 export const budgetMsOf = (timeout: number): number => 1500 * timeout + 500
@@ -361,6 +276,8 @@ export interface AdaptedCommand {
   words: string[]
   /** The arguments with options of a later release. */
   unknown?: string[]
+  /** The keys and values of options that only an earlier adapter has. They are never passed on. */
+  retired?: [key: string, text: string][]
 }
 
 /** Says what is wrong with an option, or returns null. */
@@ -370,24 +287,8 @@ export function checkOption(key: string, value: unknown): string | null {
   return row.accepts(value) ? null : `${key} must ${row.must}`
 }
 
-/**
- * False for a project that may have been written for release 0.10, because it names no option that 0.10 did not have. It may keep
- * data in the paths of `local`, and its reads may ignore that they cannot write.
- */
-export const hasScratchRules = ({ scratch, input }: Partial<AdapterOptions>): boolean => scratch ?? input !== undefined
-
-/** The options by which a command's files are deleted from the state. */
-export const localOfCommand = (options: Partial<AdapterOptions>): PathOptions =>
-  hasScratchRules(options) ? options : {}
-
-/**
- * True begins a record of the files' times, false removes it, and undefined leaves that to the network. Without the helpers
- * of `scratch`, a command's reads would find the record in their listings.
- */
-export const wantsTimes = (
-  name: AdapterName,
-  { world, times, scratch }: Partial<AdapterOptions>
-): boolean | undefined => world !== false && (times ?? (name === 'stdio' && scratch === false ? false : undefined))
+/** True begins a record of the files' times, false removes it, and undefined leaves that to the network. */
+export const wantsTimes = ({ world, times }: Partial<AdapterOptions>): boolean | undefined => world !== false && times
 
 /**
  * Describes the options that are valid, but do not do what their author expects. They are not refused, because a project
@@ -408,10 +309,6 @@ export function describeIdleOptions(name: AdapterName | null, options: Partial<A
       return reason === null ? [] : `${JSON.stringify(pattern)} in "${key}" may never match, because ${reason}`
     })
   )
-  if (name === 'stdio' && placeLocalPaths(options).inState.length > 0 && localOfCommand(options).local === undefined)
-    ignored.push(
-      'the files of "local" stay in the state: "scratch": true in "adapteroptions" deletes them after each run'
-    )
   if (options.keepreader && options.restart)
     ignored.push('"keepreader" has no effect beside "restart": remove one of them')
   return [...ignored, ...unlikely]

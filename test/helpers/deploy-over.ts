@@ -1,16 +1,16 @@
 /** Asks which adapter options a deploy gives a program, without a network. */
 import { adaptedOf, toArguments } from '../../src/adapters/arguments.js'
 import { ADAPTER_FILE, type AdaptedCommand } from '../../src/adapters/options.js'
-import { inheritOptions } from '../../src/cli/project/adapters/inherit.js'
-import type { Network } from '../../src/cli/project/adapters/rule.js'
+import { addDeployOptions } from '../../src/cli/project/adapters/deploy-options.js'
+import type { Network } from '../../src/cli/project/adapters/times-rule.js'
 import type { ContractManifest } from '../../src/governance/programs/manifest.js'
 import { makeTempDir } from './cluster.js'
 import { writeTree } from './trees.js'
 
-/** Without a release, the adapter is today's. `adapter` is the text of its file. */
-type Program = Partial<AdaptedCommand> & { release?: number; adapter?: string }
+/** Without a release, the adapter is today's. */
+type Program = Partial<AdaptedCommand> & { release?: number }
 
-const manifestOf = ({ release, adapter: _, ...command }: Program) =>
+const manifestOf = ({ release, ...command }: Program) =>
   ({
     binary: 'node',
     args: [ADAPTER_FILE, ...toArguments({ name: 'http', options: {}, words: ['app'], ...command })],
@@ -18,13 +18,13 @@ const manifestOf = ({ release, adapter: _, ...command }: Program) =>
   }) as ContractManifest
 
 export async function deployOver(old: Program, now: Program, network: Partial<Network> = {}) {
-  const { release = 0 } = old
+  const { release = 13 } = old
   const adapter = release < 5 ? 'flushWarnings();\n' : `//! hp-p2p adapter, version 0.${release}.0\n`
   const dir = writeTree(network.dir ?? (await makeTempDir()), {
-    [ADAPTER_FILE]: old.adapter ?? adapter,
+    [ADAPTER_FILE]: adapter,
     'state/.keep': ''
   })
   const to = { wireVersion: 10, lacksWorld: false, ...network, dir }
-  const { manifest, notes } = await inheritOptions(manifestOf(now), manifestOf(old), to)
+  const { manifest, notes } = await addDeployOptions(manifestOf(now), manifestOf(old), to)
   return { options: (adaptedOf(manifest) as AdaptedCommand).options, notes }
 }

@@ -69,7 +69,14 @@ export async function restoreLoneNode(backup: string, node: string): Promise<voi
 /** Gives the project today's library or adapter, and deploys it. */
 export async function deployRenewed(network: string, project: string): Promise<void> {
   if (LIBRARIES.some((name) => existsSync(join(project, 'bin', name)))) await callJson(['init', project, '--libraries'])
-  const { code, stderr } = await callCli(['deploy', ...(await listNodes(network)), project, '--wait', '200'])
+  const { code, stderr } = await callCli([
+    'deploy',
+    ...(await listNodes(network)),
+    project,
+    '--accept-defaults',
+    '--wait',
+    '200'
+  ])
   expect(code, stderr).toBe(0)
 }
 

@@ -2,10 +2,9 @@
  * Chooses the port that users reach, where a server opens several and the option `port` names none. The others may be
  * private, so a wrong choice is worse than none.
  *
- * Release 0.4 took the port that Node.js or Python opened first, and release 0.5 the one that `PORT` or the command
- * names, or else the lowest. A deploy that only replaces such an adapter passes its rule on. Any other deploy may have
- * added a port, and is refused unless the choice is beyond doubt. If its command names a new port, that may be the
- * private one, so the rule `only` lets the server have no second port.
+ * A deploy may have added a port, and is refused unless the choice is beyond doubt. If it replaces only the adapter, the
+ * rule `lowest` keeps the port that users have had. If its command names a new port, that may be the private one, so the
+ * rule `only` lets the server have no second port.
  */
 
 /** The server may read this port, so it is the same on all nodes. */
@@ -13,7 +12,7 @@ export const PORT = 8000
 /** Linux gives a socket that asks for any port one from here on. It differs between nodes, so users cannot be meant. */
 const FIRST_EPHEMERAL = 32_768
 
-export const PORT_RULES = ['first', 'lowest', 'only'] as const
+export const PORT_RULES = ['lowest', 'only'] as const
 export type PortRule = (typeof PORT_RULES)[number]
 
 /** Returns the ports that end a word of the server's command. */
@@ -41,7 +40,6 @@ export function choosePort(listening: Listening, rule: PortRule | undefined, isD
   const candidates = fixed.length > 0 ? fixed : ports
   const lowest = candidates[0] as number
   if (rule === 'lowest') return named ?? lowest
-  if (rule === 'first') return opened.find((port) => ports.includes(port)) ?? (ports.includes(PORT) ? PORT : lowest)
   const first = opened.find((port) => candidates.includes(port))
   if (candidates.length === 1) return lowest
   if (rule !== 'only') {

@@ -4,10 +4,6 @@
  * Invariant: the answer of a read that has changed the state never leaves the adapter, unless the project has declared
  * that change disposable. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
  * ordinary request. A read whose server is still at work gets a ledger too, if it can have one.
- *
- * The exception is a program that was deployed with release 0.6 or earlier, until it sets `disposable`. Its signed reads,
- * its large downloads and its pages that write beside the code can have no ledger, and would fail for a counter or a
- * prolonged session. They keep their answers.
  */
 import { unescape as decode } from 'node:querystring'
 import { isNamedAsDatabaseLog } from '../database-logs.js'
@@ -21,7 +17,6 @@ export const DROPPED = 'hp-dropped'
 export const WITHOUT_PAGE = ['HEAD', 'OPTIONS', 'TRACE']
 /** What a read's log line names in place of an entry of `disposable`, if a `!` has kept it from a ledger. */
 const EXCEPTION = 'an exception in "writes"'
-const OLD_RULES = 'the rules of release 0.6'
 const NAMES_MAX = 32
 const NAME_LENGTH_MAX = 256
 
@@ -38,8 +33,6 @@ export interface ReadFacts {
   isExcepted: boolean
   /** Its response is too large for a ledger. */
   isLarge?: boolean
-  /** The program was first deployed with release 0.6 or earlier, and has the list that `deploy` has made. */
-  isInherited?: boolean
   /** The project has written the list itself. Any other list may match the names that users give their files. */
   isOwnList?: boolean
   request?: Pick<HttpRequest, 'target' | 'body'> | null
@@ -72,11 +65,8 @@ export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Read
   const written = [...strays, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
   const hasWritten = written.length > 0 || (facts.hasReadOnlyFiles && facts.status >= 500)
   const mayHaveWritten = hasWritten || (facts.isBusy && !facts.isLarge)
-  const staysRead = facts.isExcepted || (facts.isInherited && (facts.isLarge || strays.length > 0))
-  if (mayHaveWritten && !staysRead) return { needsLedger: true, written, isInDoubt: !hasWritten }
-  const rule = facts.isExcepted ? EXCEPTION : OLD_RULES
-  const dropped = facts.isInherited ? strays : []
-  const droppedBy = [...entries.map((entry) => entry ?? rule), ...dropped.map(() => rule)]
+  if (mayHaveWritten && !facts.isExcepted) return { needsLedger: true, written, isInDoubt: !hasWritten }
+  const droppedBy = entries.map((entry) => entry ?? EXCEPTION)
   return { needsLedger: false, droppedBy: [...new Set(droppedBy)] }
 }
 
@@ -120,7 +110,6 @@ export function readMarks({ headers }: Pick<HttpResponse, 'headers'>): ReadMarks
   const mark = headerOf(headers, WRITES[0]) ?? ''
   const namesIn = (header: string) => new URLSearchParams(headerOf(headers, header)).getAll('n').slice(0, NAMES_MAX)
   let cause: ReadMarks['cause'] = null
-  // The adapter of release 0.6 sends `wrote state` along with the read's own answer.
   if (mark === WRITES[1] || mark.startsWith('wrote state')) cause = 'state'
   else if (mark.startsWith('wrote cookie')) cause = mark === 'wrote cookie' ? 'cookie' : 'session'
   const hasAnswer = mark !== WRITES[1]

@@ -274,7 +274,6 @@ export class ReadServer {
       request,
       status: response.status,
       isExcepted,
-      isInherited: this.options.inherited !== undefined && request.method !== 'POST',
       isLarge: header !== null,
       isOwnList: this.options.disposable !== undefined,
       hasReadOnlyFiles: this.#copy.links.size > 0
@@ -321,7 +320,7 @@ export class ReadServer {
     const isServed = !response.isCut && response.status < 500
     // Given an answer, the node takes no ledger for a method without a page.
     const mayAnswer = verdict.needsLedger && verdict.isInDoubt && !WITHOUT_PAGE.includes(request.method)
-    if (verdict.needsLedger && (facts.isInherited || mayAnswer)) {
+    if (mayAnswer) {
       // A read that gets no ledger loses its replaced ids, so a cookie that is merely renewed must not count as one.
       const findReplaced = () => this.#cookies.findReplaced(request, response)
       if (mayRepeat && isServed && !facts.isBusy && findReplaced().length > 0) {

@@ -108,7 +108,7 @@ export class LedgerServer {
     this.#local = new LocalFiles(options, stateDir)
     this.#uploads = new UploadedBodies(options, stateDir)
     this.#changes = new FileChanges(stateDir, (path) => this.#local.has(path) || this.#uploads.has(path))
-    this.#times = new FileTimes(stateDir, this.#changes.isIgnored, wantsTimes('http', options))
+    this.#times = new FileTimes(stateDir, this.#changes.isIgnored, wantsTimes(options))
     this.#logs = new StateLogs(stateDir)
     // The server may be in the middle of a save, and must not replace a file between its copy and its link.
     const collect = async () => this.#mirror.isChanged() && (await this.#whilePaused(() => this.#collect()))
@@ -380,7 +380,7 @@ export class LedgerServer {
   async #removeLocks() {
     const entries = this.#times.list()
     const locks = [...entries.keys()].map((path) => `${this.stateDir}/${path}`).filter(isReaderTable)
-    if (locks.length === 0 || this.options.keeplocks) return entries
+    if (locks.length === 0) return entries
     // No server may go on with a removed lock. Where /proc shows that one maps it, the node ends that server.
     if (!HAS_PROC) await this.#server?.kill()
     for (const lock of locks) rmSync(lock)

@@ -14,7 +14,7 @@ import { FileTimes, RECORD_WRITTEN } from '../http/file-times.js'
 import { findMissing } from '../installed.js'
 import { LocalFiles } from '../local.js'
 import { describeStray, Mirror } from '../mirror.js'
-import { type AdapterOptions, localOfCommand, MIRROR_FOLDER, wantsTimes } from '../options.js'
+import { type AdapterOptions, MIRROR_FOLDER, wantsTimes } from '../options.js'
 import { saveProfile } from '../profile.js'
 import { asStart, failLedger } from '../program.js'
 import { removeSpentJournal } from '../rollback-journal.js'
@@ -47,7 +47,7 @@ export class StdioAdapter {
   readonly #words: readonly string[]
   readonly #options: AdapterOptions
   readonly #stateDir: string
-  readonly #folders: RunFolders | undefined
+  readonly #folders = new RunFolders()
   readonly #local: LocalFiles
   readonly #times: FileTimes
   #reader: CommandReader | undefined
@@ -67,9 +67,8 @@ export class StdioAdapter {
     this.#words = words
     this.#options = options
     this.#stateDir = stateDir
-    this.#folders = options.scratch === false ? undefined : new RunFolders()
-    this.#local = new LocalFiles(localOfCommand(options), stateDir)
-    this.#times = new FileTimes(stateDir, (path) => this.#local.has(path), wantsTimes('stdio', options), true)
+    this.#local = new LocalFiles(options, stateDir)
+    this.#times = new FileTimes(stateDir, (path) => this.#local.has(path), wantsTimes(options), true)
   }
 
   async handle(request: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash'>) {
@@ -100,7 +99,7 @@ export class StdioAdapter {
     const beganNs = periodNs ?? (isExact ? await nextFileTime() : fileClock())
     const hasWrittenRecord = this.#times.watchRecord()
     const time = String(ledger.time)
-    const { SOURCE_DATE_EPOCH = time } = this.#options.scratch === false ? {} : PROGRAM_VARIABLES
+    const { SOURCE_DATE_EPOCH = time } = PROGRAM_VARIABLES
     const env = { HP_USER: user, HP_TIME: time, SOURCE_DATE_EPOCH, HP_LEDGER: ledger.hash, HP_REQUEST: number }
     const run = await (readOnly ? this.#read(line, env, mirror) : this.#write(line, env))
     const words = run.failure === null ? run.errors.toString().trimEnd() : lastWordsOf(run)
@@ -194,14 +193,12 @@ export class StdioAdapter {
 
   #read(line: CommandLine, env: Record<string, string>, mirror: Mirror): Promise<Run> {
     const runner = (place: Place) => this.#run(line, { ...env, HP_READONLY: '1' }, place)
-    if (this.#folders === undefined) return runner({ stateDir: this.#stateDir })
     this.#reader ??= new CommandReader(this.#options, this.#stateDir, mirror, this.#folders)
     return this.#reader.serve(line, runner)
   }
 
   #write(line: CommandLine, env: Record<string, string>): Promise<Run> {
-    const run = () => this.#run(line, env, { stateDir: this.#stateDir })
-    return this.#folders?.lend(run) ?? run()
+    return this.#folders.lend(() => this.#run(line, env, { stateDir: this.#stateDir }))
   }
 
   /** @throws Refusal */

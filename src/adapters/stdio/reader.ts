@@ -6,8 +6,7 @@
  * again on a private copy, which has the agreed times, and is judged as a server's read is (../http/read-verdict.ts). Without a guard, every read runs on the copy.
  *
  * Invariant: an answer leaves the adapter only if its run has changed, or tried to change, nothing but `local` and
- * `disposable` files. The exception is a project that may have been written for release 0.10 (`hasScratchRules`). Where this
- * rule gives it no answer, its command runs once more on a read-only state, as it did in that release.
+ * `disposable` files.
  */
 import { isUtf8 } from 'node:buffer'
 import { randomUUID } from 'node:crypto'
@@ -29,7 +28,7 @@ import { WritableFiles } from '../http/writable-files.js'
 import { LocalFiles } from '../local.js'
 import { IS_SANDBOXED } from '../machine.js'
 import type { Mirror } from '../mirror.js'
-import { type AdapterOptions, hasScratchRules, localOfCommand, READ_WRITES, STILL_COPYING } from '../options.js'
+import { type AdapterOptions, READ_WRITES, STILL_COPYING } from '../options.js'
 import { asStart } from '../program.js'
 import type { CommandLine } from './command-line.js'
 import type { Place, Run } from './run.js'
@@ -42,17 +41,10 @@ const SEARCHED_BYTES_MAX = 2 ** 20
 const HAS_GUARD = HAS_HELPERS && !/^([0-4]\.|5\.[0-8]\.)/.test(release())
 /** A server's reads are GETs, but any command can be sent as a read, also one that saves hours.log or cache/redis.txt. */
 const CACHES = ['.cache/', '__pycache__/']
-/** The default of release 0.11 had this too. */
-const OLD_CACHE = 'cache/'
 const LOGGED_NAMES_MAX = 32
 const NEEDS_LEDGER = 'this command changes the state, which a read cannot, so nothing was saved: send a request'
 
 type Runner = (place: Place) => Promise<Run>
-
-function asRefusal(error: unknown): Refusal {
-  if (error instanceof Refusal) return error
-  throw error
-}
 
 export class CommandReader {
   #copy: StateCopy | undefined
@@ -70,56 +62,21 @@ export class CommandReader {
 
   /** The mirror must be attached to the state. @throws Refusal */
   async serve(line: CommandLine, runner: Runner): Promise<Run> {
-    const first = this.#serveStrictly(line, runner)
-    if (hasScratchRules(this.options)) return await first
-    const strict = await first.catch(asRefusal)
-    // Without a sandbox the state is writable, and the node itself refuses a read that has changed it.
-    const isHopeless = isWritable(this.stateDir) && !(strict instanceof Refusal && strict.message === STILL_COPYING)
-    const hasFailed = strict instanceof Refusal || (strict.isOfCopy && strict.failure !== null && strict.cut === null)
-    if (hasFailed && !isHopeless) {
-      const run = await this.#runReadOnly(runner)
-      if (run.failure === null) return run
-    }
-    if (strict instanceof Refusal) throw strict
-    return strict
-  }
-
-  /** Prefers the copy if the state has a record of times, which `git status` would list as a new file. */
-  async #runReadOnly(runner: Runner): Promise<Run> {
-    const needsCopy = HAS_GUARD && this.#writable !== undefined && this.#copy?.times.areAgreed
-    const updated = needsCopy && (await asStart(() => this.#updateCopy()).catch(asRefusal))
-    if (updated && !(updated instanceof Refusal)) {
-      const { copy, writable } = updated
-      this.mirror.attach(copy.dir, true)
-      copy.times.repair(copy.watch)
-      await nextFileTime()
-      const run = await this.#guard('deny', copy.dir, runner)
-      // The guard cannot judge every call.
-      const isUnchanged = listChanges(copy, await copy.scan(await writable.findSuspects([]))).length === 0
-      if (run?.failure === null && isUnchanged) return withAgreedPaths(copy, run)
-    }
-    this.mirror.attach(this.stateDir, true)
-    return await this.folders.lend(() => runner({ stateDir: this.stateDir }))
-  }
-
-  async #serveStrictly(line: CommandLine, runner: Runner): Promise<Run & { isOfCopy?: true }> {
     // Until the first request, a link of the mirror may lead to seed data in bin/, which has no guard.
     const isSeed = (path: string) =>
       findFirstContent(innerPathOf(path), resolve(this.stateDir, '../bin'), this.stateDir)
     const direct =
       HAS_GUARD && !this.options.data?.some(isSeed) ? await this.#guard('stop', this.stateDir, runner) : null
-    return direct !== null && !this.mirror.isChanged()
-      ? direct
-      : { ...(await this.#runOnCopy(line, runner)), isOfCopy: true }
+    return direct !== null && !this.mirror.isChanged() ? direct : await this.#runOnCopy(line, runner)
   }
 
   /** Returns null if the run has tried to write to the agreed state. */
-  #guard(mode: 'stop' | 'note' | 'deny', stateDir: string, runner: Runner): Promise<Run | null> {
+  #guard(mode: 'stop' | 'note', stateDir: string, runner: Runner): Promise<Run | null> {
     const { folders } = this
     return folders.lend(async () => {
       if (!HAS_GUARD) return await runner({ stateDir })
       const report = `${folders.root}/attempts`
-      const guarded = fs.realpathSync.native(mode === 'deny' ? stateDir : this.stateDir)
+      const guarded = fs.realpathSync.native(this.stateDir)
       const guard = [folders.provide('write-guard'), mode, guarded, report]
       const fd = fs.openSync(report, 'w')
       try {
@@ -133,7 +90,7 @@ export class CommandReader {
 
   async #runOnCopy({ args, input }: CommandLine, runner: Runner): Promise<Run> {
     const { copy, writable } = await asStart(() => this.#updateCopy())
-    const local = new LocalFiles(localOfCommand(this.options), copy.dir)
+    const local = new LocalFiles(this.options, copy.dir)
     this.mirror.attach(copy.dir)
     local.prepare()
     // What those two have made is not the command's write.
@@ -160,9 +117,7 @@ export class CommandReader {
       isOwnList: this.options.disposable !== undefined,
       request: { target: '', body }
     }
-    const mayBeOlder = this.options.keepcache || !hasScratchRules(this.options)
-    const hasOldCache = mayBeOlder && !changes.some((change) => isNamedCacheFile(change, body))
-    const verdict = judgeRead(facts, this.options.disposable ?? (hasOldCache ? [OLD_CACHE, ...CACHES] : CACHES))
+    const verdict = judgeRead(facts, this.options.disposable ?? CACHES)
     if (!verdict.needsLedger) return shown
     console.error(READ_WRITES + JSON.stringify(verdict.written.slice(0, LOGGED_NAMES_MAX)))
     throw new Refusal(`${NEEDS_LEDGER}. ${describeWrites(verdict.written)}`)
@@ -170,8 +125,7 @@ export class CommandReader {
 
   /** True for a new folder on the way to a path that the project lists. */
   #isScratchParent({ path, before, after }: Write): boolean {
-    const { local = [] } = localOfCommand(this.options)
-    const { disposable = [] } = this.options
+    const { local = [], disposable = [] } = this.options
     const isNewFolder = before === undefined && after?.isDirectory() === true
     return isNewFolder && [...local, ...disposable].some((entry) => entry.startsWith(`state/${path}/`))
   }
@@ -200,12 +154,6 @@ export class CommandReader {
       .filter(isWritable)
       .map((place) => `${place}/${randomUUID().slice(-12)}`)
   }
-}
-
-/** True for a file in a folder `cache` whose name the user has given, perhaps without its extension. */
-function isNamedCacheFile(change: Change, message: Buffer): boolean {
-  const named = /(?:^|\/)(cache\/.*?[^/])(?:\.\w+)?$/.exec(change.path)?.[1]
-  return named !== undefined && message.includes(named)
 }
 
 /** A folder's mode does not count as a write, so it would last, and make the writes of later reads fail unseen. */

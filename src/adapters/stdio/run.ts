@@ -20,8 +20,7 @@ export type Place = Pick<Start, 'stateDir' | 'guard'>
 
 interface Command extends CommandLine, Place, Pick<Start, 'bin' | 'env'> {
   words: readonly string[]
-  /** Undefined with the option `scratch: false`. */
-  folders: RunFolders | undefined
+  folders: RunFolders
 }
 
 export interface Run {
@@ -66,13 +65,13 @@ export function runCommand({ words, input, folders, ...start }: Command, options
   const cpuSeconds = ORPHAN_FACTOR * timeout
   // Only a command line pays for these, which take a further process.
   const needsStreams = options.input === 'arguments' && process.platform === 'linux'
-  const streams = needsStreams && folders ? openStreams(folders.root, input) : null
+  const streams = needsStreams ? openStreams(folders.root, input) : null
   const child = startProgram(words, {
     ...start,
-    ...(folders && HAS_HELPERS && !start.guard && { guard: [folders.provide('write-guard'), 'off', '', ''] }),
+    ...(HAS_HELPERS && !start.guard && { guard: [folders.provide('write-guard'), 'off', '', ''] }),
     home,
-    runFolder: folders?.root,
-    preload: folders && (() => folders.provide('entropy')),
+    runFolder: folders.root,
+    preload: () => folders.provide('entropy'),
     stdio: streams?.fds ?? 'pipe',
     detached: true,
     cpuSeconds

@@ -52,6 +52,7 @@ export function addDeployCommand(program: Command): void {
     )
     .option('--no-try', 'with --dry-run: do not run the program')
     .option('--unconfined', 'with --dry-run: try a hash even without a sandbox, or with network access')
+    .option('--accept-defaults', "confirm the changes of the adapter's defaults at which a deploy has stopped")
     .option('--list', 'show the deployed and the pending programs')
     .option('--binary <program>', 'what to start: a deployed file or an interpreter')
     .option('--binargs <arguments>', 'its arguments, separated by spaces')

@@ -20,7 +20,7 @@ import { errorCodeOf } from '../../base/util/thrown.js'
 import { describeGrantCost, formatNeeds, loadConfig, readRecoveries } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { findLastDeploy, hasRun, isUndone, traceRollbacks, withoutUndone } from '../../governance/deploy/history.js'
-import { checkStoredProgram } from '../../governance/deploy/outdated.js'
+import { checkStoredProgram, findStoredRoot } from '../../governance/deploy/outdated.js'
 import { ProgramStore } from '../../governance/deploy/store.js'
 import { checkBudget, raiseByConfigSet } from '../../governance/programs/budget.js'
 import { CLOSING_ADVICE } from '../../governance/programs/exposure.js'
@@ -48,9 +48,9 @@ import { warnIfExposed } from '../operator/open-network.js'
 import { warnIfUnsignedRefused } from '../operator/signed-only.js'
 import type { JsonOption } from '../options.js'
 import { isAdapter } from '../project/adapters/choice.js'
-import { inheritOptions } from '../project/adapters/inherit.js'
-import type { Network } from '../project/adapters/rule.js'
+import { addDeployOptions } from '../project/adapters/deploy-options.js'
 import { withoutSpentData } from '../project/adapters/strip-seed-data.js'
+import type { Network } from '../project/adapters/times-rule.js'
 import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
 import { type PrepareOptions, type Program, prepareProgram } from '../project/prepare.js'
 import type { CommandOptions } from '../project/start-command.js'
@@ -60,11 +60,12 @@ import { completePrefix, readPrefix } from '../terminal/prefix.js'
 import { inWorkFolder } from '../work-folder.js'
 import { awaitFirstRun, awaitTrial } from './await-execution.js'
 import { describeChanges, findChanges } from './changes.js'
+import { type ConfirmOptions, confirmDefaults } from './confirm-defaults.js'
 import { finishDryRun, showTextChanges, tryOnCopy } from './dry-run.js'
 import { warnOfProgramFaults } from './faults.js'
 import { refuseUndone } from './undone.js'
 
-export interface DeployOptions extends ApprovalOptions, CommandOptions, Pick<GrantOptions, 'deny'> {
+export interface DeployOptions extends ApprovalOptions, CommandOptions, ConfirmOptions, Pick<GrantOptions, 'deny'> {
   dryRun?: boolean
   /** False if a dry run is not to run the program. */
   try?: boolean
@@ -75,6 +76,8 @@ export interface DeployOptions extends ApprovalOptions, CommandOptions, Pick<Gra
 interface Target {
   hash: Hash
   program: ProgramView
+  /** The arguments without the adapter options that a deploy adds. A hash does not tell which those are. */
+  ownArgs?: string[]
   /** Puts the files into a node's store. A node fetches a program that is named by its hash. */
   store?: (dir: string) => Promise<void>
   wantsSignedOnly?: boolean | undefined
@@ -168,6 +171,12 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       // A node checks this before it approves, which a dry run does not reach.
       const outdated = options.dryRun && known !== null && known !== inForce && (await checkStoredProgram(dir, known))
       if (outdated) throw new CliError(outdated)
+      // A rollback must not wait, and the operators know a program that has run here.
+      if (!hasRun(deployments, target.hash)) {
+        const findRoot = () => fetchProgram(dir, target.hash, signal).then(() => findStoredRoot(dir, target.hash))
+        const next = target.ownArgs ? { args: target.ownArgs } : { args: target.program.args, findRoot }
+        await confirmDefaults({ args: current.args, findRoot: async () => dir }, next, options)
+      }
       for (const each of options.dryRun ? [] : dirs) {
         await asOwnerOf(each, async () => target.store?.(each))
         signal.throwIfAborted()
@@ -296,10 +305,10 @@ async function prepare(
   const built = await buildAsOwner(path, options.workDir, (workDir) =>
     build(path, { ...options, target, workDir, nodeDir: to.dir })
   )
-  const inherited = await inheritOptions(built.manifest, options.replaces, to)
-  const program = { ...built, manifest: inherited.manifest }
+  const added = await addDeployOptions(built.manifest, options.replaces, to)
+  const program = { ...built, manifest: added.manifest }
   const { notes, wantsSignedOnly } = program
-  for (const note of [...inherited.notes, ...notes]) printNote(printable(note))
+  for (const note of [...added.notes, ...notes]) printNote(printable(note))
   const { manifest: whole, sourceOf } = await withoutSpentData(program, to.dir, options.workDir, to.inForce)
   if (holdsSeedData(whole.files)) printNote(HOLDS_SEED_DATA)
   const manifest = fitToWire(whole, to.wireVersion)
@@ -307,7 +316,7 @@ async function prepare(
     await refuseNewerFormat(dir)
     await new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root))
   }
-  return { hash: manifestHash(manifest), program: manifest, store, wantsSignedOnly }
+  return { hash: manifestHash(manifest), program: manifest, ownArgs: built.manifest.args, store, wantsSignedOnly }
 }
 
 /**

@@ -3,7 +3,8 @@
  * approves on all nodes, and waits for the program's trial, which is its first execution.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { adaptedOf } from '../../adapters/arguments.js'
+import { adaptedOf, toArguments } from '../../adapters/arguments.js'
+import { ADAPTER_FILE } from '../../adapters/options.js'
 import { WIRE } from '../../base/model/wire.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { ProgramStore } from '../../governance/deploy/store.js'
@@ -14,7 +15,6 @@ import { findUndone } from '../deploy/undone.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { CliError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
-import { inheritOptions } from './adapters/inherit.js'
 import { beginTimes } from './adapters/times-rule.js'
 import type { Program } from './prepare.js'
 
@@ -34,15 +34,18 @@ export class UndoneError extends CliError {
   }
 }
 
-/** A network that is kept from an older release gets the times of files as a real one does. */
+/** A kept network gets the times of files as a real one does. */
 async function chooseManifest({ manifest }: Program, dir: string, { hash }: Deployment) {
-  if (adaptedOf(manifest) === null) return manifest
+  const now = adaptedOf(manifest)
+  if (now === null) return manifest
   const { lacksWorld = false } = await adminRequest(dir, '/v1/programs')
   const current =
     hash === ORIGINAL_PROGRAM
       ? manifest
       : await adminPost(dir, '/v1/programs/describe', { hash }, { timeoutMs: LONG_TASK_TIMEOUT_MS })
-  return (await inheritOptions(manifest, current, { dir, wireVersion: WIRE.newest, lacksWorld }, [beginTimes])).manifest
+  const { begins } = await beginTimes(now, adaptedOf(current), { dir, wireVersion: WIRE.newest, lacksWorld })
+  if (!begins) return manifest
+  return { ...manifest, args: [ADAPTER_FILE, ...toArguments({ ...now, options: { ...now.options, times: true } })] }
 }
 
 /**

@@ -67,7 +67,7 @@ export const OPTION_GROUPS: Record<string, Record<string, string[]>> = {
     join: ['--tcpport', '--recovery', '--loglevel'],
     'unl add': ['--force'],
     'unl remove': ['--force'],
-    deploy: ['--no-try', '--unconfined', '--binary', '--binargs'],
+    deploy: ['--accept-defaults', '--no-try', '--unconfined', '--binary', '--binargs'],
     restore: ['--replay'],
     requests: ['--to', '--recovery'],
     'config set': ['--force'],

@@ -34,7 +34,7 @@ describe("a command's files", skipFor(findTracingLack()), () => {
   })
 
   it.each(['on', 'off'])('have the same times in ledgers and in reads, with the sandbox %s', async (sandbox) => {
-    const { send, read } = await open({ scratch: true, times: true }, {}, { sandbox })
+    const { send, read } = await open({ times: true }, {}, { sandbox })
     await send(['echo > a', 'echo > "d/größe"'])
     await send(['touch -d @1000000000.5 set; ln -s set link; mv d/old d/moved', 'echo > d/new; exit 1'])
     const [seen = ''] = (await send([LIST])).answers
@@ -64,7 +64,7 @@ describe("a command's files", skipFor(findTracingLack()), () => {
     ]
     const results = []
     for (const continues of [true, false]) {
-      const { send } = await open({ scratch: true, local: ['state/run/'] }, { data: ['bin/db'] })
+      const { send } = await open({ local: ['state/run/'] }, { data: ['bin/db'] })
       const seen = []
       for (const scripts of ledgers) seen.push(await send(scripts, { continues }))
       results.push(seen.map(({ answers, stateRoot, status }) => ({ answers, stateRoot, status })))
@@ -97,7 +97,7 @@ describe("a command's files", skipFor(findTracingLack()), () => {
     expect(timeOf(2, 'a')).toBe(timeOf(1, 'a'))
   })
 
-  it.each([{}, { scratch: true, local: ['state/pid'] }])('fail no ledger by their modes, with %j', async (options) => {
+  it.each([{}, { local: ['state/pid'] }])('fail no ledger by their modes, with %j', async (options) => {
     const { send } = await open(options)
     const ask = async (...scripts: string[]) => (await send(scripts, { continues: true })).answers
     expect(await ask('chmod 500 .; echo 1')).toEqual(['1'])
@@ -109,7 +109,7 @@ describe("a command's files", skipFor(findTracingLack()), () => {
     ])
   })
 
-  it.each([{ times: false }, { scratch: false }, { world: false }])('have no record with %j', async (options) => {
+  it.each([{ times: false }, { world: false }])('have no record with %j', async (options) => {
     const { send, dir } = await open(options)
     await send(['echo > a'])
     expect(existsSync(join(dir, 'state/.hp-times'))).toBe(false)

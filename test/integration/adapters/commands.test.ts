@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { type AdapterOptions, describeIdleOptions } from '../../../src/adapters/options.js'
+import { type AdapterOptions, checkOption } from '../../../src/adapters/options.js'
 import { LOG_FILES } from '../../../src/base/logs/index.js'
 import { contractPaths } from '../../../src/config/index.js'
 import { openAdapted, prepareAdapted } from '../../helpers/adapted.js'
@@ -13,7 +13,6 @@ import { findTracingLack } from '../../helpers/tracing-lack.js'
 
 const ADAPTER = resolve('dist/program/hp-adapter.mjs')
 const REFUSED = 'nothing was saved: send a request'
-const STRICT = { scratch: true }
 const FILES = { 'bin/db.json': '1', 'state/a': 'first', 'state/folder/b': 'second', 'state/old.log': 'x' }
 
 /** By default the program is a shell, so each message is a script. */
@@ -47,7 +46,7 @@ describe('a command', skipFor(findTracingLack()), () => {
   })
 
   it('finds its folders empty in each run, whatever the last one has left', async () => {
-    const { send, read, dir } = await open({ scratch: true, local: ['state/var/', 'state/pid'] })
+    const { send, read, dir } = await open({ local: ['state/var/', 'state/pid'] })
     const script = `set -e; test ! -e pid; echo > pid; for at in $TMPDIR $XDG_CACHE_HOME $XDG_RUNTIME_DIR var; do ls -A $at; echo > $at/f; done; odd=/tmp/$(printf '\\377'); mkdir $odd $odd/in; chmod 0 $odd; echo new`
     expect(await read(script)).toBe('new')
     expect((await send([script, `${script}; exit 1`, script])).answers).toEqual([
@@ -61,7 +60,7 @@ describe('a command', skipFor(findTracingLack()), () => {
 
   it.each(['on', 'off'])('may write scratch files in a read, but no data, with the sandbox %s', async (sandbox) => {
     const { send, read, fileOf } = await open(
-      { scratch: true, disposable: ['state/deep/cache/'] },
+      { disposable: ['state/deep/cache/'] },
       { data: ['bin/db.json'] },
       { sandbox }
     )
@@ -99,7 +98,7 @@ describe('a command', skipFor(findTracingLack()), () => {
   })
 
   it("does not take a user's file for a log, or miss a write through a mapping", NEEDS_PYTHON, async () => {
-    const { read } = await open(STRICT)
+    const { read } = await open()
     const logging = 'echo >> "old".log; echo >> "new".log; echo done'
     expect(await read(logging)).toMatch(/nothing was saved.*old.log.*new.log.*"disposable"/)
     expect(await (await open({ disposable: ['*.log'] })).read(logging)).toBe('done')
@@ -108,24 +107,20 @@ describe('a command', skipFor(findTracingLack()), () => {
     for (const change of ['echo > trip.log', 'rm *.log', mapped]) expect(await read(change), change).toContain(REFUSED)
   })
 
-  it.each([STRICT, {}])('does not seem to save a note in a folder named cache, with %j', async (options) => {
-    const { send, read } = await open(options)
+  it('does not seem to save a note in a folder named cache', async () => {
+    const { send, read } = await open()
     await send(['mkdir -p notes/cache'])
     expect(await read('name=cache/redis; echo a > notes/$name.txt && echo saved')).toContain(REFUSED)
   })
 
-  it('needs "disposable" for a folder named cache, unless its project may be older', async () => {
+  it('needs "disposable" for a folder named cache', async () => {
     const script = 'set -e; c=cache; mkdir $c; echo > $c/index; echo found'
-    expect(await (await open(STRICT)).read(script)).toMatch(/nothing was saved.*"state\/cache\/"/)
-    expect(await (await open({ ...STRICT, disposable: ['cache/'] })).read(script)).toBe('found')
-    expect(await (await open()).read(script)).toBe('found')
+    expect(await (await open()).read(script)).toMatch(/nothing was saved.*"state\/cache\/"/)
+    expect(await (await open({ disposable: ['cache/'] })).read(script)).toBe('found')
   })
 
-  it('has the rules of release 0.11 for its cache and its errors with the options that a deploy inherits', async () => {
-    const binargs = `bin/hp-adapter.mjs stdio scratch=true stderr=true stdout=false keepcache=true -- sh`.split(' ')
-    const { send, read } = await open({}, {}, { binargs })
-    expect(await read('set -e; c=cache; mkdir $c; echo > $c/index; echo found')).toBe('found')
-    expect(await read('mkdir cache; echo a > cache/redis.txt && echo saved')).toContain(REFUSED)
+  it('shows only standard error with "stdout": false', async () => {
+    const { send } = await open({ stderr: true, stdout: false })
     const { answers } = await send(['echo secret; echo denied >&2; exit 1', 'echo secret; exit 2'])
     expect(answers).toEqual(['the program exited with 1: denied', 'the program exited with 2'])
   })
@@ -136,30 +131,18 @@ describe('a command', skipFor(findTracingLack()), () => {
     expect((await send(['cat .hp-times'])).answers).toEqual(['mine'])
   })
 
-  it('gets every answer of release 0.10 in a project that names neither "input" nor "scratch"', async () => {
-    const scripts = [
-      'echo list 2>/dev/null >> audit.log; cat a',
-      'test -w a && exit 3; cat a',
-      'echo > /hp-contract/state/c; cat a',
-      'cat a; echo > $HP_BIN/log'
-    ]
-    const opened = [{ scratch: false }, {}, STRICT].map((options) => open(options, { data: ['bin/db.json'] }))
-    const [old, unnamed, strict] = await Promise.all(opened)
-    for (const each of [old, unnamed, strict]) await each!.send([':'])
-    for (const script of scripts) {
-      expect([await old!.read(script), await unnamed!.read(script)], script).toEqual(['first', 'first'])
-      expect(await strict!.read(script), script).not.toBe('first')
-    }
-    expect(await unnamed!.read('echo 2 > a && echo saved')).toContain(REFUSED)
-    expect(unnamed!.fileOf('a')).toBe('first')
+  it('gives no answer to a read that ignores a failed write', async () => {
+    const { send, read } = await open({}, { data: ['bin/db.json'] })
+    await send([':'])
+    for (const script of ['echo list 2>/dev/null >> audit.log; cat a', 'echo > /hp-contract/state/c; cat a'])
+      expect(await read(script), script).toContain(REFUSED)
   })
 
-  it('answers git status in such a project, without the record of times', installed('git'), async () => {
+  it('answers git status without the record of times', installed('git'), async () => {
     const { send, read } = await open()
     await send(['git init -q; git add -A; git -c user.name=a -c user.email=a@b commit -qm first', 'echo >> a'])
-    expect(await read('git status --short')).toBe(' M a')
+    expect(await read('git --no-optional-locks status --short')).toBe(' M a')
     expect(await read('git add a')).toContain(REFUSED)
-    expect(await read('git status --short')).toBe(' M a')
   })
 
   it('tells the operator why it has failed, on whichever stream, and the user if the project allows that', async () => {
@@ -190,7 +173,7 @@ describe('a command', skipFor(findTracingLack()), () => {
   })
 
   it('is not affected by the folders that an earlier read has made read-only', async () => {
-    const { read } = await open(STRICT)
+    const { read } = await open()
     for (const earlier of ['chmod a-w . folder', 'mkdir -p new/inner; chmod a-w new']) {
       await read(earlier)
       for (const file of ['c', 'folder/c']) expect(await read(`touch ${file}; echo saved`), earlier).toContain(REFUSED)
@@ -206,8 +189,9 @@ describe('a command', skipFor(findTracingLack()), () => {
   it('is started as a shell would start it, with the same limits', async () => {
     const { send, read } = await open()
     const script = 'echo $0; ulimit -d; ls /proc/self/fd'
-    const byShell = await (await open({ scratch: false })).read(script)
-    expect([await read(script), ...(await send([script])).answers]).toEqual([byShell, byShell])
+    const { answers } = await send([script])
+    expect(answers).toEqual([expect.stringMatching(/^sh\n\w+\n0\n1\n2\n3$/)])
+    expect([await read(script)]).toEqual(answers)
     const missing = await open({}, { binary: '/usr/bin/no-such-program' })
     expect((await missing.send([''])).answers[0]).toContain('was not found')
   })
@@ -219,7 +203,7 @@ describe('a command', skipFor(findTracingLack()), () => {
   })
 
   it('needs no copy of a large state until a read writes', installed('sqlite3'), async () => {
-    const { send, read, node } = await open(STRICT)
+    const { send, read, node } = await open()
     const listRoom = () => readdirSync(join(node.state.metaDir, 'replicas/reader-1/room'))
     await send(['sqlite3 db "create table t(a); insert into t values (zeroblob(34e6))"'])
     const count = 'sqlite3 db "select count(*) from t"'
@@ -232,20 +216,6 @@ describe('a command', skipFor(findTracingLack()), () => {
     expect(listRoom()).toHaveLength(1)
     await send(['sqlite3 db "pragma journal_mode = wal; insert into t values (1), (2)"'])
     await ask(count).toBe('3')
-  })
-
-  it('runs as in release 0.10 with "scratch": false', async () => {
-    const { send, read, fileOf } = await open({ scratch: false, local: ['state/a'] })
-    const { answers } = await send(['echo "$TMPDIR,$XDG_CACHE_HOME,$LD_PRELOAD" > /tmp/a', 'cat /tmp/a'])
-    expect([answers[1], fileOf('a')]).toEqual([',/nonexistent/cache,/proc/hp-preload.so', 'first'])
-    expect(await read('touch history; cat a')).toBe('first')
-  })
-
-  it('keeps the files of `local` in a project that may be of release 0.10', async () => {
-    const { send, read, fileOf } = await open({ local: ['state/a', 'state/folder/'] })
-    expect((await send(['printf 2 >> a', 'cat a folder/b'])).answers[1]).toBe('first2second')
-    expect([await read('touch lock; cat a; rm lock'), fileOf('a')]).toEqual(['first2', 'first2'])
-    expect(await read('echo >> a')).toContain(REFUSED)
   })
 
   it('gets agreed bytes in libgcrypt', installed('gpg'), async () => {
@@ -261,14 +231,11 @@ describe('a command', skipFor(findTracingLack()), () => {
   })
 })
 
-it.each([
-  [{ local: ['state/a'] }, true],
-  [{ local: ['bin/var/log'], data: ['bin/var/'] }, true],
-  [{ local: ['bin/log/'] }, false],
-  [{ local: ['state/a'], scratch: true }, false],
-  [{ local: ['state/a'], input: 'arguments' as const }, false]
-])('says whether the files of %j stay in the state: %s', (options, stay) => {
-  expect(describeIdleOptions('stdio', options).join().includes('stay in the state')).toBe(stay)
+it('takes "scratch": true, and tells a project with "scratch": false what its removal does', () => {
+  expect([checkOption('scratch', true), checkOption('scratch', false)]).toEqual([
+    null,
+    expect.stringContaining('deleted')
+  ])
 })
 
 it('refuses a list of subcommands that would restrict nothing', async () => {

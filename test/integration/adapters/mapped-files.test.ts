@@ -54,7 +54,6 @@ async function open(start: string, { others, place, seesCloses }: Scene, store: 
   return Object.assign(writes, { ledger: () => writeFileSync(join(state, 'z/store'), `ledger ${++version}`) })
 }
 
-
 const many = Object.fromEntries(Array.from({ length: 1100 }, (_, at) => [`a/${at}`, '']))
 
 const PLACES: [string, Scene][] = [

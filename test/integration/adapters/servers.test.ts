@@ -63,9 +63,8 @@ describe('the server of the ledgers', () => {
     expect(await ask('GET /twice')).toMatchObject({ status: 200, text: 'a' })
   })
 
-  it.each([false, true])("removes only LMDB's lock files, unless keeplocks is set (%s)", async (keeplocks) => {
-    const { ask, writer, state, options } = await open()
-    Object.assign(options, { keeplocks })
+  it("removes only LMDB's lock files", async () => {
+    const { ask, writer, state } = await open()
     const [lock, data] = ['dec0efbe', `${'00'.repeat(16)}dec0efbe`]
     const files = {
       'lock.mdb': lock,
@@ -80,7 +79,7 @@ describe('the server of the ledgers', () => {
     for (const [name, hex] of Object.entries(files)) writeFileSync(join(state, name), hex, 'hex')
     await writer.endLedger(hashOf(1))
     const gone = Object.keys(files).filter((name) => !existsSync(join(state, name)))
-    expect(gone).toEqual(keeplocks ? [] : ['lock.mdb', 'a-lock'])
+    expect(gone).toEqual(['lock.mdb', 'a-lock'])
   })
 
   it('loses only the request in which it crashes, floods or hangs without a write', async () => {

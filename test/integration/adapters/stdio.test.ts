@@ -45,7 +45,6 @@ describe('the stdio adapter', () => {
     PROGRAM_VARIABLES.SOURCE_DATE_EPOCH = '7'
     onTestFinished(() => void delete PROGRAM_VARIABLES.SOURCE_DATE_EPOCH)
     expect(await ask('echo $SOURCE_DATE_EPOCH $HP_TIME')).toBe('7 1234')
-    expect(await (await open({ scratch: false })).ask('echo $SOURCE_DATE_EPOCH')).toBe('1234')
   })
 
   it('ends a text with a line end, and leaves other bytes alone', async () => {

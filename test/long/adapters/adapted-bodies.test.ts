@@ -55,7 +55,9 @@ it('stores a gzip object with its metadata, and carries 100 MiB both ways', { ti
   })
 })
 
-it('unpacks for a server with "verbatim": false, and carries a large body to all nodes', { timeout: 900_000 }, async () => {
+it('unpacks for a server with "verbatim": false, and carries a large body to all nodes', {
+  timeout: 900_000
+}, async () => {
   const base = await makeTempDir()
   const adapteroptions = { timeout: 19, maxbody: 100, verbatim: false }
   const json = JSON.stringify({ ...JSON.parse(PROJECT['contract.json']), adapteroptions })

@@ -11,7 +11,7 @@ import {
   SAVES_LATE
 } from '../../../src/adapters/http/message.js'
 import { keepsAccessTimes } from '../../../src/adapters/http/passing-writes.js'
-import { readMarks, withoutNewIds } from '../../../src/adapters/http/read-verdict.js'
+import { readMarks } from '../../../src/adapters/http/read-verdict.js'
 import { ReadServer } from '../../../src/adapters/http/reader.js'
 import { listHolds } from '../../../src/adapters/machine.js'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
@@ -276,42 +276,10 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect((await ask(`fs.writeFileSync('count', '1') ?? 'x'.repeat(7e6)`)).status).toBe(502)
   })
 
-  it('along with its own answer after a write only in a program of release 0.6', async () => {
-    const write = `fs.writeFileSync('seen', 'now') ?? 'page'`
-    const [own, old] = [await open('', { seen: '' }), await open('', { seen: '' }, [], { inherited: [] })]
-    expect(readMarks(await own.ask(write))).toMatchObject({ cause: STATE, hasAnswer: false, isUntried: false })
-    const answer = await old.ask(write)
-    expect(readMarks(answer)).toMatchObject({ cause: STATE, hasAnswer: true, written: ['state/seen'] })
-    expect([String(answer.body), answer.headers]).toEqual([
-      '1 page',
-      expect.arrayContaining([['hp-adapter', 'wrote state']])
-    ])
-  })
-
-  it('and may go without, as a signed read of release 0.6 does, with its renewed cookie but no new id', async () => {
-    const { ask } = await open('const known = new Set()', { seen: '' }, [], { inherited: [] })
-    const write = `fs.writeFileSync('seen', crypto.randomUUID())`
-    const cookiesAfter = async (code: string, cookie: string) =>
-      withoutNewIds(await ask(`${write}; ${code}`, cookie)).headers.filter(([name]) => name === 'set-cookie')
-    const old = crypto.randomUUID()
-    const renew = `response.setHeader('set-cookie', 'whole=' + crypto.randomUUID())`
-    expect(await cookiesAfter(renew, `whole=${old}`)).toHaveLength(1)
-    const session = `if (!known.has(headers.cookie)) { id = 'id=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id) }`
-    expect(await cookiesAfter(session, `id=${old}`)).toEqual([])
-    await ask('1')
-    flushWarnings()
-    expect(console.error).not.toHaveBeenCalledWith(expect.stringContaining('between reads'))
-  })
-
-  it('not for a new cookie of a program of release 0.6 whose page writes beside the code', async () => {
-    const { judge, state } = await open('const known = new Set()', { other: '' }, [], {
-      inherited: [],
-      data: ['bin/db']
-    })
-    writeTree(join(state, '../bin'), { code: '' })
-    const session = `if (!known.has(headers.cookie)) { id = 'id=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id) }`
-    expect(await judge(session)).toEqual('cookie')
-    expect(await judge(`fs.writeFileSync(process.env.HP_BIN + '/compiled', 'a'); ${session}`)).toBeNull()
+  it('without its own answer after a write', async () => {
+    const { ask } = await open('', { seen: '' })
+    const marks = readMarks(await ask(`fs.writeFileSync('seen', 'now') ?? 'page'`))
+    expect(marks).toMatchObject({ cause: STATE, hasAnswer: false, isUntried: false })
   })
 
   it('for removing what the start has made, although the copy then equals the state', async () => {

@@ -54,7 +54,7 @@ http.server.HTTPServer(("192.0.2.7", 5000), Handler).serve_forever()`
     expect((await send(['POST /'])).answers.map(brief)).toEqual(['200 app'])
   })
 
-  it('does not start if releases 0.4 and 0.5 would have chosen different ports', async () => {
+  it('does not start if the port that it opens first is not the lowest', async () => {
     expect(await answerOf(serve('8080', 'app') + serve('3001', 'private'))).toMatch(/^503 .*ports 3001, 8080.*"port"/)
   })
 

@@ -48,9 +48,9 @@ describe('a check of a command', skipFor(findTracingLack()), () => {
     expect(notes.join()).not.toContain('disposable')
   })
 
-  it('says which reads are answered although they cannot save', async () => {
+  it('says which reads are refused, although the command ignores that it cannot save', async () => {
     const { ok, notes } = await check(await projectOf('cat >> items; echo saved', ['a'], {}))
-    expect([ok, notes]).toEqual([true, [expect.stringMatching(/answers input 1.*state\/items.*"scratch": true/)]])
+    expect([ok, notes]).toEqual([true, [expect.stringMatching(/only a request.*input 1.*state\/items/)]])
   })
 
   it('names RDRAND in a stripped program that a script starts', async ({ skip }) => {

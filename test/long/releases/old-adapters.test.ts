@@ -1,11 +1,15 @@
-// A real node whose program in force has an outdated adapter. The test of stored data has the real old adapters.
-import { appendFileSync } from 'node:fs'
+// A real node whose program in force has an earlier adapter. The test of stored data has the real old adapters.
+import { appendFileSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { prepareProgram } from '../../../src/cli/project/prepare.js'
 import { HotPocketClient } from '../../../src/client/node.js'
+import { ProgramStore } from '../../../src/governance/deploy/store.js'
+import { copyFiles } from '../../../src/governance/programs/files.js'
+import { manifestHash } from '../../../src/governance/programs/manifest.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { callCli } from '../../helpers/call-cli.js'
-import { onCleanup } from '../../helpers/cluster.js'
+import { makeTempDir, onCleanup } from '../../helpers/cluster.js'
 import { ProjectNetwork, succeed } from '../../helpers/project-network.js'
 import { writeTree } from '../../helpers/trees.js'
 
@@ -41,8 +45,34 @@ it('serves no users through an adapter of 0.11, until the project is deployed ag
   }
   expect(await listCodes()).toContain('adapter-outdated')
 
-  expect(await deploy(project)).toMatchObject({ code: 0 })
+  expect(await deploy(project)).toMatchObject({ code: 1, stderr: expect.stringContaining('"entropy": false') })
+  expect(await deploy(project, '--accept-defaults')).toMatchObject({ code: 0 })
   for (const method of ['GET', 'POST']) expect(await ask(method)).toEqual([200, 'served'])
   expect(await listCodes()).not.toContain('adapter-outdated')
   expect(await deploy('previous')).toMatchObject({ code: 1, stderr: expect.stringContaining(OUTDATED) })
+})
+
+it('stops once before a deploy that deletes the local files of a command, by its path or its hash', async () => {
+  const json = { adapter: 'stdio', binary: 'sh', adapteroptions: { timeout: 19, local: ['state/orders'] } }
+  const files = { 'bin/version': '1', 'state/orders': 'kept' }
+  const { project, dir, node, deploy } = await startOn('0.12.0', 'command', json, files)
+  const told = expect.stringContaining('DELETES state/orders')
+  const tried = await callCli(['deploy', dir, project, '--dry-run', '--no-try', '--json'])
+  expect(tried).toMatchObject({ code: 0, stderr: told })
+  expect(await deploy(project)).toMatchObject({ code: 1, stderr: told })
+  expect((await adminRequest(dir, '/v1/config')).pending).toEqual([])
+  expect([(await adminRequest(dir, '/v1/programs')).deployments.length, existsSync(join(dir, 'state/orders'))]).toEqual(
+    [1, true]
+  )
+
+  expect(await deploy(project, '--accept-defaults')).toMatchObject({ code: 0, stderr: told })
+  expect(await network.request(node, 'echo served')).toBe('served')
+  const untold = { code: 0, stderr: expect.not.stringContaining('DELETES') }
+  expect(await deploy(writeTree(project, { 'bin/version': '2' }))).toMatchObject(untold)
+  expect(await deploy('original')).toMatchObject(untold)
+  // This stands for a program that another operator has offered.
+  const offered = await prepareProgram(writeTree(project, { 'bin/version': '3' }), { workDir: await makeTempDir() })
+  const { manifest, sourceOf } = offered
+  await new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root))
+  expect(await deploy(manifestHash(manifest))).toMatchObject({ code: 1, stderr: told })
 })

@@ -1,11 +1,9 @@
 import { expect, it } from 'vitest'
 import { FileChanges } from '../../../src/adapters/changes.js'
 import { findDatabaseLogs } from '../../../src/adapters/database-logs.js'
-import { DEFAULT_DISPOSABLE } from '../../../src/adapters/http/disposable.js'
 import { describeWrites } from '../../../src/adapters/http/read-verdict.js'
 import { describeWritten, proposeDisposable } from '../../../src/cli/debug/check/adapters/disposable.js'
 import { proposeLocal } from '../../../src/cli/debug/check/adapters/needs.js'
-import { inheritList } from '../../../src/cli/project/adapters/disposable-rule.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { writeTree } from '../../helpers/trees.js'
 
@@ -52,5 +50,4 @@ it('knows other logs of databases by their content or their neighbours', async (
   const dir = writeTree(await makeTempDir(), { ...others, ...stores })
   expect(findDatabaseLogs(dir).sort()).toEqual(Object.keys(stores))
   expect(['app.log', 'shop.log'].map((path) => new FileChanges(dir).isLog(path))).toEqual([true, false])
-  expect(inheritList(dir).list).toEqual([...DEFAULT_DISPOSABLE, 'state/logs/'])
 })

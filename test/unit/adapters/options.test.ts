@@ -1,8 +1,6 @@
-/** The table of the adapters' options: how they travel as arguments, and what a deploy inherits. */
+/** The table of the adapters' options: how they travel as arguments, and what a deploy adds. */
 import { describe, expect, it } from 'vitest'
 import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
-import { DEFAULT_DISPOSABLE as inherited } from '../../../src/adapters/http/disposable.js'
-import type { AdapterOptions } from '../../../src/adapters/options.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { deployOver } from '../../helpers/deploy-over.js'
 import { writeTree } from '../../helpers/trees.js'
@@ -11,11 +9,11 @@ const parse = (pairs: string) => parseArguments(['http', ...pairs.split(' '), '-
 
 describe("an adapter's arguments", () => {
   const options = {
-    ...{ input: 'arguments' as const, keeplocks: true, maxbody: 8, reads: ['/a', '/b'], scratch: false },
+    ...{ input: 'arguments' as const, maxbody: 8, reads: ['/a', '/b'], scratch: true },
     ...{ times: true, verbatim: false, writes: ['/*', '!/c'] }
   }
   const plain =
-    'input=arguments keeplocks=true maxbody=8 reads=/a reads=/b scratch=false times=true verbatim=false writes=/* writes=!/c'
+    'input=arguments maxbody=8 reads=/a reads=/b scratch=true times=true verbatim=false writes=/* writes=!/c'
 
   it('are plain', () => {
     expect(toArguments({ name: 'http', options, words: ['app'] }).join(' ')).toBe(`http ${plain} -- app`)
@@ -29,11 +27,18 @@ describe("an adapter's arguments", () => {
 
   it('are read as release 0.11 wrote them', () => {
     const old = plain.replace(/\b(?!writes)(\w+=)/g, 'writes=/#$1').replace('=!', '=/#!')
-    const lists = 'writes=/#inherited= writes=/#inherited=a%20b/ writes=/#subcommands=li writes=/#subcommands=st,a%20b'
+    const lists =
+      'writes=/#disposable= writes=/#disposable=a%20b/ writes=/#subcommands=li writes=/#subcommands=st,a%20b'
     expect(parse(`${old} ${lists} writes=/#keepreader`)?.options).toEqual({
       ...options,
-      ...{ inherited: ['a b/'], subcommands: ['list', 'a b'], keepreader: true }
+      ...{ disposable: ['a b/'], subcommands: ['list', 'a b'], keepreader: true }
     })
+  })
+
+  it('keep the other options beside retired ones, which they do not pass on', () => {
+    const command = parse('keeplocks=true maxbody=8 portrule=first scratch=false writes=/#keepcache=true')!
+    expect([command.options, command.retired?.length, command.unknown]).toEqual([{ maxbody: 8 }, 4, undefined])
+    expect(toArguments(command)).toEqual(['http', 'maxbody=8', '--', 'app'])
   })
 
   it("pass a later release's option on, and keep the others", () => {
@@ -45,53 +50,9 @@ describe("an adapter's arguments", () => {
 })
 
 describe('a deploy', () => {
-  const server = { times: true, portrule: 'lowest' }
-  const before7 = { ...server, inherited, verbatim: false, keeplocks: true }
-
-  it.each([
-    ['http', 4, { ...before7, home: false, portrule: 'first' }],
-    ['http', 5, { ...before7, home: false }],
-    ['http', 6, before7],
-    ['http', 8, { ...server, verbatim: false, keeplocks: true }],
-    ['http', 9, { ...server, keeplocks: true }],
-    ['http', 10, server],
-    ['stdio', 5, { home: false, scratch: false, times: false }],
-    ['stdio', 10, { scratch: false, times: false }],
-    ['stdio', 11, { times: false }]
-  ] as const)('over the %s adapter of release 0.%i adds %j, and so does the next', async (name, release, options) => {
-    const first = await deployOver({ name, release }, { name })
-    expect(first.options).toEqual(options)
-    expect((await deployOver({ name, options: first.options }, { name })).options).toEqual(options)
-  })
-
-  it.each([
-    ['stdio', 'home'],
-    ['stdio', 'scratch'],
-    ['stdio', 'times'],
-    ['http', 'verbatim']
-  ] as const)('under %s names "%s" until the project sets it', async (name, key) => {
-    expect((await deployOver({ name, release: 5 }, { name })).notes.join()).toContain(`"${key}": true`)
-    const { options, notes } = await deployOver({ name, release: 5 }, { name, options: { [key]: true } })
-    expect([options[key], notes.join().includes(`"${key}": true`)]).toEqual([true, false])
-  })
-
-  it.each<[Partial<AdapterOptions>, Partial<AdapterOptions>]>([
-    [{ stderr: true }, { stdout: false }],
-    [{ stderr: true, stdout: true }, {}],
-    [{ input: 'arguments' }, { keepcache: true }],
-    [{ scratch: true }, { keepcache: true }],
-    [{ scratch: true, disposable: ['*.log'] }, {}]
-  ])('of a command of release 0.11 with %j adds %j', async (options, added) => {
-    const now = { name: 'stdio', options } as const
-    const first = await deployOver({ ...now, release: 11 }, now)
-    expect(first.options).toEqual({ ...options, ...added, times: false })
-    expect((await deployOver({ ...now, options: first.options }, now)).options).toEqual(first.options)
-    expect((await deployOver({ name: 'stdio', release: 11 }, now)).options).toEqual({ ...options, times: false })
-  })
-
-  it('inherits only the home folder from the other adapter', async () => {
-    const { options } = await deployOver({ name: 'stdio', release: 5 }, { options: { times: false } })
-    expect(options).toEqual({ home: false, times: false })
+  it('passes nothing on from the program in force', async () => {
+    const old = { release: 12, options: { home: false }, unknown: ['keeplocks=true'], words: ['other'] }
+    expect(await deployOver(old, { options: { times: false } })).toEqual({ options: { times: false }, notes: [] })
   })
 
   it.each(['http', 'stdio'] as const)(

@@ -5,34 +5,32 @@ import { deployOver } from '../../helpers/deploy-over.js'
 const REFUSED = expect.stringContaining('name it as "port"')
 
 it.each([
-  // The ports as they were opened; the choice of 0.4, of 0.5, of a new network, and of a deploy.
-  [[3000], [3000, 3000, 3000, 3000]],
+  // The ports as they were opened; the choice by the rule `lowest`, of a new network, and of a deploy.
+  [[3000], [3000, 3000, 3000]],
   [
     [8080, 3001],
-    [8080, 3001, REFUSED, REFUSED]
+    [3001, REFUSED, REFUSED]
   ],
   [
     [3001, 8080],
-    [3001, 3001, 3001, REFUSED]
+    [3001, 3001, REFUSED]
   ],
   [
     [8000, 3001],
-    [8000, 8000, 8000, 8000]
+    [8000, 8000, 8000]
   ],
   [
     [8080, 8000],
-    [8080, 8000, 8000, REFUSED]
+    [8000, 8000, REFUSED]
   ],
   [
     [8080, 41_234],
-    [8080, 8080, 8080, 8080]
+    [8080, 8080, 8080]
   ]
 ])('chooses among the ports %j', (opened, expected) => {
   const listening = { opened, ports: opened.toSorted((a, b) => a - b), named: [8000] }
   const choose = (rule: PortRule | undefined, isDeploy: boolean) => choosePort(listening, rule, isDeploy)
-  expect([choose('first', true), choose('lowest', true), choose(undefined, false), choose(undefined, true)]).toEqual(
-    expected
-  )
+  expect([choose('lowest', true), choose(undefined, false), choose(undefined, true)]).toEqual(expected)
 })
 
 it('gives users no port that a deploy has added to the command', async () => {
@@ -43,4 +41,11 @@ it('gives users no port that a deploy has added to the command', async () => {
   expect(await choose(['app'], ['app', '--metrics=:9090'], [8080, 9090])).toEqual(REFUSED)
   expect(await choose(['app'], ['app', '--port=9090'], [9090])).toBe(9090)
   expect(await choose(['app', '--port=9090'], ['app', '-v', '--port=9090'], [8080, 9090])).toBe(9090)
+})
+
+it('keeps the choice in a deploy of only a new adapter, unless the one in force takes the first port', async () => {
+  const ruleOver = async (old: Parameters<typeof deployOver>[0]) => (await deployOver(old, {})).options.portrule
+  const olds = [{ release: 12 }, { options: { portrule: 'lowest' as const } }, {}, { release: 4 }]
+  expect(await Promise.all(olds.map(ruleOver))).toEqual(['lowest', 'lowest', undefined, undefined])
+  expect(await ruleOver({ release: 12, unknown: ['portrule=first'] })).toBeUndefined()
 })

@@ -25,8 +25,7 @@ function describeProject(adapter: AdapterName, folder: string, main: string): st
   const json = JSON.stringify({
     adapter,
     binary,
-    binargs: args,
-    ...(adapter === 'stdio' && { adapteroptions: { scratch: true } })
+    binargs: args
   })
   return `put the program's files and packages into ${join(folder, 'bin')}, write ${json} into ${join(folder, CONTRACT_JSON)}`
 }

@@ -5,28 +5,43 @@
  * The decision becomes part of the program, so that every node and every replay follows it.
  */
 import { join } from 'node:path'
-import { wantsTimes } from '../../../adapters/options.js'
+import { type AdaptedCommand, wantsTimes } from '../../../adapters/options.js'
 import { TIMES_FILE } from '../../../base/model/times-file.js'
 import { WIRE } from '../../../base/model/wire.js'
 import { statOrNull } from '../../../base/util/files.js'
 import { CliError } from '../../errors.js'
-import type { Rule } from './rule.js'
 
-export const beginTimes: Rule = async (now, { old, dir, wireVersion, lacksWorld }) => {
+/** What a deploy knows of the network, from the node that it asks. */
+export interface Network {
+  /** That node's bin/ holds the program in force. */
+  dir: string
+  wireVersion: number
+  /** True if a validator lacks the agreed world, or is not connected to tell. */
+  lacksWorld: boolean
+}
+
+/** `begins` is true if `now` is to get the option `times`. `old` is the command in force, if that has an adapter. */
+export async function beginTimes(
+  now: AdaptedCommand,
+  old: AdaptedCommand | null,
+  { dir, wireVersion, lacksWorld }: Network
+): Promise<{ begins: boolean; notes: string[] }> {
   if (now.options.times === true && wireVersion < WIRE.fileTimes)
     throw new CliError('"times": true needs release 0.9 on all validators: upgrade them first')
-  if (wantsTimes(now.name, now.options) !== undefined) return {}
+  if (wantsTimes(now.options) !== undefined) return { begins: false, notes: [] }
   // An operator who deploys the same project after the quorum must get the same hash.
   if (old?.options.times !== true) {
-    if ((await statOrNull(join(dir, 'state', TIMES_FILE))) !== null) return {}
+    if ((await statOrNull(join(dir, 'state', TIMES_FILE))) !== null) return { begins: false, notes: [] }
     const keepsNone = "the program's files keep no modification times"
-    if (wireVersion < WIRE.fileTimes) return { notes: [`${keepsNone}: upgrade all validators, and deploy again`] }
+    if (wireVersion < WIRE.fileTimes)
+      return { begins: false, notes: [`${keepsNone}: upgrade all validators, and deploy again`] }
     if (lacksWorld)
       return {
+        begins: false,
         notes: [
           `${keepsNone}, because a validator is not connected or lacks the agreed world: once all have it, deploy again`
         ]
       }
   }
-  return { options: { times: true } }
+  return { begins: true, notes: [] }
 }

@@ -201,7 +201,15 @@ describe('the program in bin/', () => {
     await approvals.add({ kind: 'program', hash: held }, GENESIS.config)
     approvals.guardWith(() => 'it would damage the present state')
     const config = { dir, contract: { binary: 'sh', args: [] } }
-    const parts = { config, ledgers, approvals, signal, log, network: { handle: async () => {} } }
+    const parts = {
+      config,
+      ledgers,
+      approvals,
+      signal,
+      log,
+      chain: { agreed: {} },
+      network: { handle: async () => {} }
+    }
     await (await openPrograms(parts as unknown as DeployParts)).prune()
     expect([held, unused].map((hash) => existsSync(store.rootOf(hash)))).toEqual([true, false])
   })

@@ -6,7 +6,7 @@
  * - and every answer stays the same if those inputs never take a ledger.
  */
 import { basename } from 'node:path'
-import { hasScratchRules, READ_WRITES, STILL_COPYING } from '../../../../adapters/options.js'
+import { READ_WRITES, STILL_COPYING } from '../../../../adapters/options.js'
 import { answerOfRead } from '../../../../base/codec/frames.js'
 import { encodeLine } from '../../../../client/frames.js'
 import { listNames } from '../coverage.js'
@@ -23,8 +23,6 @@ const READS_FOR_A_COPY = 64
 interface WritingRead {
   input: number
   written: string[]
-  /** It has run again on the read-only state, and has succeeded there. */
-  isAnswered: boolean
 }
 
 function parseWritten(printed: string): string[] {
@@ -51,7 +49,7 @@ function findWritingReads(lab: Lab, inputs: readonly Uint8Array[], steps: Step[]
         for (let count = 1; read.text === STILL_COPYING && count < READS_FOR_A_COPY; count++)
           read = await reader.run(asRead)
         const written = parseWritten(read.printed)
-        if (written.length > 0) found.push({ input, written, isAnswered: !read.isError })
+        if (written.length > 0) found.push({ input, written })
         await bench.execute(step, { restarts: false, isKept: true })
         lab.progress.advance()
       }
@@ -85,16 +83,13 @@ const nameWritten = (reads: WritingRead[]): string => listNames([...new Set(read
 export async function tryAsReads(lab: Lab, inputs: readonly Uint8Array[]): Promise<{ needs: Need[]; notes: string[] }> {
   const { senders = [], kept } = lab.subject
   const options = adaptedCommandOf(lab.subject)?.options ?? {}
-  // Such a command's reads cannot write at all.
-  if (options.scratch === false) return { needs: [], notes: [] }
   const requests = inputs.map(toRequest)
   const steps = planScenario([...requests, ...requests], [...senders, ...senders]).slice(0, 2 * inputs.length)
   lab.progress.begin('sending the inputs as reads', inputs.length)
-  const reads = await findWritingReads(lab, inputs, steps)
-  const refused = reads.filter(({ isAnswered }) => !isAnswered)
+  const refused = await findWritingReads(lab, inputs, steps)
   const propose = (some: WritingRead[]) => {
     const written = some.flatMap((read) => read.written)
-    const stored = reads.flatMap((read) => read.written)
+    const stored = refused.flatMap((read) => read.written)
     return proposeDisposable(written, options, `as a read, ${nameInputs(some)} is refused`, stored, kept)
   }
   const isNamed = ({ input, written }: WritingRead) =>
@@ -104,16 +99,11 @@ export async function tryAsReads(lab: Lab, inputs: readonly Uint8Array[]): Promi
   const isSafe = likely.length > 0 && (await listAnswers(lab, steps, [])) === (await listAnswers(lab, steps, dropped))
   // A request runs these inputs all the same, and the project may never send them as reads.
   if (isSafe) return { needs: propose(likely).map((need) => ({ ...need, isOptional: true })), notes: [] }
-  const answered = reads.filter(({ isAnswered }) => isAnswered)
   // These files may be the program's data, so `disposable` is not mentioned: reads would then drop writes in silence.
   const notes =
     refused.length === 0
       ? []
       : [`only a request, and no read, can run ${nameInputs(refused)}, because of writes to ${nameWritten(refused)}`]
-  if (answered.length > 0 && !hasScratchRules(options))
-    notes.push(
-      `a read answers ${nameInputs(answered)}, although it cannot save ${nameWritten(answered)}. With "scratch": true in "adapteroptions", it is refused`
-    )
   return { needs: [], notes }
 }
 

@@ -94,13 +94,12 @@ export async function nameEntropy(
   named: string
 ): Promise<void> {
   const leaks = report.leaks.filter(({ cause }) => cause === 'timing')
-  const option = name === 'stdio' ? 'scratch' : 'entropy'
   for (const path of leaks.length === 0 ? [] : await listFiles(words, root, named)) {
-    const source = findSource(await readIfSmall(path, FILE_BYTES_MAX), options[option] !== false)
+    const source = findSource(await readIfSmall(path, FILE_BYTES_MAX), name === 'stdio' || options.entropy !== false)
     if (source === undefined) continue
     for (const leak of source.isOfMachine ? [] : leaks) leak.cause = 'processor-entropy'
     const remedy = source.isPreloaded
-      ? `set "${option}": true in "adapteroptions"`
+      ? 'set "entropy": true in "adapteroptions"'
       : 'use a build without it. If that differs too, the cause is timing'
     report.notes.push(`${path} can take ${source.found}, which nodes cannot agree on: ${remedy}`)
     return

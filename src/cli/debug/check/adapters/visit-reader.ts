@@ -92,13 +92,13 @@ export class VisitReader {
   }
 
   /** Sends a read to a command. Returns its answer or error, and what it has printed. */
-  async run(step: Step): Promise<{ text: string; isError: boolean; printed: string }> {
+  async run(step: Step): Promise<{ text: string; printed: string }> {
     const { node } = this.bench
     await this.#replica.update(node.state.committedTree, this.lab.signal)
     const { outputs, reason } = await this.#execute(step, true)
-    const { kind, payload } = answerOfRead(Buffer.concat(outputs.map(({ content }) => content)))
+    const { payload } = answerOfRead(Buffer.concat(outputs.map(({ content }) => content)))
     const printed = await node.takePrinted(this.#logDir)
-    return { text: reason ?? Buffer.from(payload).toString(), isError: reason !== null || kind === 'error', printed }
+    return { text: reason ?? Buffer.from(payload).toString(), printed }
   }
 
   stop(): Promise<void> {

@@ -1,0 +1,36 @@
+/** Stops a deploy that changes the adapter's defaults, until the operator has seen the changes and has confirmed them. */
+import { adaptedOf } from '../../adapters/arguments.js'
+import { CliError } from '../errors.js'
+import { describeChangedDefaults, findRelease } from '../project/adapters/changed-defaults.js'
+import { printable, printNote } from '../terminal/output.js'
+
+export interface ConfirmOptions {
+  acceptDefaults?: boolean
+  dryRun?: boolean
+}
+
+/** A program's arguments, and the folder whose bin/ holds its adapter. Without one, the adapter is today's. */
+interface Program {
+  args: string[]
+  findRoot?: () => Promise<string>
+}
+
+async function withRelease({ args, findRoot }: Program) {
+  const command = adaptedOf({ args })
+  if (command === null) return null
+  return { ...command, release: findRoot ? await findRelease(await findRoot()) : Number.POSITIVE_INFINITY }
+}
+
+/** A dry run and a confirmed deploy only print the changes. */
+export async function confirmDefaults(current: Program, next: Program, options: ConfirmOptions): Promise<void> {
+  const old = await withRelease(current)
+  const now = old && (await withRelease(next))
+  const changes = old && now ? describeChangedDefaults(old, now) : []
+  if (changes.length === 0) return
+  printNote('This deploy changes how the adapter runs the program:')
+  for (const change of changes) printNote(printable(`  - ${change}.`))
+  if (options.dryRun || options.acceptDefaults) return
+  throw new CliError(
+    'nothing is approved: put the options that you want into "adapteroptions" of contract.json, run `hp-p2p check`, make a backup, and deploy with --accept-defaults'
+  )
+}

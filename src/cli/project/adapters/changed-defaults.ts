@@ -1,0 +1,134 @@
+/**
+ * Every deploy brings today's adapter, whose defaults may differ from those by which the program in force runs. Some of
+ * the differences delete files or discard writes. So such a deploy stops, and names them. It does so once, because the
+ * program that is then in force has today's defaults. Nothing is passed on from one program to the next.
+ *
+ * To change a default, add a row to `CHANGES`. Where an option gives the former behaviour, use `ofSwitch`.
+ */
+import { DEFAULT_DISPOSABLE } from '../../../adapters/http/disposable.js'
+import { placeLocalPaths } from '../../../adapters/local.js'
+import type { AdaptedCommand, AdapterName, AdapterOptions } from '../../../adapters/options.js'
+import { findAdapterRelease } from '../../../adapters/release.js'
+
+export interface Adapted extends AdaptedCommand {
+  /** The minor version of its adapter: 12 is release 0.12. */
+  release: number
+}
+
+interface Change {
+  /** Set if only one adapter has changed. */
+  adapter?: AdapterName
+  /** True for a program that runs the former way. */
+  isFormer(program: Adapted): boolean
+  /** Says what changes and how to keep it, or returns null if the new program has chosen or is not affected. */
+  describe(options: Partial<AdapterOptions>, old: Adapted): string | null
+}
+
+/** An adapter that is missing from bin/ counts as the oldest, so that no change goes unnamed. */
+export const findRelease = async (root: string): Promise<number> => (await findAdapterRelease(root)) ?? 0
+
+const keepBy = (key: keyof AdapterOptions, value: unknown): string =>
+  `To keep it as it is, set "${key}": ${JSON.stringify(value)}`
+
+const retiredValues = ({ retired = [] }: AdaptedCommand, key: string): string[] =>
+  retired.flatMap(([each, text]) => (each === key ? text : []))
+
+const hasRetired = (program: AdaptedCommand, key: string): boolean => retiredValues(program, key).length > 0
+
+/** A switch that is on by default since `release`. Deploys of release 0.12 have turned it off for older programs. */
+const ofSwitch = (key: keyof AdapterOptions, release: number, words: string): Change => ({
+  isFormer: (program) => (program.options[key] ?? program.release >= release) === false,
+  describe: (options) => (options[key] === undefined ? `${words}. ${keepBy(key, false)}` : null)
+})
+
+export const choosesFirstPort = (program: Adapted): boolean => program.release < 5 || hasRetired(program, 'portrule')
+
+/** Such a command kept the files of `local` in the state, and its reads ran on even if they could not write. */
+const lacksScratch = (program: Adapted): boolean =>
+  hasRetired(program, 'scratch') || (program.release < 13 && !(program.options.scratch ?? program.options.input))
+
+const STDOUT = ofSwitch('stdout', 12, 'Users get the end of the standard output of a command that fails')
+const TIMES = ofSwitch(
+  'times',
+  12,
+  'Files keep their modification times, by which a program may delete or rebuild them'
+)
+
+const CHANGES: Change[] = [
+  {
+    adapter: 'stdio',
+    isFormer: lacksScratch,
+    describe: (options) => {
+      const paths = placeLocalPaths(options).inState.map((path) => `state/${path}`)
+      if (paths.length === 0) return null
+      return `The next request DELETES ${paths.join(', ')} on all nodes. To keep such a path, remove it from "local"`
+    }
+  },
+  {
+    adapter: 'stdio',
+    isFormer: lacksScratch,
+    describe: ({ scratch, input }) =>
+      (scratch ?? input)
+        ? null
+        : 'A read that writes to the state is refused, even if the command would ignore the error. To let it pass, list what it writes in "disposable", such as "cache/"'
+  },
+  {
+    adapter: 'stdio',
+    isFormer: (program) => hasRetired(program, 'keepcache') || (program.release < 12 && !lacksScratch(program)),
+    describe: ({ disposable }) =>
+      disposable
+        ? null
+        : `A read that writes to a folder named cache is refused. ${keepBy('disposable', ['cache/', '.cache/', '__pycache__/'])}, unless such a folder holds data`
+  },
+  {
+    adapter: 'http',
+    isFormer: (program) => program.release < 7 || hasRetired(program, 'inherited'),
+    describe: ({ disposable }, old) => {
+      if (disposable) return null
+      const inherited = retiredValues(old, 'inherited').filter((entry) => entry !== '')
+      // The oldest adapters kept the sessions and images in such folders.
+      const list = old.release < 7 ? DEFAULT_DISPOSABLE.filter((entry) => !entry.endsWith('cache/')) : inherited
+      return `What a GET writes to ${DEFAULT_DISPOSABLE.join(', ')} is THROWN AWAY, even sessions or images. Any other write needs a ledger, or fails the read. To keep such data, set "disposable": ${JSON.stringify(list)}`
+    }
+  },
+  {
+    adapter: 'http',
+    isFormer: (program) => program.release < 10 || hasRetired(program, 'keeplocks'),
+    describe: () => "LMDB's lock files, which hold no data, are deleted from the state"
+  },
+  {
+    adapter: 'http',
+    isFormer: choosesFirstPort,
+    describe: ({ port }) =>
+      port
+        ? null
+        : 'A server with several ports may fail to start. To keep the port that it opens first, name it as "port"'
+  },
+  ofSwitch('home', 6, 'The state is the home folder, so what the program writes there must be the same on all nodes'),
+  {
+    ...ofSwitch('verbatim', 9, 'The server gets bodies in gzip as they were sent, and headers such as X_User'),
+    adapter: 'http'
+  },
+  { ...ofSwitch('entropy', 12, "libgcrypt and C++'s random_device get agreed bytes"), adapter: 'http' },
+  { ...STDOUT, adapter: 'stdio', describe: (options, old) => (options.stderr ? STDOUT.describe(options, old) : null) },
+  {
+    // A server has always got its times from a deploy (times-rule.ts).
+    isFormer: (program) =>
+      program.name === 'http'
+        ? program.options.times === false
+        : TIMES.isFormer(program) || (hasRetired(program, 'scratch') && !program.options.times),
+    describe: (options, old) => (options.world === false ? null : TIMES.describe(options, old))
+  }
+]
+
+/**
+ * Describes what changes if `now` replaces `old`, the program in force.
+ *
+ * @param now has the options of its project, without those that `deploy` adds
+ */
+export function describeChangedDefaults(old: Adapted, now: Adapted): string[] {
+  return CHANGES.flatMap(({ adapter, isFormer, describe }) => {
+    if (adapter !== undefined && (old.name !== adapter || now.name !== adapter)) return []
+    return (isFormer(old) && !isFormer(now) && describe(now.options, old)) || []
+  })
+}

@@ -1,0 +1,54 @@
+/** What a deploy must tell its operator, given the adapter in force and its arguments. */
+import { expect, it } from 'vitest'
+import { parseArguments } from '../../../src/adapters/arguments.js'
+import { checkOption } from '../../../src/adapters/options.js'
+import { type Adapted, describeChangedDefaults } from '../../../src/cli/project/adapters/changed-defaults.js'
+
+const TODAY = 13
+const adapted = (line: string, release = TODAY): Adapted => ({
+  ...parseArguments([...line.split(' '), '--', 'app'])!,
+  release
+})
+
+const INHERITED = 'http writes=/#inherited= writes=/#inherited=*.log writes=/#inherited=table:hits'
+const [HOME, VERBATIM, ENTROPY, TIMES] = ['home', 'verbatim', 'entropy', 'times'].map((key) => `"${key}": false`)
+const [REFUSED, CACHE, DELETES] = ['would ignore the error', '["cache/",', 'DELETES state/a, state/db/log on']
+const LOCAL = 'data=bin/db/ local=state/a local=bin/db/log local=bin/tmp/'
+
+const CASES: [release: number, old: string, now: string, named: (string | undefined)[]][] = [
+  [4, 'http', 'http', ['["__pycache__/","*.log"]', 'LMDB', '"port"', HOME, VERBATIM, ENTROPY]],
+  [6, 'http', 'http', ['THROWN AWAY', 'LMDB', VERBATIM, ENTROPY]],
+  [9, 'http', 'http', ['LMDB', ENTROPY]],
+  [11, 'http', 'http', [ENTROPY]],
+  [12, 'http', 'http', []],
+  [12, INHERITED, 'http', ['"disposable": ["*.log","table:hits"]']],
+  [12, 'http keeplocks=true portrule=first', 'http', ['LMDB', '"port"']],
+  [12, 'http home=false times=false verbatim=false', 'http', [HOME, VERBATIM, TIMES]],
+  [12, 'http home=false verbatim=false', 'http home=false verbatim=true', []],
+  [5, 'stdio', 'http', [HOME, TIMES]],
+  [10, `stdio ${LOCAL}`, `stdio ${LOCAL}`, [DELETES, REFUSED, TIMES]],
+  [11, 'stdio scratch=true stderr=true', 'stdio stderr=true', [CACHE, '"stdout": false', TIMES]],
+  [12, 'stdio', 'stdio', [REFUSED]],
+  [12, `stdio ${LOCAL}`, `stdio scratch=true ${LOCAL}`, [DELETES]],
+  [12, `stdio input=stdin scratch=false ${LOCAL}`, `stdio input=stdin ${LOCAL}`, [DELETES, TIMES]],
+  [12, `stdio scratch=true ${LOCAL}`, `stdio ${LOCAL}`, []],
+  [12, `stdio input=arguments ${LOCAL}`, `stdio input=arguments ${LOCAL}`, []],
+  [12, 'stdio scratch=true writes=/#keepcache=true', 'stdio', [CACHE]]
+]
+
+it.each(CASES)('over release 0.%i with "%s", a deploy of "%s" names %j', (release, old, now, named) => {
+  const changes = describeChangedDefaults(adapted(old, release), adapted(now))
+  expect(changes).toEqual(named.map((words) => expect.stringContaining(words!)))
+  // It stops only once, and not for a program that runs as the one in force does.
+  expect(describeChangedDefaults(adapted(now), adapted(now))).toEqual([])
+  expect(describeChangedDefaults(adapted(old, release), adapted(old, release))).toEqual([])
+
+  // Each option that it shows is valid, and settles its change.
+  for (const change of changes) {
+    const [, key, json] = /set "(\w+)": (false|\[.*\])/.exec(change) ?? []
+    if (key === undefined || json === undefined) continue
+    const kept = { ...adapted(now), options: { ...adapted(now).options, [key]: JSON.parse(json) } }
+    expect(checkOption(key, JSON.parse(json))).toBeNull()
+    expect(describeChangedDefaults(adapted(old, release), kept)).toEqual(changes.filter((each) => each !== change))
+  }
+})
