@@ -3,75 +3,40 @@
  * for each entry, and `key=` if it is empty.
  *
  * The adapter is of the release that has written its arguments, but nodes of other releases parse them too. So an
- * unknown key is passed on, and is no error. Up to release 0.11 it was one, and later options were therefore disguised
- * as patterns of `writes` that no request has.
+ * unknown key is passed on, and is no error.
  */
 import { unescape as decodeEscapes } from 'node:querystring'
 import { ADAPTER_FILE, ADAPTER_NAMES, type AdaptedCommand, OPTION_ROWS, type Option } from './options.js'
 
 type Pair = [key: string, text: string]
 
-const DISGUISE = 'writes=/#'
-/**
- * The disguises that only precede a plain argument. Release 0.11 recognises an adapter by such texts in its file, so
- * they must be spelled out.
- */
-const DISGUISED_VALUES = [
-  'writes=/#verbatim=',
-  'writes=/#keeplocks=',
-  'writes=/#scratch=',
-  'writes=/#reads=',
-  'writes=/#maxbody=',
-  'writes=/#times=',
-  'writes=/#input=',
-  'writes=/#entropy=',
-  'writes=/#stdout=',
-  'writes=/#keepcache='
-]
-
-/**
- * The options that a node of release 0.11 refuses in their plain form. It would then ignore all others too, such as
- * `maxbody`, `verbatim` and `requests`. So these stay disguised for as long as that release runs beside this one.
- */
-function disguise(key: string, value: unknown): string[] | null {
-  const start = `${DISGUISE}${key}=`
-  if (key === 'keepreader') return [DISGUISE + key]
-  if (key === 'entropy' || key === 'stdout') return [start + value]
-  if (!Array.isArray(value)) return null
-  if (key === 'disposable') return ['', ...value].map((entry) => start + encodeURI(entry))
-  if (key !== 'subcommands') return null
-  // There may be more subcommands than patterns, so they are one text, in pieces.
-  return (
-    value
-      .map(encodeURIComponent)
-      .join()
-      .match(/.{1,240}/g) ?? []
-  ).map((piece) => start + piece)
-}
-
-/** Returns the keys and values of arguments in either form. */
-function toPairs(given: readonly string[]): Pair[] {
-  const subcommands: string[] = []
-  const pairs = given.flatMap((argument): Pair[] => {
-    const isDisguised = argument.startsWith(DISGUISE)
-    const rest = argument.slice(DISGUISE.length)
-    const [key, text] = split(rest)
-    if (!isDisguised) return [split(argument)]
-    if (rest === 'keepreader') return [[rest, 'true']]
-    if (rest.startsWith('!/')) return [['writes', rest]]
-    if (/^(disposable|inherited)=/.test(rest)) return [[key, decodeEscapes(text)]]
-    if (!rest.startsWith('subcommands='))
-      return [DISGUISED_VALUES.some((start) => argument.startsWith(start)) ? [key, text] : split(argument)]
-    subcommands.push(text)
-    return []
-  })
-  const listed = subcommands.length === 0 ? [] : subcommands.join('').split(',')
-  return [...pairs, ...listed.map((entry): Pair => ['subcommands', decodeEscapes(entry)])]
-}
+/** There may be more subcommands than a program may have arguments, so they are one text under this key. */
+const SUBCOMMAND_LIST = 'subcommandlist'
+/** Stored programs of release 0.12 and earlier have some options as patterns of `writes` that no request has. */
+const AS_PATTERN =
+  /^writes=\/#((?:disposable|entropy|inherited|input|keepcache|keeplocks|maxbody|reads|scratch|stdout|subcommands|times|verbatim)=|keepreader$|!\/)/
 
 function split(argument: string): Pair {
   const [, key = '', text = ''] = /^(\w+)=(.*)$/s.exec(argument) ?? []
   return [key, text]
+}
+
+function toPair(argument: string): Pair {
+  if (!AS_PATTERN.test(argument)) return split(argument)
+  const rest = argument.slice('writes=/#'.length)
+  if (rest === 'keepreader') return [rest, 'true']
+  if (rest.startsWith('!')) return ['writes', rest]
+  const [key, text] = split(rest)
+  if (key === 'subcommands') return [SUBCOMMAND_LIST, text]
+  return [key, key === 'disposable' || key === 'inherited' ? decodeEscapes(text) : text]
+}
+
+function toPairs(given: readonly string[]): Pair[] {
+  const pairs = given.map(toPair)
+  // As patterns, the list came in pieces.
+  const list = pairs.flatMap(([key, text]) => (key === SUBCOMMAND_LIST ? text : [])).join('')
+  const subcommands = list === '' ? [] : list.split(',').map((entry): Pair => ['subcommands', decodeEscapes(entry)])
+  return [...pairs.filter(([key]) => key !== SUBCOMMAND_LIST), ...subcommands]
 }
 
 /** Stored programs have these, and a deploy tells the operator that they end. */
@@ -89,12 +54,17 @@ function decodeValue({ type }: Option, texts: string[]): unknown {
 const isUnset = (key: string, value: unknown): boolean =>
   key === 'keepreader' ? !value : Array.isArray(value) && value.length === 0 && key !== 'disposable'
 
+function encode(key: string, texts: string[]): string[] {
+  if (key === 'subcommands') return [`${SUBCOMMAND_LIST}=${texts.map(encodeURIComponent).join()}`]
+  return texts.length === 0 ? [`${key}=`] : texts.map((text) => `${key}=${text}`)
+}
+
 export function toArguments({ name, options, words, unknown = [] }: AdaptedCommand): string[] {
   // The order is fixed, because the arguments are part of the program's hash.
   const pairs = Object.entries(options)
     .filter(([key, value]) => value !== undefined && !isUnset(key, value))
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .flatMap(([key, value]) => disguise(key, value) ?? [value].flat().map((entry) => `${key}=${entry}`))
+    .flatMap(([key, value]) => encode(key, [value].flat().map(String)))
   return [name, ...pairs, ...unknown, '--', ...words]
 }
 

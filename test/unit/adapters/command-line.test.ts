@@ -77,6 +77,7 @@ describe("a command's options", () => {
     const options = { input: 'arguments', scratch: true, subcommands, disposable } as const
     const command: AdaptedCommand = { name: 'stdio', options, words: ['tool'] }
     expect(parseArguments(toArguments(command))).toEqual(command)
+    expect(toArguments(command).length).toBeLessThan(64)
     expect(checkOption('subcommands', [])).toContain('one or more')
   })
 

@@ -28,10 +28,9 @@ describe('the option disposable', () => {
     expect(tables.filter((table) => findEntry(list, { path: 'db', table }))).toEqual(['Hits'])
   })
 
-  it('travels in arguments that a node of release 0.11 can parse, also if it is empty', () => {
+  it('travels in arguments, also if it is empty', () => {
     for (const disposable of [[], ['state/größe 100%/', 'table:a=b']]) {
       const args = argumentsOf({ disposable, writes: ['/a'] })
-      expect(args.slice(1, -2).filter((each) => !/^writes=\/[!-~]{0,255}$/.test(each))).toEqual([])
       expect(parseArguments(args)?.options).toEqual({ disposable, writes: ['/a'] })
     }
     for (const wrong of ['cache/', [''], ['/tmp/'], ['var/tmp/'], ['state/../a'], ['table: a'], ['\ud800'], [1]])

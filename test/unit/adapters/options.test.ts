@@ -25,7 +25,7 @@ describe("an adapter's arguments", () => {
     })
   })
 
-  it('are read as release 0.11 wrote them', () => {
+  it('are read as stored programs have them', () => {
     const old = plain.replace(/\b(?!writes)(\w+=)/g, 'writes=/#$1').replace('=!', '=/#!')
     const lists =
       'writes=/#disposable= writes=/#disposable=a%20b/ writes=/#subcommands=li writes=/#subcommands=st,a%20b'
@@ -33,6 +33,15 @@ describe("an adapter's arguments", () => {
       ...options,
       ...{ disposable: ['a b/'], subcommands: ['list', 'a b'], keepreader: true }
     })
+  })
+
+  it('carry any entry of a list, and tell an empty list of disposable paths from none', () => {
+    for (const disposable of [[], ['größe 100%/', 'a=b']]) {
+      const options = { disposable, subcommands: ['remote add', 'a,b%2C'], writes: ['/#top'], keepreader: true }
+      const args = toArguments({ name: 'http', options, words: ['app'] })
+      expect(args.filter((each) => each.startsWith('writes='))).toEqual(['writes=/#top'])
+      expect(parseArguments(args)?.options).toEqual(options)
+    }
   })
 
   it('keep the other options beside retired ones, which they do not pass on', () => {
