@@ -257,8 +257,10 @@ export class HotPocketClient {
     return this.#line.withDeadline(
       options,
       async (signal) => {
-        const { bytes, cutOff } = await this.#reader.read(encodeMessage(input), afterOf(options), signal)
-        if (cutOff !== null) options.onCutOff?.(cutOff)
+        const [content, after] = [encodeMessage(input), afterOf(options)]
+        if (options.onCutOff === undefined) return await this.#reader.readCurrent(content, after, signal)
+        const { bytes, cutOff } = await this.#reader.read(content, after, signal)
+        if (cutOff !== null) options.onCutOff(cutOff)
         return bytes
       },
       'reads'
@@ -343,7 +345,7 @@ export class HotPocketClient {
   get #liveHost(): LiveHost {
     return {
       follow: (options) => this.#subscriptions.follow(options),
-      read: (message, signal) => this.read(message, { signal }),
+      read: (message, signal, onCutOff) => this.read(message, { signal, onCutOff }),
       seenSeq: () => this.seenSeq
     }
   }

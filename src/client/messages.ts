@@ -80,7 +80,8 @@ export function encodeHelo(
   const tags = {
     readTag,
     callTag,
-    ...(readTag !== undefined && { positions: true }),
+    // Only `Reader` knows which reads accept stale data, and it must judge the marks of validators anyway.
+    ...(readTag !== undefined && { positions: true, stale: true }),
     ...(callTag !== undefined && { progress: true })
   }
   return JSON.stringify({ type: 'helo', challenge, pubkey, timestamp: timestampS, sig, ...asked, ...tags })

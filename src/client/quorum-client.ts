@@ -26,6 +26,7 @@ import {
   resultOf,
   type WithReceipt
 } from './signed/request.js'
+import { StaleAnswers } from './stale-answers.js'
 import { type Ending, forkSignal, withDeadline } from './waiting.js'
 import { type Witness, Witnesses } from './witnesses.js'
 
@@ -56,6 +57,7 @@ const delay = (ms: number): Promise<void> => new Promise((resolve) => setTimeout
  */
 export class QuorumClient {
   readonly #seen = new Seen()
+  readonly #stale = new StaleAnswers()
 
   private constructor(
     /** The user as the contract sees it, in 64 hex digits. */
@@ -192,19 +194,28 @@ export class QuorumClient {
         const { bytes } = await witness.client.readRaw(line, { ...options, after, onCutOff, signal: fork() })
         return { ...asExecuted(witness)(answerOfRead(bytes)), ...mark }
       }
-      for (let attempt = 1; ; attempt++) {
-        try {
-          const witnesses = await this.#gather(signal, 'reads')
-          const agreed = await this.#count(markedLast(witnesses.map(ask)), signal)
-          if (agreed.cutOff !== undefined) options.onCutOff?.(agreed.cutOff)
-          return resultOf(agreed, {}) as Answer
-        } catch (error) {
-          signal.throwIfAborted()
-          if (attempt === READ_ATTEMPTS || (error as HotPocketClientError).code !== 'no_agreement') throw error
-        }
-        await delay(attempt * READ_RETRY_MS)
+      let agreed = await this.#agreeOnRead(ask, signal)
+      while (agreed.cutOff !== undefined && options.onCutOff === undefined) {
+        await this.#stale.waitOrRefuse(agreed.cutOff, signal)
+        agreed = await this.#agreeOnRead(ask, signal)
       }
+      if (agreed.cutOff === undefined) this.#stale.end()
+      else options.onCutOff?.(agreed.cutOff)
+      return resultOf(agreed, {}) as Answer
     })
+  }
+
+  async #agreeOnRead(ask: (witness: Witness) => Promise<ReadVote>, signal: Ending): Promise<ReadVote> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const witnesses = await this.#gather(signal, 'reads')
+        return await this.#count(markedLast(witnesses.map(ask)), signal)
+      } catch (error) {
+        signal.throwIfAborted()
+        if (attempt === READ_ATTEMPTS || (error as HotPocketClientError).code !== 'no_agreement') throw error
+      }
+      await delay(attempt * READ_RETRY_MS)
+    }
   }
 
   /** Closes all connections. */

@@ -6,6 +6,7 @@ import { type ClientErrorCode, HotPocketClientError } from './errors.js'
 import { type ConnectionReads, type CutOff, isUnavailable, READ_BLAMED } from './reads.js'
 import { Search } from './search.js'
 import type { InDoubtBatches } from './signed/in-doubt-batches.js'
+import { StaleAnswers, staleError } from './stale-answers.js'
 import type { Transfers } from './transfers.js'
 import { type CallOptions, type Ending, TIMER_MS_MAX, Waiters } from './waiting.js'
 
@@ -14,8 +15,8 @@ export interface ReadOptions extends CallOptions {
   /** The state must include this ledger too, for example the `seenSeq` of another client. */
   after?: number | undefined
   /**
-   * Is called before the read ends, if its answer comes from a node that is cut off from its network, and no other node
-   * does better. Throw here to refuse such an answer.
+   * Accepts stale data. It is called before the read ends, if the answer comes from a node that is cut off from its network,
+   * and no other node does better. Without it, such a read fails with `busy`.
    */
   onCutOff?: ((cutOff: CutOff) => void) | undefined
 }
@@ -59,9 +60,13 @@ const UNANSWERED = new Set<ClientErrorCode>([
   'no_agreement'
 ])
 
+/** A caller who refuses stale data has no use for a node that is cut off, so the search for another resumes this soon. */
+const STRICT_STAY_MS = 3000
+
 /** Runs a client's reads. It tries the other nodes if one is silent, is cut off, or lacks the state for a read. */
 export class Reader {
   readonly #search: Search
+  readonly #stale = new StaleAnswers()
   /** Ends the one read that is being tried at another node too. Null if there is none. */
   #spare: AbortController | null = null
   /** The reads that wait for a second opinion on the first of them. */
@@ -71,6 +76,20 @@ export class Reader {
 
   constructor(private readonly host: ReadHost) {
     this.#search = new Search(host.otherNodes)
+  }
+
+  /** Like `read`, but never resolves with the answer of a node that is cut off. */
+  async readCurrent(content: Uint8Array, after: number, ending: Ending): Promise<Uint8Array> {
+    let mark: CutOff | null = null
+    for (;;) {
+      this.#search.resumeIfDue(STRICT_STAY_MS)
+      const { bytes, cutOff } = await this.read(content, after, ending).catch((error: unknown) => {
+        throw mark !== null && (error as HotPocketClientError).code === 'timeout' ? staleError(mark) : error
+      })
+      if (cutOff === null) return bytes
+      mark = cutOff
+      await this.#stale.waitOrRefuse(cutOff, ending)
+    }
   }
 
   async read(content: Uint8Array, after: number, ending: Ending, checksBlame = true): Promise<ReadResult> {
@@ -198,6 +217,7 @@ export class Reader {
   #movesOn(reads: ConnectionReads, { cutOff }: ReadResult): boolean {
     if (cutOff === null) {
       this.#search.end()
+      this.#stale.end()
       return false
     }
     // Another read has just made the move.

@@ -26,8 +26,8 @@ export class Search {
   }
 
   /** The present node is behind. If the search ended long ago, another node may have come back since. */
-  resumeIfDue(): void {
-    if (performance.now() - this.#movedMs >= STAY_MS) this.#moves = 0
+  resumeIfDue(stayMs = STAY_MS): void {
+    if (performance.now() - this.#movedMs >= stayMs) this.#moves = 0
   }
 
   /** The present node is up to date. */

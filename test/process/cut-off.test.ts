@@ -1,10 +1,11 @@
-/** An observer loses the only validator, and goes on answering. */
+/** An observer loses the only validator, and answers only the reads that accept stale data. */
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import { createKeyPair, Signer } from '../../src/base/crypto/index.js'
 import { encodeHelo } from '../../src/client/messages.js'
+import { HotPocketClient, QuorumClient } from '../../src/client/node.js'
 import { callCli } from '../helpers/call-cli.js'
 import { startCounters } from '../helpers/counter-cluster.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
@@ -13,38 +14,44 @@ import { findFreePort, HOST } from '../helpers/ports.js'
 
 const cluster = await startCounters({ nodes: 1, observers: 1 })
 const [validator, observer] = [cluster.node(0), cluster.node(1)]
-const get = (path: string) => fetch(observer.userUrl.replace('ws', 'http') + path)
+const get = (path: string, headers = {}) => fetch(observer.userUrl.replace('ws', 'http') + path, { headers })
+const REFUSAL = 'cut off from its network, and its data may be'
 const TAG = '12'.repeat(16)
 
-/** Makes the read with the id 7, and returns the notices that precede its answer. */
-async function noticesOfRead(notices: string[]): Promise<Record<string, unknown>[]> {
+/** Makes the read with the id 7, and returns the notices that precede its answer, and then its refusal if it has one. */
+async function noticesOfRead(notices: string[], stale = true): Promise<Record<string, unknown>[]> {
   const socket = new WebSocket(observer.userUrl)
   onTestFinished(() => socket.terminate())
   const { challenge } = JSON.parse(String((await once(socket, 'message'))[0]))
   const keys = createKeyPair()
   const signature = Buffer.from(new Signer(keys).sign(Buffer.from(challenge))).toString('hex')
-  socket.send(encodeHelo(challenge, keys.publicKey, 0, signature, notices, TAG))
+  socket.send(
+    JSON.stringify({ ...JSON.parse(encodeHelo(challenge, keys.publicKey, 0, signature, notices, TAG)), stale })
+  )
   const head = Buffer.from(`${TAG}00000007`, 'hex')
   socket.send(Buffer.concat([head, Buffer.from('get\n')]))
   const seen: Record<string, unknown>[] = []
   return await new Promise((resolve) =>
     socket.on('message', (data: Buffer, isBinary) => {
       if (!isBinary) seen.push(JSON.parse(String(data)))
-      else if (head.equals(data.subarray(0, head.length))) resolve(seen.filter(({ notice }) => notice !== 'reads'))
+      else if (head.equals(data.subarray(0, head.length))) {
+        if (data[head.length] === 1) seen.push(JSON.parse(String(data.subarray(head.length + 1))))
+        resolve(seen.filter(({ notice }) => notice !== 'reads'))
+      }
     })
   )
 }
 
 async function readEventsUntil(text: string): Promise<string> {
   let stream = ''
-  for await (const chunk of (await get('/v1/events?read=get')).body ?? []) {
+  for await (const chunk of (await get('/v1/events?read=get&stale')).body ?? []) {
     stream += Buffer.from(chunk).toString()
     if (stream.includes(text)) break
   }
   return stream
 }
 
-it('a node that is cut off marks all that it hands out, until it is back', { timeout: 300_000 }, async () => {
+it('a node that is cut off refuses reads or marks them, until it is back', { timeout: 300_000 }, async () => {
   const hpport = await findFreePort()
   await editConfig(observer.dir, { hpport })
   await observer.stop()
@@ -61,7 +68,52 @@ it('a node that is cut off marks all that it hands out, until it is back', { tim
   await validator.stop()
   const { seq, cutOff } = await observer.waitFor('the mark', (status) => status.cutOff !== undefined)
   expect(cutOff).toEqual({ seq, ageMs: expect.any(Number), reason: expect.stringContaining('fewer validators') })
-  const read = await get('/v1/read?message=get')
+  const library = await HotPocketClient.connect(observer.userUrl)
+  const quorum = await QuorumClient.connect([observer.userUrl])
+  onTestFinished(async () => void (await Promise.all([library.close(), quorum.close()])))
+  const { client } = await HotPocketUser.connect(`ws://${HOST}:${hpport}`)
+  const link = await library.link('get')
+  const busy = { code: 'busy', message: expect.stringContaining(REFUSAL) }
+  const refusesHttp = async (coming: Promise<Response>) => {
+    const response = await coming
+    expect([response.status, await response.text()]).toEqual([503, expect.stringContaining(REFUSAL)])
+  }
+  const refusesCommand = async (url: string) =>
+    expect(await callCli(['client', url, '--timeout', '60', '--read', 'get'])).toEqual({
+      code: 1,
+      stdout: '',
+      stderr: expect.stringMatching(/is cut off from its network, .* --stale/)
+    })
+  await Promise.all([
+    ...[get('/v1/read?message=get'), get('/v1/events?read=get'), fetch(link)].map(refusesHttp),
+    expect(noticesOfRead(['cut_off'], false)).resolves.toEqual([
+      { code: 'unavailable', reason: expect.stringContaining(REFUSAL) }
+    ]),
+    ...[library.read('get'), library.download('get'), quorum.read('get')].map((read) =>
+      expect(read).rejects.toMatchObject(busy)
+    ),
+    expect(library.subscribe('*', { read: 'get', onState() {}, timeoutMs: 5000 })).rejects.toMatchObject({
+      code: 'timeout'
+    }),
+    expect(client.submitContractReadRequest('get\n', 'id', 12_000)).resolves.toBeNull(),
+    refusesCommand(`ws://${HOST}:${hpport}`)
+  ])
+
+  const ages: number[] = []
+  const onCutOff = ({ ageMs }: { ageMs: number }) => void ages.push(ageMs)
+  expect([await library.read('get', { onCutOff }), await quorum.read('get', { onCutOff }), ages.length]).toEqual([
+    1, 1, 2
+  ])
+  const shown: unknown[] = []
+  await new Promise((resolve) => {
+    const onChange = ({ value }: { value?: unknown }) => resolve(shown.push(value))
+    library.liveValue('get', { onStale: (reason) => shown.push(reason), onChange })
+  })
+  expect(shown).toEqual([expect.any(String), 1])
+  const events = await library.subscribe('*', { read: 'get', onState() {}, onBehind() {} })
+  events.close()
+  expect(await (await fetch(`${link}&stale`)).text()).toBe('1')
+  const read = await get('/v1/read?message=get', { 'HP-Accept-Stale': 'true' })
   expect([read.status, await read.text(), read.headers.get('Cache-Control')]).toEqual([200, '1', 'no-store'])
   // No later ledger has agreed on the result of the last one, so the state is that of an earlier ledger.
   const readSeq = Number(read.headers.get('HP-Ledger'))
@@ -71,10 +123,8 @@ it('a node that is cut off marks all that it hands out, until it is back', { tim
   expect(await noticesOfRead(['cut_off'])).toMatchObject([{ notice: 'cut_off', read: 7, seq: readSeq }])
   expect(await noticesOfRead([])).toEqual([])
   expect(await readEventsUntil('event: behind')).toContain(`"value":1,"cutOff":{"seq":${readSeq},`)
-  const { client } = await HotPocketUser.connect(`ws://${HOST}:${hpport}`)
-  expect(await client.submitContractReadRequest('get\n', 'id', 60_000)).toContain('1')
   for (const url of [observer.userUrl, `ws://${HOST}:${hpport}`]) {
-    const { stderr } = await callCli(['client', url, '--timeout', '60', '--read', 'get'])
+    const { stderr } = await callCli(['client', url, '--timeout', '60', '--read', 'get', '--stale'])
     expect(stderr).toContain(`cut off from its network: this answer is from the state after ledger ${readSeq},`)
   }
 
@@ -99,4 +149,5 @@ it('a node that is cut off marks all that it hands out, until it is back', { tim
 
   await validator.start()
   await cluster.waitUntil('no mark', async () => (await mark()) === null)
+  expect([await library.read('get'), await (await get('/v1/read?message=get')).text()]).toEqual([1, '1'])
 })

@@ -202,7 +202,7 @@ async function runCalls(
       after,
       receipt: receipts !== undefined,
       onTicket: tickets?.add,
-      onCutOff
+      onCutOff: options.stale ? onCutOff : undefined
     }
     const caller: Record<typeof call, (message: string, options: typeof asked) => Promise<unknown>> = client
     for (const message of messages) {
@@ -223,7 +223,10 @@ async function runCalls(
     if (!(error instanceof HotPocketClientError)) throw error
     const lag = after === undefined ? '' : `; the node may not have reached ledger ${after}, which --after requires`
     // The library's advice names its own calls.
-    const words = error.code === 'no_answer' ? error.message.replace('`requestRaw` or `send`', '--send') : error.message
+    const words =
+      error.code === 'contract_error'
+        ? error.message
+        : error.message.replace('`requestRaw` or `send`', '--send').replace('`onCutOff`', '--stale')
     const message = words + (error.code === 'timeout' ? loss || lag : '')
     const { ticket } = error
     if (ticket !== undefined) {
@@ -329,6 +332,7 @@ async function runClient(given: string[], options: ClientOptions): Promise<void>
   if (options.ticket !== undefined && options.request === undefined) throw usageError('--ticket needs --request')
   if (options.after !== undefined && (options.read === undefined || options.subscribe !== undefined))
     throw usageError('--after needs --read, without --subscribe')
+  if (options.stale && options.read === undefined) throw usageError('--stale needs --read')
   const reading = options.subscribe === undefined ? 'read' : 'subscribe'
   const modes = ['send', 'lines', 'request', 'outcome', 'link', reading] as const
   const [one, other] = modes.filter((name) => options[name] !== undefined)
@@ -373,6 +377,7 @@ export function addClientCommand(program: Command): void {
       'print the answer to the request of a ticket, or of each in a file; exits with 1 only if none had an effect'
     )
     .option('--read <text>', 'send a read-only request, which takes no ledger', collect)
+    .option('--stale', 'with --read: accept the old data of a node that is cut off, if no other node does better')
     .option('--link <text>', 'print an address that runs this read as the user for an hour, such as to download a file')
     .option(
       '--after <seq>',

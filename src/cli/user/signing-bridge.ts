@@ -71,7 +71,8 @@ export class SigningBridge {
       this.#socket.send(JSON.stringify({ ...response, pubkey: `ed${this.#signer.publicKey}`, sig: this.#helo?.sig }))
     } else if (this.#helo.readTag !== undefined && head.startsWith(this.#helo.readTag)) {
       this.#reads.set(head, [])
-      this.#send({ type: 'contract_read_request', id: head, content: data.subarray(HEAD_BYTES) })
+      // The client library judges a marked answer itself.
+      this.#send({ type: 'contract_read_request', id: head, content: data.subarray(HEAD_BYTES), stale: true })
     } else {
       this.#queued.push({ ordinal: this.#ordinal++, content: data, attempts: 0 })
       if (!this.#isSending) this.#beginBatch()

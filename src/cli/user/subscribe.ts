@@ -12,6 +12,7 @@ export interface SubscribeFlags extends TrustFlags {
   cursor?: string
   count?: number
   read?: string[]
+  stale?: boolean
   timeout: number
   json?: boolean
 }
@@ -43,6 +44,7 @@ export async function printEvents(client: HotPocketClient, flags: SubscribeFlags
     timeoutMs: timeout * 1000,
     excusesTransfers: true,
     onGap: (gap) => note('gap', gap),
+    acceptsStale: flags.stale === true,
     onBehind: (reason) => note('behind', { reason })
   }
   if (read !== undefined) {

@@ -45,6 +45,8 @@ export interface FeedOptions {
   topics: readonly string[]
   cursor: string | null
   read: Uint8Array | null
+  /** Takes the answer to `read` also from a node that is cut off. */
+  acceptsStale?: boolean
   /**
    * @param bytes the size of the part that held the messages
    * @param age how old they may be, if they have come through an untrusted node
@@ -125,9 +127,12 @@ export class Feed {
         reason: 'the node serves no events, because it runs an older release: use another node'
       })
     }
-    const { topics, read } = this.#options
+    const { topics, read, acceptsStale } = this.#options
+    const stale = (read !== null && acceptsStale) || undefined
     const after = read === null ? undefined : this.#host.line.seen.seq
-    const head = encodeMessage(JSON.stringify({ topics, cursor: this.#cursor, listens: this.#host.listens(), after }))
+    const head = encodeMessage(
+      JSON.stringify({ topics, cursor: this.#cursor, listens: this.#host.listens(), after, stale })
+    )
     this.#cancel = calls.open(SUBSCRIBE_CALL, read === null ? head : Uint8Array.of(...head, 0x0a, ...read), {
       part: (part) => this.#takePart(part),
       answer: () => this.#retry('the node has ended a subscription'),
@@ -186,6 +191,11 @@ export class Feed {
     const taken: StreamMessage[] = []
     let leaving: string | null = null
     for (const message of messages) {
+      if (message.type === 'state' && message.cutOff !== undefined && !this.#options.acceptsStale) {
+        this.#search.resumeIfDue()
+        leaving = 'the node is cut off from its network'
+        break
+      }
       if (message.type === 'behind') this.#search.resumeIfDue()
       // Another node may have what this one lacks.
       if ((message.type === 'gap' || message.type === 'behind') && !this.#search.isExhausted) {
@@ -218,6 +228,7 @@ export class Feed {
   }
 
   #refused({ code, reason, isFinal }: Refusal): void {
+    if (code === 'unavailable') this.#search.resumeIfDue()
     // A node that serves no reads or events will not change its mind.
     const isHopeless = isFinal === true || (code === 'off' && this.#search.isExhausted)
     if (isHopeless) this.#options.fail(new HotPocketClientError(ERROR_CODES.get(code) ?? 'refused', reason))

@@ -34,7 +34,7 @@ export interface Gap {
 export type StreamMessage =
   | ({ type: 'event' } & ContractEvent)
   | ({ type: 'gap'; cursor?: string } & Gap)
-  | { type: 'state'; value: unknown; cursor: string }
+  | { type: 'state'; value: unknown; cursor: string; cutOff?: unknown }
   | { type: 'progress'; isLive: boolean; cursor: string }
   | { type: 'behind'; reason: string; cursor?: undefined }
 

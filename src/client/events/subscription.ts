@@ -28,11 +28,13 @@ export interface SubscribeOptions<State = unknown> {
   onGap?(gap: Gap): unknown
   /**
    * Is called if the node lacks recent ledgers, and no other node is left to try. The events come late, but none is
-   * lost.
+   * lost. With it, `read` accepts the stale data of a node that is cut off.
    */
   onBehind?(reason: string): unknown
   /** How long to wait until a node confirms the subscription. The default is 60,000. */
   timeoutMs?: CallOptions['timeoutMs']
+  /** @internal Overrides what `onBehind` implies. */
+  acceptsStale?: boolean
   /** @internal */
   excusesTransfers?: CallOptions['excusesTransfers']
   /** Closes the subscription. */
@@ -67,6 +69,7 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
       topics: [...topics],
       cursor: this.#cursor,
       read: read === undefined ? null : encodeMessage(read),
+      acceptsStale: options.acceptsStale ?? options.onBehind !== undefined,
       take: (messages, bytes) => this.#take(messages, bytes),
       fail: (error) => this.#end(error)
     })

@@ -8,9 +8,11 @@
  * Ages are polled, and not left to one long timer, which would stand still while the device sleeps.
  * Age alone gives only a notice. An error needs a feed that has failed for `PATIENCE_MS` while the device was awake.
  */
+import { describeCutOff } from '../../base/model/cut-off.js'
 import { type Age, startAge } from '../age.js'
 import { HotPocketClientError } from '../errors.js'
 import type { StreamMessage } from '../events/messages.js'
+import type { ReadOptions } from '../reading.js'
 import { notify } from './host.js'
 import { PATIENCE_MS, type Refresher } from './refresher.js'
 
@@ -43,6 +45,11 @@ export class Freshness {
     private readonly onError: () => void
   ) {
     this.#check()
+  }
+
+  /** For the reads. Whoever has `onStale` accepts stale data, and hears of it before it is shown. */
+  get onCutOff(): ReadOptions['onCutOff'] {
+    return this.onStale && (({ ageMs }) => this.#isStopped || this.#report(this.#beginDoubt(describeCutOff(ageMs), 0)))
   }
 
   /** Call this after the messages have been applied, so that old rows never pass for current ones. */
@@ -83,14 +90,17 @@ export class Freshness {
 
   #beginDoubt(reason: string, agoMs: number): Doubt {
     this.#isRecovering = false
-    const report = (): void => {
-      doubt.isReported = true
-      notify(this.onStale, doubt.reason)
-    }
+    const report = (): void => this.#report(doubt)
     const graceMs = Math.min(GRACE_MS, Math.max(0, SILENCE_MS + GRACE_MS - agoMs))
     const doubt = this.#doubt ?? { reason, isReported: false, notice: setTimeout(report, graceMs) }
     this.#doubt = Object.assign(doubt, { reason })
     return doubt
+  }
+
+  #report(doubt: Doubt): void {
+    if (doubt.isReported) return
+    doubt.isReported = true
+    notify(this.onStale, doubt.reason)
   }
 
   stop(): void {

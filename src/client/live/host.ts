@@ -4,13 +4,14 @@ import { reportUncaught } from '../client-events.js'
 import type { FeedOptions } from '../events/feed.js'
 import type { OpenFeed } from '../events/subscriptions.js'
 import type { Message } from '../frames.js'
+import type { ReadOptions } from '../reading.js'
 
 /** What a live list or value needs of its client. */
 export interface LiveHost {
   /** No callback runs before this has returned. */
   follow(options: Omit<FeedOptions, 'cursor'>): OpenFeed
   /** The state includes every event that the client has received. */
-  read(message: Message, signal: AbortSignal): Promise<unknown>
+  read(message: Message, signal: AbortSignal, onCutOff?: ReadOptions['onCutOff']): Promise<unknown>
   seenSeq(): number
 }
 

@@ -48,7 +48,7 @@ export interface LiveListOptions<Row> {
   /**
    * Gets a reason when the rows may be out of date, and null when they are current again. That is 4 seconds after the
    * connection is lost or the node says that it is behind, and once they are 25 seconds old through silence, a late
-   * answer or the device's sleep.
+   * answer or the device's sleep. With it, the list accepts the stale data of a node that is cut off, which it reports at once.
    */
   onStale?: ((reason: string | null) => void) | undefined
   /** The fields to sort by. A leading `-` means descending, `fold(name)` ignores case and accents, and `id` breaks ties. The default is `['-id']`. */
@@ -258,7 +258,7 @@ export class LiveList<Row extends ListRow = ListRow> {
     this.#meanwhile = meanwhile
     while (this.#isShort(prefix)) {
       const page = this.#nextPageOf(prefix)
-      const answer = await this.#host.read(this.#messageOf(page), signal)
+      const answer = await this.#host.read(this.#messageOf(page), signal, this.#freshness.onCutOff)
       signal.throwIfAborted()
       const fault = this.#append(prefix, answer, page)
       if (fault !== null) throw new HotPocketClientError('bad_answer', `the read of the list "${this.#name}" ${fault}`)

@@ -85,7 +85,7 @@ export class LiveValue<Value = unknown> {
   async #read(host: LiveHost, read: Message, signal: AbortSignal): Promise<void> {
     this.#waitsForTab = this.#snapshot !== null && findTab()?.hidden === true
     if (this.#waitsForTab) return
-    const snapshot = await host.read(read, signal).then(
+    const snapshot = await host.read(read, signal, this.#freshness.onCutOff).then(
       (value) => ({ value: value as Value }),
       (error: unknown) => (isRefusal(error) ? { error } : Promise.reject(error))
     )

@@ -75,10 +75,11 @@ async function readState(
   signal: AbortSignal
 ): Promise<void> {
   const age = startAge()
-  const { bytes, cursor } = await confirmer.ask({ after: feed.seen.seq }, toLine(read), signal)
+  const { bytes, cursor, seq, staleMs } = await confirmer.ask({ after: feed.seen.seq }, toLine(read), signal)
   signal.throwIfAborted()
   try {
-    feed.take([{ type: 'state', value: decodeAnswer(answerOfRead(bytes)), cursor }], bytes.length, age)
+    const mark = staleMs > 0 && { cutOff: { seq, ageMs: staleMs } }
+    feed.take([{ type: 'state', value: decodeAnswer(answerOfRead(bytes)), cursor, ...mark }], bytes.length, age)
   } catch (error) {
     if (error instanceof HotPocketClientError) feed.fail(error)
     throw error

@@ -1,6 +1,6 @@
 /**
  * Decides whether this node is cut off, so that the network may have ledgers of which it knows nothing. Such a node
- * goes on handing out data, and marks it. See protocols/users.md, "A node that is cut off".
+ * refuses reads, unless they accept stale data. See protocols/users.md, "A node that is cut off".
  *
  * The age of the last ledger alone proves nothing, because an idle network closes one only every round. The evidence is
  * that of the sync state in `status`.
@@ -21,6 +21,7 @@ export interface Contact {
   isForked: boolean
   isFetching: boolean
   isStandstill: boolean
+  isOnlyValidator: boolean
   reachesQuorum: boolean
   ledgerAgeMs: number
   roundtimeMs: number
@@ -32,7 +33,8 @@ export function explainCutOff(contact: Contact): string | null {
   if (contact.isFetching && contact.ledgerAgeMs > contact.roundtimeMs + MARGIN_MS)
     return 'this node is still fetching the ledgers that it has missed'
   if (!contact.reachesQuorum) return 'this node is in touch with fewer validators than a ledger needs'
-  return contact.isStandstill ? 'no ledger closes at this node' : null
+  // No ledger closes elsewhere without the only validator, so its data stays current while it cannot write.
+  return contact.isStandstill && !contact.isOnlyValidator ? 'no ledger closes at this node' : null
 }
 
 type View = Parameters<typeof findStandstill>[0] & TopologyView
@@ -73,6 +75,7 @@ export class CutOffWatch {
       isForked: engine.status.isAbandoned,
       isFetching: engine.status.isCatchingUp,
       isStandstill: findStandstill(this.#node) !== null,
+      isOnlyValidator: chain.agreed.unl.every((key) => key === this.#node.publicKey),
       reachesQuorum: this.#reachesQuorum(),
       ledgerAgeMs: ageMs,
       roundtimeMs: chain.agreed.roundtimeMs

@@ -65,7 +65,7 @@ class Client:
             raise TypeError("key must be a Key: for a file, use Key.load_or_create(path)")
         if network is not None and not str(network).strip():
             raise ClientError("wrong_network", "a network id has 64 hex digits: `hp-p2p status` shows it")
-        self.key = key or Key()
+        self.key, self._has_given_key = key or Key(), key is not None
         self.network = network and network.strip().lower()
         self.timeout, self.patience, self.clock_lag = timeout, patience, clock_lag
         self._nodes = [_Node(url, ssl_context) for url in ([urls] if isinstance(urls, str) else urls)]
@@ -129,8 +129,8 @@ class Client:
         """Asks one node, as this user, and changes nothing. With `raw=True`, message and answer pass unchanged.
 
         The state includes all that this client has seen, and the ledger `after`, such as another client's `seen_seq`.
-        `on_cut_off(cut_off)` is called first if the answer comes from a node that is cut off from its network, and no
-        other node does better. Raise there to refuse such an answer.
+        `on_cut_off(cut_off)` accepts stale data. It is called first if the answer comes from a node that is cut off from its
+        network, and no other node does better. Without it, such a read raises `busy`.
 
         The answer of a contract without a library keeps its last line end. A file comes as text, bytes or a JSON value,
         by its type. That can round a number, so use `download` for files.
@@ -149,7 +149,7 @@ class Client:
         on_gap: Callable[[str], object] | None = None,
         read: object = None,
         on_state: Callable[[Any], object] | None = None,
-        private: bool = False,
+        private: bool | None = None,
         on_behind: Callable[[str], object] | None = None,
     ) -> Subscription:
         """Follows the contract's events, and returns a `Subscription`.
@@ -159,10 +159,12 @@ class Client:
         - `on_gap(reason)` is called if events are lost. Without it and without `read`, the loop raises the error `gap`.
         - `read` is a message whose answer goes to `on_state(answer)`: first, unless there is a `cursor`, and after each
           gap. The events that follow are exactly those that happened after this read.
-        - `private=True` signs the subscription. It then also gets this user's private events, and `read` runs as this user.
+        - `private` signs the subscription. It then also gets this user's private events, and `read` runs as this user.
+          By default it is true if the client was given a `key`.
         - `on_behind(reason)` is called if the node lacks recent ledgers, and no other node is left to try. The events
-          come late, but none is lost.
+          come late, but none is lost. With it, `read` accepts the stale data of a node that is cut off.
         """
+        private = self._has_given_key if private is None else private
         return Subscription(self, [topics] if isinstance(topics, str) else topics, cursor, on_gap, read, on_state, private, on_behind)
 
     def close(self) -> None:
@@ -207,19 +209,30 @@ class Client:
         end = time.monotonic() + self.timeout
         # The words of a node that lacks the state for this read.
         lack: str | None = None
+        is_cut_off = False
 
         def attempt(node: _Node, wait: float) -> tuple[_Node, Any, CutOff | None]:
-            nonlocal lack
+            nonlocal lack, is_cut_off
             info = node.info(self.network, wait)
             expiry = _expiry_of(node, info, _LIFE_USUAL, self.clock_lag)
             headers = self._sign(b"hp-p2p/read/1\xff" + info.network + struct.pack(">Q", expiry) + body)
             headers.update({"HP-Expiry": expiry, "HP-After": max(after, self._seen_in(info.network))})
+            if on_cut_off is not None:
+                headers["HP-Accept-Stale"] = "true"
             try:
                 reply = node.call("/v1/read" + "?raw" * raw, body, headers, wait)
             except socket.timeout:  # noqa: UP041 (It is no TimeoutError before Python 3.10.)
                 # A node holds a read back while it catches up, so its silence is no reason to give up.
                 raise _Retry(ClientError("busy", f"{node.url} has not answered the read")) from None
             self._see(info.network, reply.headers.get("HP-Ledger"))
+            mark = _cut_off_of(reply)
+            if mark is not None and on_cut_off is None and reply.status in (200, 204, 422, 503):
+                # The node has already waited for its network, so another round would not help.
+                node.conditions["reads"] = _parse_condition(reply.body, "condition") if reply.status == 503 else None
+                age = f"its data may be {mark.age_ms // 1000} s old"
+                lack = f"{node.url} is cut off from its network, and {age}: try again, or accept stale data with on_cut_off"
+                is_cut_off = True
+                raise _Retry(ClientError("busy", lack), False)
             if reply.status in (200, 204):
                 return node, node.parse(reply, lambda _: parse(reply)), _cut_off_of(reply)
             node.conditions["reads"] = _parse_condition(reply.body, "condition")
@@ -234,7 +247,7 @@ class Client:
         try:
             node, result, cut_off = self._try_nodes(attempt, lambda: False)
         except ClientError as error:
-            if error.code == "timeout" and lack is not None:
+            if lack is not None and (error.code == "timeout" or (is_cut_off and error.code == "connect_failed")):
                 raise self._explain(ClientError("busy", lack), "reads") from None
             self._explain(error, "reads")
             raise

@@ -133,6 +133,7 @@ def _parse_message(data: bytes) -> dict | None:
         message["code"] = fields.get("code")
     elif kind == "state":
         message["value"] = base64.b64decode(fields["bytes"]) if "bytes" in fields else fields["value"]
+        message["is_stale"] = "cutOff" in fields
     elif kind == "progress":
         message["is_live"] = fields.get("isLive") is True
     return message if kind in ("event", "state", "gap", "progress", "behind") else None

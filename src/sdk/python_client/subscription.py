@@ -178,6 +178,8 @@ class Subscription:
             query = {**self._query, **({} if self.cursor is None else {"cursor": self.cursor})}
             path = "/v1/events?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
             headers: dict[str, str | int] = {"HP-After": self._client._seen_in(info.network)}
+            if self._on_behind is not None:
+                headers["HP-Accept-Stale"] = "true"
             if self._is_private:
                 expiry = _expiry_of(node, info, _LIFE_USUAL, self._client.clock_lag)
                 parts = [query["topics"], query.get("cursor", ""), *([query["read"]] if "read" in query else [])]
@@ -210,6 +212,8 @@ class Subscription:
 
     def _move_if_lacking(self, message: dict) -> None:
         """Another node may have the events that this one lacks."""
+        if message.get("is_stale") and self._on_behind is None:
+            raise _Retry(ClientError("busy", "the node is cut off from its network"))
         if message["type"] == "behind":
             self._search.resume_if_due()
         elif message.get("is_live"):

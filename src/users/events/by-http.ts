@@ -2,7 +2,7 @@
  * The route `/v1/events`, which serves a subscription to contract events as a stream of server-sent events. It parses
  * the request and writes the stream; `EventHub` decides what to send. See protocols/events.md.
  */
-import { afterOf } from '../http/api/after.js'
+import { acceptsStale, afterOf } from '../http/api/after.js'
 import type { HttpCalls } from '../http/api/calls.js'
 import { provenSubscriber } from '../http/api/credentials.js'
 import type { ApiNode } from '../http/api/types.js'
@@ -46,7 +46,7 @@ export function createEventsRoute(
   return {
     path: `${API_PREFIX}events`,
     methods: ['GET'],
-    parameters: ['topics', 'cursor', 'read'],
+    parameters: ['topics', 'cursor', 'read', 'stale'],
     refuse: (exchange, error) => {
       const isTransient = error.status === 429 || error.status >= 500
       if (!isTransient || !isEventSource(exchange)) return sendError(exchange, error)
@@ -60,12 +60,17 @@ export function createEventsRoute(
       if (exchange.method === 'HEAD') return exchange.begin(200, HEADERS)
       const { read } = request
       const { address, signal } = exchange
-      const after = afterOf(exchange)
+      const options = { after: afterOf(exchange), acceptsStale: acceptsStale(exchange) }
       const readState =
         read === null
           ? undefined
           : (isForked: boolean) =>
-              events.readState(user ?? calls.nobodyOf(exchange), read, signal, isForked ? 0 : after)
+              events.readState(
+                user ?? calls.nobodyOf(exchange),
+                read,
+                signal,
+                isForked ? { ...options, after: 0 } : options
+              )
       let written: Promise<unknown> | undefined
       let isWriting = false
       const stopProbing = probeHalfClosed(exchange, () => isWriting)

@@ -1,7 +1,8 @@
 /** The interfaces between the event hub, the node's store below it, and the WebSocket and HTTP transports above it. */
+
 import type { Cursor } from '../../base/codec/events/cursor.js'
 import type { PublicKey } from '../../base/model/index.js'
-import type { ReadErrorCode } from '../reads/types.js'
+import type { ReadErrorCode, ReadOptions } from '../reads/types.js'
 
 /** A ledger whose result is final. Its time is null only while the node has not read it. */
 export type Head = Pick<Cursor, 'seq' | 'timeMs'>
@@ -83,5 +84,10 @@ export interface Subscriber {
 export interface EventService {
   /** Returns a refusal, or null if the subscription is open. */
   subscribe(subscriber: Subscriber): Refusal | null
-  readState(user: PublicKey, message: Uint8Array, signal: AbortSignal, after?: number): Promise<ReadState | Refusal>
+  readState(
+    user: PublicKey,
+    message: Uint8Array,
+    signal: AbortSignal,
+    options?: ReadOptions
+  ): Promise<ReadState | Refusal>
 }

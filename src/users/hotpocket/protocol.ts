@@ -113,7 +113,7 @@ class HotPocketSession implements ProtocolSession, Recipient {
   receive(data: Buffer): void {
     const request = parseRequest(data, this.codec)
     if (request.type === 'input') return void this.#submit(request.container, request.signature)
-    if (request.type === 'read') return void this.#read(request.id, request.content)
+    if (request.type === 'read') return void this.#read(request.id, request.content, request.acceptsStale)
     const isAbuse = request.type === 'rejected' || request.type === 'ignored' || data.length > STRUCTURE_BYTES
     if (isAbuse) this.link.count()
     if (request.type === 'stat') this.#send({ type: 'stat_response', ...this.#backend.stat() })
@@ -187,7 +187,7 @@ class HotPocketSession implements ProtocolSession, Recipient {
     else this.#send({ ...head, ledger_seq_no: outcome.seq, ledger_hash: hashBytes(outcome.hash) })
   }
 
-  #read(id: string, content: Uint8Array): void {
+  #read(id: string, content: Uint8Array, acceptsStale = false): void {
     const end = (failure: Message): void => {
       if (this.#wantsNotices) this.#send({ type: 'notice', notice: 'read_ended', id, ...failure })
     }
@@ -196,7 +196,7 @@ class HotPocketSession implements ProtocolSession, Recipient {
     const onCutOff = ({ seq, ageMs, reason }: CutOff): void => {
       mark = { cut_off: { seq, age_ms: ageMs, reason } }
     }
-    this.#backend.reads.read(this.user, content, this.link.signal, onCutOff).then(
+    this.#backend.reads.read(this.user, content, this.link.signal, acceptsStale ? onCutOff : undefined).then(
       (outputs) => {
         for (const output of outputs) {
           if (!this.#send({ type: 'contract_read_response', reply_for: id, content: new Content(output), ...mark }))

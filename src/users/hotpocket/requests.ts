@@ -11,7 +11,7 @@ const NO_BYTES = new Uint8Array(0)
 export type Request =
   | { type: 'stat' | 'lcl' }
   | { type: 'input'; container: Uint8Array; signature: Uint8Array }
-  | { type: 'read'; id: string; content: Uint8Array }
+  | { type: 'read'; id: string; content: Uint8Array; acceptsStale?: true }
   | { type: 'subscription'; channel: Channel; enabled: boolean }
   | { type: 'query'; query: LedgerQuery }
   | { type: 'rejected'; reason: 'bad_msg_format' | 'invalid_msg_type'; inputHash: Uint8Array }
@@ -33,7 +33,9 @@ export function parseRequest(data: Buffer, codec: Codec): Request {
       return parseInput(message, codec)
     case 'contract_read_request': {
       const content = codec.readContent(message.content)
-      return isId(id) && content !== null ? { type: 'read', id, content } : MALFORMED
+      return isId(id) && content !== null
+        ? { type: 'read', id, content, ...(message.stale === true && { acceptsStale: true }) }
+        : MALFORMED
     }
     case 'subscription': {
       const channel = CHANNELS.find((name) => name === message.channel)

@@ -7,7 +7,7 @@ import type { PublicKey } from '../../base/model/index.js'
 /**
  * - `off`: this node serves no reads.
  * - `busy`: too many reads wait.
- * - `unavailable`: the node lacks the agreed state or stops, or the read was cancelled.
+ * - `unavailable`: the node is cut off, lacks the agreed state or stops, or the read was cancelled.
  * - `failed`: the contract failed or passed a limit.
  */
 export type ReadErrorCode = 'off' | 'busy' | 'unavailable' | 'failed'
@@ -46,7 +46,7 @@ export interface Reads {
    * Runs the contract on an agreed state that includes everything which this node has answered so far.
    *
    * @param signal cancels the read, as a rule because the connection has closed
-   * @param onCutOff gets the answer's mark, if it has one
+   * @param onCutOff accepts stale data, and gets the answer's mark if it has one. Without it, a node that is cut off refuses.
    * @returns the contract's messages, perhaps none. A rejection is always a ReadError.
    */
   read(
@@ -64,6 +64,15 @@ export interface ReadAnswer {
   seq: number
 }
 
+export interface ReadOptions {
+  /** The read waits until the state includes this ledger, and is `unavailable` if that takes too long. */
+  after?: number | undefined
+  /** The user whose quota the read is charged to, if not the reader. */
+  payer?: PublicKey
+  /** Without it, a node that is cut off refuses the read. */
+  acceptsStale?: boolean | undefined
+}
+
 /**
  * Monotonic reads: the user passes on the newest ledger that it has seen, so that no node answers from an older state.
  */
@@ -71,16 +80,6 @@ export interface OrderedReads extends Pick<Reads, 'arrived' | 'cutOff'> {
   readonly isEnabled: boolean
   /** All that this node has told its users comes from this ledger or earlier ones. */
   readonly toldSeq: number
-  /**
-   * Like `Reads.read`. The read waits until the state includes the ledger `after`, and is `unavailable` if that takes too long.
-   *
-   * @param payer the user whose quota the read is charged to, if not `user`
-   */
-  readWithSeq(
-    user: PublicKey,
-    content: Uint8Array,
-    signal: AbortSignal,
-    after?: number,
-    payer?: PublicKey
-  ): Promise<ReadAnswer>
+  /** Like `Reads.read`. */
+  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal, options?: ReadOptions): Promise<ReadAnswer>
 }

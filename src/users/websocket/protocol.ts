@@ -64,6 +64,8 @@ interface Helo {
   readTag?: Buffer
   /** Set if the user and the node exchange positions (ledger numbers), which keep reads monotonic across nodes. */
   positions?: true
+  /** Set if the user takes the answers of a node that is cut off. */
+  stale?: true
   /** The 16 bytes with which its calls begin. */
   callTag?: Buffer
   /** Set if the user wants reports on large messages, which begin with `callTag`. */
@@ -79,10 +81,8 @@ export function parseHelo(data: Uint8Array): Helo | string {
     return 'helo is not JSON'
   }
   if (typeof message !== 'object' || message === null || Array.isArray(message)) return 'helo is not a JSON object'
-  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag, positions, progress } = message as Record<
-    string,
-    unknown
-  >
+  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag, positions, stale, progress } =
+    message as Record<string, unknown>
   if (type !== 'helo') return 'first message must have type "helo"'
   if (typeof challenge !== 'string') return 'helo lacks the challenge'
   if (typeof pubkey !== 'string' || !HEX_KEY.test(pubkey)) return 'helo pubkey must be 64 hex digits'
@@ -95,6 +95,7 @@ export function parseHelo(data: Uint8Array): Helo | string {
     notices: Array.isArray(notices) ? notices.filter((name) => NOTICES_ON_REQUEST.has(name)) : [],
     ...(progress === true && { progress }),
     ...(positions === true && { positions }),
+    ...(stale === true && { stale }),
     ...(typeof readTag === 'string' && HEX_TAG.test(readTag) ? { readTag: Buffer.from(readTag, 'hex') } : {}),
     ...(typeof callTag === 'string' && HEX_TAG.test(callTag) ? { callTag: Buffer.from(callTag, 'hex') } : {})
   }
@@ -149,7 +150,7 @@ class PrototypeSession implements ProtocolSession {
           this.#reads,
           helo.pubkey,
           helo.readTag,
-          positions === true,
+          helo,
           (notice) => this.sendNotice(notice),
           () => this.#explain()
         )

@@ -28,6 +28,7 @@ export class PrototypeReads {
   readonly #user: PublicKey
   readonly #tag: Buffer
   readonly #hasPositions: boolean
+  readonly #acceptsStale: boolean
   readonly #sendNotice: (notice: UserNotice) => void
   /** The ledger that the user's next reads must include. */
   #after = 0
@@ -35,18 +36,18 @@ export class PrototypeReads {
   #isReadDue = false
   #sentSeq = 0
 
-  /** @param hasPositions the helo has asked for positions */
   constructor(
     link: ProtocolLink,
     reads: OrderedReads,
     user: PublicKey,
     tag: Buffer,
-    hasPositions: boolean,
+    helo: { positions?: boolean; stale?: boolean },
     sendNotice: (notice: UserNotice) => void,
     private readonly beforeRefusal?: () => void
   ) {
     this.#sendNotice = sendNotice
-    this.#hasPositions = hasPositions
+    this.#hasPositions = helo.positions === true
+    this.#acceptsStale = helo.stale === true
     this.#link = link
     this.#reads = reads
     this.#user = user
@@ -69,7 +70,8 @@ export class PrototypeReads {
     const head = new Uint8Array(message.subarray(0, HEAD_BYTES))
     const read = message.readUInt32BE(this.#tag.length)
     this.#reads.arrived?.(this.#user, this.#link.address)
-    this.#reads.readWithSeq(this.#user, message.subarray(HEAD_BYTES), this.#link.signal, this.#after).then(
+    const options = { after: this.#after, acceptsStale: this.#acceptsStale }
+    this.#reads.readWithSeq(this.#user, message.subarray(HEAD_BYTES), this.#link.signal, options).then(
       ({ outputs, seq }) => {
         this.sendPosition(seq)
         const { cutOff } = this.#reads

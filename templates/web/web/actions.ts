@@ -10,7 +10,7 @@
 import { HotPocketClientError, type RequestOptions } from 'hp-p2p/client'
 import { useSyncExternalStore } from 'react'
 import { typed } from '../src/api.js'
-import { client } from './network.js'
+import { ACCEPT_STALE, client } from './network.js'
 import { refuseIfOutdated } from './outdated.js'
 
 const LATE_MS = 1500
@@ -168,7 +168,7 @@ export function act<Answer>(send: (options: RequestOptions) => Promise<Answer>, 
 /** The contract's calls. */
 export const api = typed({
   request: <Answer>(message: string) => act((options) => client.request<Answer>(message, options)),
-  read: <Answer>(message: string) => client.read<Answer>(message)
+  read: <Answer>(message: string) => client.read<Answer>(message, ACCEPT_STALE)
 })
 
 export const upload = (file: Blob, message: string) => act(({ onTicket }) => client.upload(file, message, { onTicket }))

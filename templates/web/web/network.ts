@@ -11,6 +11,9 @@ export const PATIENCE_MS = 5000
 /** This outlasts the service worker's wait for a silent node. */
 const FETCH_MS = 10_000
 
+/** With these options, a read works during an outage. `Progress` then says that the page may be out of date. */
+export const ACCEPT_STALE = { onCutOff() {} }
+
 const { isTrial, network, recoveries, ownNode = location.origin, addresses = {} } = settings
 const urls = [ownNode, ...Object.values(addresses)]
 

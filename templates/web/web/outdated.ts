@@ -5,7 +5,7 @@
  */
 import { useSyncExternalStore } from 'react'
 import type { Answer } from '../src/api.js'
-import { client, explainRefusal, keepForOutage, versionAfterReload } from './network.js'
+import { ACCEPT_STALE, client, explainRefusal, keepForOutage, versionAfterReload } from './network.js'
 import { settings } from './settings.js'
 
 /**
@@ -83,7 +83,7 @@ function noteVersion(version: string): void {
 /** Callers share one read, and so go on in the order in which they came. Without an answer, the last verdict stays. */
 export function checkVersion(): Promise<void> {
   checking ??= client
-    .read<Answer<'version'>>('version', { timeoutMs: PATIENCE_MS })
+    .read<Answer<'version'>>('version', { ...ACCEPT_STALE, timeoutMs: PATIENCE_MS })
     .then(noteVersion)
     .catch(() => {})
     .finally(() => {

@@ -2,7 +2,7 @@
 import { type ReactNode, useEffect, useId, useRef, useState, useSyncExternalStore } from 'react'
 import { dismissOutcome, explain, runAction, useProgress } from './actions.js'
 import { useStale } from './live.js'
-import { client } from './network.js'
+import { ACCEPT_STALE, client } from './network.js'
 import { useOutdated } from './outdated.js'
 
 interface FormProps {
@@ -161,7 +161,7 @@ interface DownloadProps {
 export function Download({ button, read, onFile = (file) => save(file.name, file) }: DownloadProps) {
   const [share, setShare] = useState(1)
   const onProgress = (received: number, size: number) => setShare(received / size)
-  const fetchFile = () => client.download(read, { onProgress }).finally(() => setShare(1))
+  const fetchFile = () => client.download(read, { ...ACCEPT_STALE, onProgress }).finally(() => setShare(1))
   return (
     <Form quiet button={button} run={() => fetchFile().then(onFile)}>
       {share < 1 && <progress aria-label="Downloaded" value={share} />}

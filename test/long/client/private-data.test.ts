@@ -125,7 +125,7 @@ def sign_and_emit(data):
         Client(sys.argv[1]).request({"set": "later", "value": "renewed", "to": sign(b"")["HP-User"]})
     return sign(data)
 bob._sign = sign_and_emit
-print(next(bob.subscribe("later", "0", private=True)).value)
+print(next(bob.subscribe("later", "0")).value)
 # Without a signature, this machine's clock does not matter.
 time.time = lambda: 0
 print(next(Client(sys.argv[1]).subscribe("deal", "0")).value)`

@@ -13,7 +13,16 @@ afterEach(() => void vi.useRealTimers())
 
 /** Each node runs one read at a time, and answers with its own number. */
 function readerOf(...nodes: { takesMs: number; isCutOff?: boolean }[]) {
-  const client = { moves: 0, spares: [] as AbortSignal[], read: (): Promise<unknown> => withDeadline({}, read) }
+  const readCurrent = (timeoutMs = 60_000): Promise<unknown> =>
+    withDeadline({ timeoutMs }, async (ending) => (await reader.readCurrent(Uint8Array.of(1), 0, ending))[0]).catch(
+      (error: HotPocketClientError) => `${error.code}: ${error.message}`
+    )
+  const client = {
+    moves: 0,
+    spares: [] as AbortSignal[],
+    read: (): Promise<unknown> => withDeadline({}, read),
+    readCurrent
+  }
   const connect = (): PendingReads => {
     const at = client.moves % nodes.length
     const send = (message: Uint8Array) =>
@@ -87,4 +96,31 @@ it('prefers a slow answer to that of a node that is cut off', async () => {
 it('leaves a silent node once for all its reads', async () => {
   const client = readerOf({ takesMs: 1_000_000 }, { takesMs: 1 })
   expect([await readMany(client, 50), client.moves, client.spares.length]).toEqual([[1], 1, 1])
+})
+
+const REFUSAL = expect.stringMatching(/^busy: the node is cut off from its network, .* `onCutOff`$/)
+
+it('moves to a node that is current, for a caller who accepts no stale data', async () => {
+  const client = readerOf({ takesMs: 1, isCutOff: true }, { takesMs: 1 })
+  expect([await readMany({ read: client.readCurrent }, 50), client.moves]).toEqual([[1], 1])
+})
+
+it('waits for a node that is cut off for a moment, as after its start', async () => {
+  const node = { takesMs: 1, isCutOff: true }
+  setTimeout(() => Object.assign(node, { isCutOff: false }), 8000)
+  expect(await readMany({ read: readerOf(node).readCurrent })).toEqual([0])
+})
+
+it('refuses stale data, at once if the outage lasts, and soon finds a node that is back', async () => {
+  const nodes = [0, 1, 2].map(() => ({ takesMs: 1, isCutOff: true }))
+  const client = readerOf(...nodes)
+  expect(await readMany({ read: () => client.readCurrent(2000) })).toEqual([REFUSAL])
+  expect(await readMany({ read: client.readCurrent })).toEqual([REFUSAL])
+  const beforeMs = performance.now()
+  expect(await readMany({ read: client.readCurrent })).toEqual([REFUSAL])
+  expect(performance.now() - beforeMs).toBeLessThan(100)
+  const other = (client.moves + 1) % nodes.length
+  Object.assign(nodes[other] ?? {}, { isCutOff: false })
+  vi.advanceTimersByTime(3000)
+  expect(await readMany({ read: client.readCurrent })).toEqual([other])
 })

@@ -6,6 +6,7 @@ const IDLE: Contact = {
   isForked: false,
   isFetching: false,
   isStandstill: false,
+  isOnlyValidator: false,
   reachesQuorum: true,
   ledgerAgeMs: 44_000,
   roundtimeMs: 45_000
@@ -14,6 +15,7 @@ const IDLE: Contact = {
 it.each<[string, Partial<Contact>]>([
   ['an idle network', {}],
   ['fetching the newest ledger', { isFetching: true }],
+  ['the only validator, which cannot write', { isStandstill: true, isOnlyValidator: true }],
   ['a clock that is an hour ahead', { ledgerAgeMs: 3_600_000 }]
 ])('is not cut off: %s', (_, contact) => {
   expect(explainCutOff({ ...IDLE, ...contact })).toBeNull()

@@ -1,6 +1,7 @@
 import { setImmediate as settle } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
 import { createPrototypeProtocol, ReadError, type Reads } from '../../../src/users/index.js'
+import type { ReadOptions } from '../../../src/users/reads/types.js'
 
 const TAG = 'c4'.repeat(16)
 const HELO = { type: 'helo', challenge: 'c', pubkey: 'ab'.repeat(32), timestamp: 1, sig: 'ab'.repeat(64) }
@@ -21,10 +22,12 @@ function connect(readTag: unknown, read: Reads['read'] = async (_, content) => [
     close: vi.fn(),
     send: (data: Uint8Array) => sent.push(Buffer.from(data)) > 0
   }
-  const readWithSeq = vi.fn(async (user: string, content: Uint8Array, signal: AbortSignal, after = 0) => ({
-    outputs: await read(user, content, signal),
-    seq: after + 1
-  }))
+  const readWithSeq = vi.fn(
+    async (user: string, content: Uint8Array, signal: AbortSignal, { after = 0 }: ReadOptions = {}) => ({
+      outputs: await read(user, content, signal),
+      seq: after + 1
+    })
+  )
   const session = createPrototypeProtocol({ isEnabled: true, toldSeq: 9, readWithSeq }).open(link)
   session.receiveHandshake(Buffer.from(JSON.stringify({ ...HELO, readTag, ...more })), false)
   const send = async (hex: string) => settle(session.receive(Buffer.from(hex, 'hex'), true))

@@ -141,7 +141,8 @@ export class AnswerSigner {
     const payer = `${asker.address}/${user}`
     reads.arrived(payer, asker.address)
     // Cancelling a read ends its program, so a read that the gateway no longer needs runs on.
-    const { outputs, seq } = await reads.readWithSeq(user, message, signal, after, payer, query)
+    // The signature covers `staleMs`, by which the client decides.
+    const { outputs, seq } = await reads.readWithSeq(user, message, signal, { after, payer, acceptsStale: true }, query)
     const bytes = Buffer.concat(outputs.flatMap((output) => [LINE_END, output]).slice(1))
     return { cursor: await this.#ranges.cursorAt(Math.max(0, seq), asker), bytes }
   }

@@ -74,7 +74,7 @@ export class Events implements LedgerListener {
   serve(reads: ContractReads): EventService {
     return {
       subscribe: (subscriber) => this.hub.subscribe(subscriber),
-      readState: (user, message, signal, after) => readState(reads, user, message, signal, after)
+      readState: (user, message, signal, options) => readState(reads, user, message, signal, options)
     }
   }
 

@@ -9,6 +9,7 @@ import type { PublicKey } from '../../../base/model/index.js'
 import { fitsJsonBounds, isJson } from '../../../base/util/json.js'
 import type { ReadError, Reads } from '../../index.js'
 import type { ContractReads } from '../../reads/service/contract-reads.js'
+import type { ReadOptions } from '../../reads/types.js'
 import type { ReadState, Refusal } from '../types.js'
 
 /** Within these bounds, the client library parses the message that carries the state. */
@@ -20,9 +21,9 @@ export async function readState(
   user: PublicKey,
   message: Uint8Array,
   signal: AbortSignal,
-  after?: number
+  options?: ReadOptions
 ): Promise<ReadState | Refusal> {
-  const answer = await reads.readWithSeq(user, toLine(message), signal, after).catch((error: ReadError) => error)
+  const answer = await reads.readWithSeq(user, toLine(message), signal, options).catch((error: ReadError) => error)
   if (answer instanceof Error) return { code: answer.code, reason: answer.message, isFinal: answer.code === 'failed' }
   const { kind, payload } = answerOfRead(Buffer.concat(answer.outputs))
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length)

@@ -1,5 +1,7 @@
+/** How fresh an HTTP caller needs the state of its read to be. */
 import { badRequest } from '../errors.js'
 import type { Exchange } from '../exchange.js'
+import { isSwitchedOn } from '../target.js'
 
 /**
  * Parses `HP-After` or `?after`, which give a caller monotonic reads across nodes: the read waits until the state
@@ -11,4 +13,16 @@ export function afterOf(exchange: Pick<Exchange, 'header' | 'parameters'>): numb
   const text = exchange.header('hp-after') ?? exchange.parameters.get('after')?.toString() ?? '0'
   if (/^\d{1,15}$/.test(text)) return Number(text)
   throw badRequest('HP-After must be the number of a ledger: send the highest HP-Ledger that you have received')
+}
+
+/**
+ * Parses `HP-Accept-Stale` or `?stale`, with which a node that is cut off answers a read.
+ *
+ * @throws HttpError
+ */
+export function acceptsStale(exchange: Pick<Exchange, 'header' | 'parameters'>): boolean {
+  const text = exchange.header('hp-accept-stale')
+  if (text === undefined) return isSwitchedOn(exchange.parameters, 'stale')
+  if (text === 'true' || text === 'false') return text === 'true'
+  throw badRequest('HP-Accept-Stale must be true or false')
 }

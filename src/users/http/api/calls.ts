@@ -21,7 +21,7 @@ import { ReadError } from '../../reads/types.js'
 import type { Answered, Outcome } from '../../requests/types.js'
 import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
-import { afterOf } from './after.js'
+import { acceptsStale, afterOf } from './after.js'
 import { type Credentials, checkSignature, isLink } from './credentials.js'
 import {
   createRetryKey,
@@ -211,8 +211,14 @@ export class HttpCalls {
     // the signer's quota.
     const payer = isLink(exchange) ? this.nobodyOf(exchange) : reader
     this.#node.reads.arrived?.(payer, exchange.address)
+    // A download that has begun goes on, because its further parts must be of the same version.
+    const options = {
+      after: afterOf(exchange),
+      payer,
+      acceptsStale: exchange.status !== null || acceptsStale(exchange)
+    }
     const { outputs, seq } = await this.#node.reads
-      .readWithSeq(reader, message, exchange.signal, afterOf(exchange), payer)
+      .readWithSeq(reader, message, exchange.signal, options)
       .catch((error) => {
         throw error instanceof ReadError ? errorOfRead(error) : error
       })

@@ -18,7 +18,7 @@ import { createRetryKey, parseRetryKey, type RetryKey } from './one-time.js'
 import type { ApiNode } from './types.js'
 
 const LINE_END = Buffer.from('\n')
-const READ_PARAMETERS = ['message', 'raw', 'after', 'user', 'expiry', 'signature']
+const READ_PARAMETERS = ['message', 'raw', 'after', 'stale', 'user', 'expiry', 'signature']
 
 export function createApiRoutes(node: ApiNode, calls: HttpCalls): HttpRoute[] {
   const api = new Api(node, calls)

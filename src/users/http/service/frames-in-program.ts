@@ -31,8 +31,9 @@ const PROBE_TIMEOUT_MS = 20_000
  */
 export async function answersInFrames(reads: Pick<Reads, 'read'>): Promise<boolean | null> {
   try {
+    // The form does not depend on the state, so stale data will do.
     const output = await withDeadline(PROBE_TIMEOUT_MS, undefined, (signal) =>
-      reads.read(createKeyPair().publicKey, Buffer.from('\n'), signal)
+      reads.read(createKeyPair().publicKey, Buffer.from('\n'), signal, () => {})
     )
     return ANSWER_OF_READ.test(Buffer.concat(output).toString('latin1'))
   } catch (error) {

@@ -3,6 +3,7 @@
  * leases a copy of the agreed state from the engine, and runs there in a runner from the `RunnerPool`. Several
  * reads may share one execution. Ledgers never wait for a read.
  * - A read sees only agreed state, and at least as new a state as any answer or read that this node has already sent.
+ * - A node that is cut off runs only the reads that accept stale data.
  * - A read cannot change the state. The sandbox prevents writes. Without a sandbox, the replica is checked afterwards
  *   and a read that has written fails.
  * - A newly deployed program serves reads only after it has run a ledger, in which it may migrate the state.
@@ -33,8 +34,9 @@ import { orNull, readConfig, type SharedLedgers } from '../../../storage/ledger/
 import { isStateError, listChangedBlocks, roomOfReader, type SharedState } from '../../../storage/state/index.js'
 import { type ReadAnswer as Answer, type OrderedReads, ReadError, type Reads } from '../../index.js'
 import { judgeAnswer, RecentCalls } from '../../server/recent-calls.js'
-import type { CutOff } from '../types.js'
+import type { CutOff, ReadOptions } from '../types.js'
 import { CheckedReader, type Reader } from './checked-reader.js'
+import { CutOffGate } from './cut-off-gate.js'
 import { FirstLedgers } from './first-ledger.js'
 import { GROUP_LIMITS, GroupSize } from './group-size.js'
 import { QUEUE_LIMITS, ReadQueue, type Turn } from './read-queue.js'
@@ -67,6 +69,7 @@ interface Job {
   needed: Position
   /** The ledger that the user has named. It may be far ahead, so the read takes no turn until this node has it. */
   after: number
+  acceptsStale: boolean
   askedMs: number
 }
 
@@ -90,6 +93,10 @@ export class ContractReads implements Reads, OrderedReads {
   readonly #whyOff: string | null
   readonly #isConfined: boolean
   readonly #queue: ReadQueue<Job, Answer>
+  readonly #gate = new CutOffGate(
+    () => this.cutOff,
+    () => this.#queue.wake()
+  )
   readonly #groupSize = new GroupSize()
   readonly #runners: RunnerPool<Reader>
   readonly #firstLedgers: FirstLedgers
@@ -124,7 +131,7 @@ export class ContractReads implements Reads, OrderedReads {
     this.#queue = new ReadQueue({
       concurrency,
       isLedgerUnderWay: () => engine.status.hasInputs || engine.status.backlog > 0,
-      checkReady: ({ after }) => this.#checkReady(after),
+      checkReady: ({ after, acceptsStale }) => (acceptsStale ? null : this.#gate.check()) ?? this.#checkReady(after),
       groupSize: () => this.#groupSize.current,
       serve: (jobs, turn) => this.#serveGroup(jobs, turn)
     })
@@ -193,7 +200,7 @@ export class ContractReads implements Reads, OrderedReads {
     signal: AbortSignal,
     onCutOff?: (mark: CutOff) => void
   ): Promise<Uint8Array[]> {
-    const { outputs, seq } = await this.readWithSeq(user, content, signal)
+    const { outputs, seq } = await this.readWithSeq(user, content, signal, { acceptsStale: onCutOff !== undefined })
     const { cutOff } = this
     if (cutOff) onCutOff?.({ ...cutOff, seq: Math.max(0, seq) })
     return outputs
@@ -204,17 +211,26 @@ export class ContractReads implements Reads, OrderedReads {
     user: PublicKey,
     content: Uint8Array,
     signal: AbortSignal,
-    after = 0,
-    payer = user,
+    { after = 0, payer = user, acceptsStale = false }: ReadOptions = {},
     hold?: Hold
   ): Promise<Answer> {
     if (this.#whyOff !== null) return Promise.reject(new ReadError('off', this.#whyOff))
     const { seq, timeMs } = this.#findNeeded()
     const needed = { seq: after > 0 ? Math.max(seq, after) : seq, timeMs }
     // A view would keep the socket's whole buffer alive while the read waits.
-    const job = { user: { key: user, inputs: [new Uint8Array(content)] }, needed, after, askedMs: performance.now() }
+    const job = {
+      user: { key: user, inputs: [new Uint8Array(content)] },
+      needed,
+      after,
+      acceptsStale,
+      askedMs: performance.now()
+    }
     if (hold !== undefined && hold.target > Math.max(0, needed.seq)) this.#hold(job, hold)
-    const answer = this.#queue.run(payer, content.length, signal, job)
+    const refusal = acceptsStale ? null : this.#gate.checkLasting()
+    const answer =
+      refusal === null
+        ? this.#queue.run(payer, content.length, signal, job)
+        : Promise.reject(new ReadError('unavailable', refusal))
     this.observer?.(answer)
     const origin = this.#queue.originOf(payer)
     answer.then(

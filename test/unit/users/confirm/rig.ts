@@ -50,7 +50,7 @@ export class Validator {
       isEnabled: true,
       toldSeq: 0,
       arrived: () => {},
-      readWithSeq: async (_user, content, _signal, after = 0) => {
+      readWithSeq: async (_user, content, _signal, { after = 0 } = {}) => {
         const { seq } = log.head
         if (after > seq) throw new ReadError('unavailable', 'it is behind')
         this.readCount++

@@ -11,6 +11,7 @@ import { HttpCalls } from '../../../../src/users/http/api/calls.js'
 import { createApiRoutes } from '../../../../src/users/http/api/routes.js'
 import type { ApiNode, NetworkFacts } from '../../../../src/users/http/api/types.js'
 import type { HttpFallback } from '../../../../src/users/http/types.js'
+import type { ReadOptions } from '../../../../src/users/reads/types.js'
 import type { Outcome, Submission } from '../../../../src/users/requests/types.js'
 import { waitUntil } from '../../../helpers/wait.js'
 import { NETWORK_ID, startServer } from '../helpers.js'
@@ -56,7 +57,7 @@ export class FakeNode implements ApiNode {
   }
   reads = {
     isEnabled: true,
-    readWithSeq: async (user: string, content: Uint8Array, _signal: AbortSignal, after = 0) => {
+    readWithSeq: async (user: string, content: Uint8Array, _signal: AbortSignal, { after = 0 }: ReadOptions = {}) => {
       this.readers.push({ user, input: Buffer.from(content).toString('latin1') })
       return { outputs: await this.readOutput(), seq: Math.max(5, after) }
     }

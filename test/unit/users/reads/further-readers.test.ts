@@ -89,7 +89,7 @@ it('holds a read until its ledger comes, or until its time is up', async () => {
   const { executed, reads, status } = await rig('none', 1, [])
   const { signal } = new AbortController()
   for (const target of [2, 3])
-    void reads.readWithSeq(`${target}`, new Uint8Array(1), signal, 0, undefined, { target, holdMs: 500 })
+    void reads.readWithSeq(`${target}`, new Uint8Array(1), signal, {}, { target, holdMs: 500 })
   const runAfter = (ms: number) => vi.advanceTimersByTimeAsync(ms).then(() => executed.slice(1))
   expect(await runAfter(200)).toEqual([])
   status.agreedState = { ...version, seq: 2 }
