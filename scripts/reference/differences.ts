@@ -93,7 +93,7 @@ export const PYTHON_CLIENT: Outline = {
     names: ['Subscription', 'Event'],
     differences: [
       'Loop over a subscription with `for`. An event is a named tuple with `topic`, `value`, `seq`, `time_ms`, `index` and `cursor`.',
-      'If the client was given a `key`, a subscription gets that user's private events, and runs `read` as that user. `private` overrides this.',
+      'If the client was given a `key`, a subscription gets the private events of that user, and runs `read` as that user. `private` overrides this.',
       '`on_gap` gets only the reason.',
       "Threads that share a subscription get each event once between them. A forked process continues independently from the subscription's `cursor`.",
       'Any thread or signal handler may call `close`, which does not block.'

@@ -14,6 +14,7 @@ export interface Call {
   urls: string[]
   network?: string
   timeoutS?: number
+  acceptsStale?: boolean
   /** Only for `follow`, which ends after `count` events. */
   cursor?: string
   read?: string
@@ -90,7 +91,9 @@ export const JAVASCRIPT_USER: ClientUser = {
     const seen: Seen = verb === 'follow' ? { heard: [] } : {}
     // The default timeout is the one that a node's reports can extend.
     const options = { timeoutMs: timeoutS * 1000, excusesTransfers: true }
-    const onCutOff = ({ ageMs }: { ageMs: number }) => void Object.assign(seen, { ageMs })
+    const onCutOff = call.acceptsStale
+      ? ({ ageMs }: { ageMs: number }) => void Object.assign(seen, { ageMs })
+      : undefined
     let client: HotPocketClient | undefined
     try {
       client = await HotPocketClient.connect(urls, { network })
@@ -139,9 +142,10 @@ function failureOf(status: number, stderr: string): Seen {
 export const COMMAND_USER: ClientUser = {
   name: 'command',
   lacks: ['kind', 'code'],
-  async call({ verb, message, urls, network, timeoutS = TIMEOUT_S, cursor, read, count = 1 }) {
+  async call({ verb, message, urls, network, timeoutS = TIMEOUT_S, cursor, read, count = 1, acceptsStale }) {
     const named = { network, timeout: timeoutS, cursor, read, count: verb === 'follow' ? count : undefined }
     const flags = Object.entries(named).flatMap(([name, value]) => (value === undefined ? [] : `--${name}=${value}`))
+    if (acceptsStale) flags.push('--stale')
     const { code, stdout, stderr } = await callCli(['client', ...urls, FLAGS[verb], message, '--json', ...flags])
     const lines = stdout.match(/.+/g)?.map((line) => JSON.parse(line)) ?? []
     const failure = code === 0 ? {} : failureOf(code, stderr)

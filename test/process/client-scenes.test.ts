@@ -142,7 +142,8 @@ const ERRORS: Record<string, Scene> = {
 
 const FORGER: Faults = { forge: ['Gr', 'Br'] }
 const CUT_OFF = { ageMs: 90_000 }
-const MARKED = { ...READ.sees, ...CUT_OFF }
+const STALE_READ = { ...READ, acceptsStale: true, sees: { ...READ.sees, ...CUT_OFF } }
+const REFUSED_READ: Scene = { ...READ, timeoutS: 3, sees: { code: 'busy', effect: 'none' } }
 
 const FAILOVER: Record<string, Scene> = {
   'the first node is dead': { ...ADD, nodes: ['dead', {}] },
@@ -162,13 +163,14 @@ const FAILOVER: Record<string, Scene> = {
     nodes: [{ ...CUT_OFF, ...FORGER }, {}],
     sees: text('Grüße, 世界')
   },
-  'the only node is cut off': { ...READ, nodes: [CUT_OFF], sees: MARKED },
-  'all nodes are cut off': { ...READ, nodes: [CUT_OFF, CUT_OFF, CUT_OFF], sees: MARKED },
-  'one is cut off, and the other dead': { ...READ, nodes: [CUT_OFF, 'dead'], sees: MARKED },
-  'one is cut off, and the other lacks the state': {
-    ...READ,
-    nodes: [CUT_OFF, { readError: 'unavailable' }],
-    sees: MARKED
+  'the only node is cut off': { ...REFUSED_READ, nodes: [CUT_OFF] },
+  'one is cut off, and the other dead': { ...REFUSED_READ, nodes: [CUT_OFF, 'dead'] },
+  'stale data of the only node is accepted': { ...STALE_READ, nodes: [CUT_OFF] },
+  'stale data is accepted, and all nodes are cut off': { ...STALE_READ, nodes: [CUT_OFF, CUT_OFF, CUT_OFF] },
+  'stale data is accepted, and the other node is dead': { ...STALE_READ, nodes: [CUT_OFF, 'dead'] },
+  'stale data is accepted, and the other node lacks the state': {
+    ...STALE_READ,
+    nodes: [CUT_OFF, { readError: 'unavailable' }]
   }
 }
 
@@ -307,7 +309,8 @@ describe('the command', () => {
 
   it('lets nodes that are cut off agree only if the others do not suffice', async () => {
     const old = { ...FORGER, ...CUT_OFF }
-    const ask = async (...nodes: Faults[]) => command(await urlsOf(...nodes), '--agree', '2', '--read', 'answer text')
+    const ask = async (...nodes: Faults[]) =>
+      command(await urlsOf(...nodes), '--agree', '2', '--read', 'answer text', '--stale')
     expect(await ask(old, old, {}, {})).toMatchObject({ stdout: 'Grüße, 世界\n', stderr: '' })
     expect(await ask(old, old, {})).toMatchObject({
       stdout: 'Brüße, 世界\n',
@@ -317,7 +320,7 @@ describe('the command', () => {
 
   it('keeps the mark if a slow node agrees with one that is cut off', async () => {
     const urls = await urlsOf(CUT_OFF, { readLagMs: 1500 })
-    expect((await command(urls, '--agree', '2', '--read', 'answer text')).stderr).toContain('cut off')
+    expect((await command(urls, '--agree', '2', '--read', 'answer text', '--stale')).stderr).toContain('cut off')
   })
 
   it("shows no proxy's password, but all of a contract's refusal", async () => {

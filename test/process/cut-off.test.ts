@@ -84,17 +84,18 @@ it('a node that is cut off refuses reads or marks them, until it is back', { tim
       stdout: '',
       stderr: expect.stringMatching(/is cut off from its network, .* --stale/)
     })
+  const states: unknown[] = []
+  const strict = library.subscribe('*', { read: 'get', onState: (state) => states.push(state), timeoutMs: 200_000 })
+  void strict.then((events) => events[Symbol.asyncIterator]().next())
   await Promise.all([
-    ...[get('/v1/read?message=get'), get('/v1/events?read=get'), fetch(link)].map(refusesHttp),
+    ...[get('/v1/read?message=get'), fetch(link)].map(refusesHttp),
     expect(noticesOfRead(['cut_off'], false)).resolves.toEqual([
       { code: 'unavailable', reason: expect.stringContaining(REFUSAL) }
     ]),
     ...[library.read('get'), library.download('get'), quorum.read('get')].map((read) =>
       expect(read).rejects.toMatchObject(busy)
     ),
-    expect(library.subscribe('*', { read: 'get', onState() {}, timeoutMs: 5000 })).rejects.toMatchObject({
-      code: 'timeout'
-    }),
+    expect(get('/v1/events?read=get').then((response) => response.text())).resolves.toContain(REFUSAL),
     expect(client.submitContractReadRequest('get\n', 'id', 12_000)).resolves.toBeNull(),
     refusesCommand(`ws://${HOST}:${hpport}`)
   ])
@@ -147,7 +148,9 @@ it('a node that is cut off refuses reads or marks them, until it is back', { tim
     expect(JSON.parse(stdout)).toBeTypeOf('object')
   }
 
+  expect(states).toEqual([])
   await validator.start()
+  await expect.poll(() => states, { timeout: 120_000 }).toEqual([1])
   await cluster.waitUntil('no mark', async () => (await mark()) === null)
   expect([await library.read('get'), await (await get('/v1/read?message=get')).text()]).toEqual([1, '1'])
 })
