@@ -19,6 +19,7 @@ import { createSignedRequests } from './requests/service/index.js'
 import type { Requests } from './requests/types.js'
 import { Gateway, type GatewayOptions } from './server/service/gateway.js'
 import { Webhooks } from './webhooks/service/webhooks.js'
+import { FormCalls } from './websocket/form-calls.js'
 
 /** Just after its start, a node may be far behind and not know it yet. Its last ledger is then older than a round and this. */
 const STALE_MS = 3_600_000
@@ -84,7 +85,8 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
     new RequestCalls(requests, () => gateway.requestTerms),
     createSubscribeCalls(subscriptions),
     new TimeCalls(signed.proveTime),
-    confirmCalls
+    confirmCalls,
+    new FormCalls(async () => chain.agreed.interface !== 'hotpocket' && (await http.readsFrames()))
   ]
 
   chain.follow('dequeue', proofs)

@@ -348,12 +348,15 @@ describe('the command', () => {
       })
   })
 
-  it.for([[], ['--network', network]])('counts the lines that were refused %#', async (flags) => {
+  it.for([[], ['--network', network]])('gives each line one line with its answer %#', async (flags) => {
     const args = ['client', DEAD_URL, node.userUrl, '--lines', '--timeout', '60', ...flags]
-    expect(await runCli(args, undefined, 'refuse\nanswer digits\n\nrefuse twice\n')).toEqual({
-      code: 0,
-      stdout: 'error: no\n12\nerror: no\nerror: no\n',
-      stderr: 'hp-p2p: the contract refused 2 of 3 lines\n'
+    const input = 'refuse\nanswer nothing\nanswer empty\nanswer digits\n\nrefuse twice\nanswer lines\nanswer undefined'
+    expect(await runCli(args, undefined, input)).toEqual({
+      code: 3,
+      stdout: ['error: no', 'null', '', '12', '', 'error: "no\\nerror: no"', '"\ufeffone\\ntwo"', 'null', ''].join(
+        '\n'
+      ),
+      stderr: 'hp-p2p: the contract refused 2 of 7 lines; do not repeat the 5 done\n'
     })
   })
 })

@@ -42,11 +42,11 @@ async function noticesOfRead(notices: string[], stale = true): Promise<Record<st
   )
 }
 
-async function readEventsUntil(text: string): Promise<string> {
+async function readEventsUntil(...texts: string[]): Promise<string> {
   let stream = ''
   for await (const chunk of (await get('/v1/events?read=get&stale')).body ?? []) {
     stream += Buffer.from(chunk).toString()
-    if (stream.includes(text)) break
+    if (texts.every((text) => stream.includes(text))) break
   }
   return stream
 }
@@ -123,7 +123,7 @@ it('a node that is cut off refuses reads or marks them, until it is back', { tim
   for (const path of ['/', '/v1/info']) expect((await get(path)).headers.get('HP-Cut-Off')).toMatch(/^\d+$/)
   expect(await noticesOfRead(['cut_off'])).toMatchObject([{ notice: 'cut_off', read: 7, seq: readSeq }])
   expect(await noticesOfRead([])).toEqual([])
-  expect(await readEventsUntil('event: behind')).toContain(`"value":1,"cutOff":{"seq":${readSeq},`)
+  expect(await readEventsUntil('event: behind', 'event: state')).toContain(`"value":1,"cutOff":{"seq":${readSeq},`)
   for (const url of [observer.userUrl, `ws://${HOST}:${hpport}`]) {
     const { stderr } = await callCli(['client', url, '--timeout', '60', '--read', 'get', '--stale'])
     expect(stderr).toContain(`cut off from its network: this answer is from the state after ledger ${readSeq},`)

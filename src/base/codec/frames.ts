@@ -15,6 +15,9 @@ export interface Frame {
 /** The id of a frame that answers no request. */
 export const NO_ID = '-'
 
+/** The kind of the WebSocket call that asks whether the contract answers frames. */
+export const FORM_CALL = 5
+
 const START = 0x1e
 const END = 0x0a
 const ESCAPE = 0x5c

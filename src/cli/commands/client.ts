@@ -2,9 +2,8 @@
  * `hp-p2p client` acts as a user of a contract. It has three kinds of mode: lines from a prompt, from stdin or from
  * `--send`; single calls (`--request`, `--read`, `--link`, `--outcome`); and a subscription to events.
  *
- * Scripts rely on the exit code of a signed request: 1 means that the request had no effect and may be repeated, and 3
- * that it may have run. In that case its ticket, which holds the signed bytes, lets `--outcome` find out without
- * running the request twice.
+ * Scripts rely on the exit codes of ../user/verdicts.ts. For a signed request in doubt, its ticket, which holds the signed
+ * bytes, lets `--outcome` find out more without running the request twice.
  */
 
 import { readFile } from 'node:fs/promises'
@@ -35,7 +34,7 @@ import { refuseSharedStdin, STDIO } from '../named-file.js'
 import { collectNumberedRecovery, type RecoveryOption } from '../operator/recovery-option.js'
 import { collect, readNetworkId, seconds, wholeNumber } from '../options.js'
 import { writeClientPackage } from '../project/client-package.js'
-import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
+import { openInteractiveSession, sendLines, sendOneByOne, showOnOneLine, showPlain } from '../terminal/lines.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
 import { readUrl } from '../terminal/pasted.js'
 import { noteCutOff, noteIfFile, noteUnproven, unprovenMark } from '../user/caveats.js'
@@ -45,6 +44,7 @@ import { ReceiptFile } from '../user/receipt-file.js'
 import { type Answer, answerOf, SESSION_NOTICES, type Signing, UserSession } from '../user/session.js'
 import { checkSubscribeFlags, printEvents, type SubscribeFlags } from '../user/subscribe.js'
 import { adviseOn, readTickets, TicketFile } from '../user/tickets.js'
+import { EXIT_CODES_HELP, exitCodeOf, judgeOutcome, judgeRequest, type Verdict } from '../user/verdicts.js'
 
 interface ClientOptions extends RecoveryOption, SubscribeFlags, UserOptions {
   send?: string[]
@@ -62,7 +62,11 @@ interface ClientOptions extends RecoveryOption, SubscribeFlags, UserOptions {
   json?: boolean
 }
 
+type Call = 'request' | 'outcome' | 'read'
+
 const HELP = `
+${EXIT_CODES_HELP}
+
 Example:
   hp-p2p client ws://localhost:8080 --key user.key --send hello
   hp-p2p client ws://localhost:8080 --network ID --request 'add 5' --receipt receipt.json
@@ -71,19 +75,6 @@ Example:
   curl -fo offer.age "$(hp-p2p client ws://localhost:8080 --key user.key --link 'download 7')"
   hp-p2p client --package vendor/hp-p2p
   hp-p2p client --python > hp_client.py`
-
-/** After these errors, a request has certainly had no effect. */
-const WITHOUT_EFFECT = new Set(['no_effect', 'contract_error'])
-/** After these, a request has run or may run, even if it has no ticket. */
-const MAY_HAVE_RUN = new Set([
-  'timeout',
-  'closed',
-  'unknown_outcome',
-  'answer_dropped',
-  'no_answer',
-  'bad_answer',
-  'no_agreement'
-])
 
 /** The longest wait for one node while there is another to try. */
 const PATIENCE_MS = 10_000
@@ -138,7 +129,8 @@ function showJson(answer: Answer): void {
 async function runScripted(urls: string[], options: ClientOptions): Promise<void> {
   // Only a signed line may be sent again.
   const client = await connect(urls, options, urls.length > 1 && options.network !== undefined)
-  const session = new UserSession(client, options.json ? showJson : showPlain, '\n', signingOf(options))
+  const showText = options.send === undefined ? showOnOneLine : showPlain
+  const session = new UserSession(client, options.json ? showJson : showText, '\n', signingOf(options))
   try {
     const timeoutMs = options.timeout * 1000
     await session.learnRate()
@@ -150,21 +142,17 @@ async function runScripted(urls: string[], options: ClientOptions): Promise<void
     if (session.failure !== null && urls.length > 1 && options.network === undefined)
       printNote('hp-p2p: with --network, the lines would be signed, and could move on to the next node')
     throw error
-  } finally {
-    const refusals = options.send === undefined ? session.describeRefusals() : null
-    if (refusals !== null) printNote(`hp-p2p: ${refusals}`)
   }
   await client.close()
 }
 
 /** Prints only the answers to these messages, and fails at the first error. */
 async function runCalls(
-  urls: string[],
-  call: 'request' | 'outcome' | 'read',
+  client: HotPocketClient | QuorumClient,
+  call: Call,
   messages: string[],
   options: ClientOptions
 ): Promise<void> {
-  const client = await connectCaller(urls, options)
   /** The mark of the read that is under way. */
   let cutOff: CutOff | undefined
   const onCutOff = (mark: CutOff): void => {
@@ -184,6 +172,7 @@ async function runCalls(
   let tickets: TicketFile | undefined
   let loss = ''
   let answered = 0
+  let hasSent = false
   // Scripts repeat a request after exit code 1, so an answer that cannot be printed must not give that code.
   if (call !== 'read') lostOutput.exitCode = EXIT.inDoubt
   if (call === 'read') noteUnproven('read', options)
@@ -205,6 +194,7 @@ async function runCalls(
       onCutOff: options.stale ? onCutOff : undefined
     }
     const caller: Record<typeof call, (message: string, options: typeof asked) => Promise<unknown>> = client
+    hasSent = true
     for (const message of messages) {
       cutOff = undefined
       const result = caller[call](message, asked)
@@ -220,27 +210,37 @@ async function runCalls(
       printNote(
         `stopped at request ${answered + 1} of ${messages.length}: do not repeat those before it, which have run`
       )
-    if (!(error instanceof HotPocketClientError)) throw error
-    const lag = after === undefined ? '' : `; the node may not have reached ledger ${after}, which --after requires`
-    // The library's advice names its own calls.
-    const words =
-      error.code === 'contract_error'
-        ? error.message
-        : error.message.replace('`requestRaw` or `send`', '--send').replace('`onCutOff`', '--stale')
-    const message = words + (error.code === 'timeout' ? loss || lag : '')
-    const { ticket } = error
-    if (ticket !== undefined) {
-      if (call === 'outcome') throw new CliError(`the outcome is still open: ${message}`, EXIT.inDoubt)
-      throw new CliError(`${message}; the request may still run: ${await adviseOn(ticket)}`, EXIT.inDoubt)
-    }
-    const mayHaveRun = call !== 'read' && (MAY_HAVE_RUN.has(error.code) || (call === 'outcome' && answered > 0))
-    if (mayHaveRun) throw new CliError(message, EXIT.inDoubt)
-    throw message === error.message ? error : new CliError(message)
+    const message = await explainFailure(error, call, loss, after)
+    if (call === 'read') throw error instanceof HotPocketClientError ? new CliError(message) : error
+    const verdicts = [judgeFailure(error, call, hasSent)]
+    if (answered > 0) verdicts.push('done')
+    // The requests of the remaining tickets were sent earlier.
+    if (call === 'outcome' && answered + 1 < messages.length) verdicts.push('inDoubt')
+    throw new CliError(message, exitCodeOf(verdicts))
   } finally {
     void client.close()
     await receipts?.close()
     await tickets?.close()
   }
+}
+
+async function explainFailure(error: unknown, call: Call, loss: string, after: number | undefined): Promise<string> {
+  if (!(error instanceof HotPocketClientError) || error.code === 'contract_error') return messageOf(error)
+  const lag = after === undefined ? '' : `; the node may not have reached ledger ${after}, which --after requires`
+  // The library's advice names its own calls.
+  const words = error.message.replace('`requestRaw` or `send`', '--send').replace('`onCutOff`', '--stale')
+  const message = words + (error.code === 'timeout' ? loss || lag : '')
+  const { ticket } = error
+  if (ticket === undefined) return message
+  return call === 'outcome'
+    ? `the outcome is still open: ${message}`
+    : `${message}; the request may still run: ${await adviseOn(ticket)}`
+}
+
+/** @param hasSent false while the command still opens its files */
+function judgeFailure(error: unknown, call: Exclude<Call, 'read'>, hasSent: boolean): Verdict {
+  if (error instanceof HotPocketClientError) return call === 'outcome' ? judgeOutcome(error) : judgeRequest(error)
+  return hasSent || call === 'outcome' ? 'inDoubt' : 'refused'
 }
 
 /** A contract's error has a receipt too. */
@@ -253,13 +253,15 @@ async function keepReceipt(result: Promise<unknown>, file: ReceiptFile): Promise
   return value
 }
 
-/** Exits with 1 only if the request certainly had no effect, because scripts then repeat it. */
 async function runOutcome(urls: string[], given: string, options: ClientOptions): Promise<void> {
-  await runCalls(urls, 'outcome', await readTickets(given), options).catch((error: unknown) => {
-    const isCertain = error instanceof HotPocketClientError && WITHOUT_EFFECT.has(error.code)
-    if (isCertain || (error instanceof CliError && error.exitCode !== EXIT.failed)) throw error
-    throw new CliError(messageOf(error), EXIT.inDoubt)
+  const tickets = await readTickets(given)
+  // A node that turns this client away says nothing of a request that was sent earlier.
+  const client = await connectCaller(urls, options).catch((error: unknown) => {
+    throw error instanceof CliError && error.exitCode === EXIT.usage
+      ? error
+      : new CliError(messageOf(error), EXIT.inDoubt)
   })
+  await runCalls(client, 'outcome', tickets, options)
 }
 
 async function runLink(urls: string[], message: string, options: ClientOptions): Promise<void> {
@@ -347,9 +349,10 @@ async function runClient(given: string[], options: ClientOptions): Promise<void>
     'the lines to send': one === undefined || one === 'lines'
   })
   if (options.subscribe !== undefined) return runSubscription(urls, options)
-  if (options.request !== undefined) return runCalls(urls, 'request', options.request, options)
+  if (options.request !== undefined)
+    return runCalls(await connectCaller(urls, options), 'request', options.request, options)
   if (options.outcome !== undefined) return runOutcome(urls, options.outcome, options)
-  if (options.read !== undefined) return runCalls(urls, 'read', options.read, options)
+  if (options.read !== undefined) return runCalls(await connectCaller(urls, options), 'read', options.read, options)
   if (options.link !== undefined) return runLink(urls, options.link, options)
   const scripted = options.send !== undefined || options.lines || process.stdin.isTTY !== true
   if (scripted) await runScripted(urls, options)
@@ -366,16 +369,9 @@ export function addClientCommand(program: Command): void {
     .option('--key <file>', 'the user\u2019s key file, created with mode 0600 if missing (default: a new user)')
     .addOption(phraseOption())
     .option('--send <text>', 'send this and wait until it is executed; repeatable', collect)
-    .option(
-      '--request <text>',
-      'send a signed request to a contract that uses a contract library; fails if the answer is an error',
-      collect
-    )
+    .option('--request <text>', 'send a signed request to a contract that uses a contract library; repeatable', collect)
     .option('--ticket <file>', 'with --request: write each request\u2019s ticket to this new file before it is sent')
-    .option(
-      '--outcome <ticket>',
-      'print the answer to the request of a ticket, or of each in a file; exits with 1 only if none had an effect'
-    )
+    .option('--outcome <ticket>', 'print the answer to the request of a ticket, or of each in a file')
     .option('--read <text>', 'send a read-only request, which takes no ledger', collect)
     .option('--stale', 'with --read: accept the old data of a node that is cut off, if no other node does better')
     .option('--link <text>', 'print an address that runs this read as the user for an hour, such as to download a file')
@@ -395,7 +391,7 @@ export function addClientCommand(program: Command): void {
       'with --subscribe: exit after this many events',
       wholeNumber(1, Number.MAX_SAFE_INTEGER)
     )
-    .option('--lines', 'send each line of stdin, print each output, end when all are executed, and count those refused')
+    .option('--lines', 'send each line of stdin, and print one line with its answer')
     .option(
       '--network <id>',
       'sign all inputs for this network, and accept their answers only with a receipt; reads and events also need --verify',

@@ -267,7 +267,7 @@ async function completeHash(
 ): Promise<Hash | null> {
   const prefix = readPrefix(named)
   if (prefix === null || (await statOrNull(named)) !== null) return null
-  const { pending } = await adminRequest(dir, '/v1/unl')
+  const { pending } = await adminRequest(dir, '/v1/config')
   const deployed = deployments.map(({ hash }) => hash)
   const offered = pending.flatMap(({ wish }) => (wish.kind === 'program' ? [wish.hash] : []))
   const isOffered = !dryRun && !deployed.some((hash) => hash.startsWith(prefix))

@@ -64,6 +64,10 @@ export async function applyOptions(
 
 /** Nodes get only bin/ and the state, so a command that names another file of the project would fail on each of them. */
 export async function checkStaysInProgram({ binary, args }: ProgramCommand, project: string): Promise<void> {
+  if (binary.trim() !== binary)
+    throw new CliError(
+      `binary in contract.json begins or ends with white space: remove it from ${JSON.stringify(binary)}`
+    )
   const [first = '', ...others] = binary.split(' ')
   if (others.length > 0 && !first.includes('/'))
     throw new CliError(`binary in contract.json takes the program alone: "binary": "${first}", and the rest in binargs`)

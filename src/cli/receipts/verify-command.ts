@@ -5,20 +5,22 @@
  */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Command, InvalidArgumentError } from 'commander'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 import { toReceiptBytes } from '../../base/codec/receipts/receipt.js'
 import { parseNetworkId } from '../../base/model/network-id.js'
 import { formatCount } from '../../base/util/format.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
 import { decodeSavedText } from '../../base/util/saved-text.js'
+import { messageOf } from '../../base/util/thrown.js'
 import { type Proven, ReceiptError, verifyReceipt } from '../../client/receipts/verify.js'
-import { CliError, usageError } from '../errors.js'
+import { CliError, EXIT, lostOutput, usageError } from '../errors.js'
 import { describeFile, readNamedFile } from '../named-file.js'
 import { collectNumberedRecovery } from '../operator/recovery-option.js'
 import type { JsonOption } from '../options.js'
 import { readNetworkId } from '../options.js'
 import { formatFields, formatJson, formatTime, printLine, printValue } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
+import { EXIT_CODES_HELP, exitCodeOf, type Verdict } from '../user/verdicts.js'
 import { FILE_BYTES_MAX, findReceipts } from './saved-receipts.js'
 import { isEvidence, reportEvidence } from './verify-evidence.js'
 
@@ -28,7 +30,6 @@ interface Options extends JsonOption {
   validators?: string[]
   page?: boolean
   evidence?: boolean
-  failOnRefusal?: boolean
 }
 
 /** A longer request or answer is shown in full only with --json. */
@@ -38,8 +39,8 @@ const SHOWN_CHARS_MAX = 2000
 const UNSEEN = /\p{Cf}|[^\S ]|(?<= {2}) /gu
 
 const HELP = `
-It does not contact a node. Exits with code 1 unless every receipt in the file is proven.
-A proven refusal gives code 0, unless you add --fail-on-refusal.
+It does not contact a node. A file that proves nothing leaves its requests in doubt.
+${EXIT_CODES_HELP}
 
 Example:
   hp-p2p verify receipt.json --network 5c1f…
@@ -120,10 +121,10 @@ async function readSavedReceipts(path: string): Promise<unknown[]> {
 
 async function runVerify(
   file: string | undefined,
-  { network, recovery, validators, json, page, evidence, failOnRefusal }: Options
+  { network, recovery, validators, json, page, evidence }: Options
 ): Promise<void> {
   if (page) {
-    if ((file ?? network ?? recovery ?? validators ?? json ?? evidence ?? failOnRefusal) !== undefined)
+    if ((file ?? network ?? recovery ?? validators ?? json ?? evidence) !== undefined)
       throw usageError('--page takes nothing else: the auditor gives the page the receipt and the id')
     return void process.stdout.write(await readFile(join(PACKAGE_DIR, 'dist/program/check-receipt.html')))
   }
@@ -134,32 +135,52 @@ async function runVerify(
     )
   }
   if (evidence) {
-    if ((recovery ?? validators ?? failOnRefusal) !== undefined)
-      throw usageError('--evidence takes only --network and --json')
+    if ((recovery ?? validators) !== undefined) throw usageError('--evidence takes only --network and --json')
     return await reportEvidence(file, network, json)
   }
+  const proven = await prove(file, { network, recovery, validators, json }).catch((error: unknown) => {
+    const isUsage = error instanceof CliError && error.exitCode === EXIT.usage
+    throw isUsage ? error : new CliError(messageOf(error), exitCodeOf(['inDoubt']))
+  })
+  const verdicts = proven.map(judge)
+  const exitCode = exitCodeOf(verdicts)
+  // A reader that leaves early, such as `head`, must not turn a refusal into a success.
+  if (exitCode !== EXIT.ok) lostOutput.exitCode = exitCode
+  const hasValidators = validators !== undefined || parseNetworkId(network)?.named !== null
+  if (json) printValue({ proven: true, receipts: proven.map(toJson) })
+  else printLine(proven.map((one) => formatProven(one, network, hasValidators)).join('\n\n'))
+  const index = verdicts.findIndex((verdict) => verdict !== 'done')
+  if (index < 0) return
+  const what = verdicts[index] === 'refused' ? 'refused the request' : 'ran the request, but did not answer it'
+  throw new CliError(`${nameOf(index, proven.length)} proves that the contract ${what}`, exitCode)
+}
+
+const nameOf = (index: number, count: number) => (count === 1 ? 'the receipt' : `receipt ${index + 1} of ${count}`)
+
+function judge({ answer, isRaw }: Proven): Verdict {
+  if (answer === null) return isRaw ? 'done' : 'inDoubt'
+  return answer.kind === 'error' ? 'refused' : 'done'
+}
+
+/** Throws unless each receipt of the file is proven. */
+async function prove(
+  file: string,
+  { network, recovery, validators, json }: Options & { network: string }
+): Promise<Proven[]> {
   const receipts = await readSavedReceipts(file)
   // Anybody can make evidence against a key of their own, so it must not pass where a script expects a receipt.
   if (receipts.some(isEvidence)) throw new CliError(`${describeFile(file)} is not a receipt: check it with --evidence`)
-  const nameOf = (index: number) =>
-    receipts.length === 1 ? 'the receipt' : `receipt ${index + 1} of ${receipts.length}`
-  const proven = receipts.map((receipt, index) => {
+  return receipts.map((receipt, index) => {
     try {
       return verifyReceipt(receipt, { network, recoveries: recovery, validators })
     } catch (error) {
       if (!(error instanceof ReceiptError)) throw error
       if (json) printValue({ proven: false, code: error.code, reason: error.message, index })
       throw new CliError(
-        `${nameOf(index)} proves nothing: ${error.message}${error.code === 'recovery' ? ', with --recovery' : ''}`
+        `${nameOf(index, receipts.length)} proves nothing: ${error.message}${error.code === 'recovery' ? ', with --recovery' : ''}`
       )
     }
   })
-  const hasValidators = validators !== undefined || parseNetworkId(network)?.named !== null
-  if (json) printValue({ proven: true, receipts: proven.map(toJson) })
-  else printLine(proven.map((one) => formatProven(one, network, hasValidators)).join('\n\n'))
-  const refused = proven.findIndex(({ answer }) => answer?.kind === 'error')
-  if (failOnRefusal && refused >= 0)
-    throw new CliError(`${nameOf(refused)} proves that the contract refused the request`)
 }
 
 export function addVerifyCommand(program: Command): void {
@@ -177,7 +198,7 @@ export function addVerifyCommand(program: Command): void {
       'accept this recovery; as SEQ:HASH, also refuse receipts from the ledgers that it abandoned; repeatable',
       collectNumberedRecovery
     )
-    .option('--fail-on-refusal', 'also exit with code 1 if the contract refused a request')
+    .addOption(new Option('--fail-on-refusal', 'the default').hideHelp())
     .option('--evidence', "check a file of a node's hist/evidence instead: that a key signed conflicting messages")
     .option('--page', 'print a web page that does the same check in a browser, offline')
     .option('--json', 'print JSON')

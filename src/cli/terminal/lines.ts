@@ -6,7 +6,7 @@ import { isUtf8 } from 'node:buffer'
 import { createInterface } from 'node:readline'
 import { messageOf } from '../../base/util/thrown.js'
 import type { HotPocketClient } from '../../client/node.js'
-import { CliError } from '../errors.js'
+import { CliError, EXIT, lostOutput } from '../errors.js'
 import { type Answer, type Signing, UserSession } from '../user/session.js'
 import { printable, printableLines } from './output.js'
 import { queueModeChanges } from './output-queue.js'
@@ -21,6 +21,12 @@ export function showPlain(answer: Answer): void {
   const text = process.stdout.isTTY === true ? printableLines(answer.text) : answer.text
   if (answer.kind === 'output') process.stdout.write(`${text}\n`)
   else process.stderr.write(`hp-p2p: ${printable(answer.text)}\n`)
+}
+
+/** Like `showPlain`, but a line's answer takes one line: if it has line ends, it becomes a JSON string. */
+export function showOnOneLine(answer: Answer, isMatched = false): void {
+  const [, mark = '', text = ''] = /^(error: )?(.*)$/s.exec(answer.text) ?? []
+  showPlain(isMatched && /[\r\n]/.test(text) ? { ...answer, text: mark + JSON.stringify(text) } : answer)
 }
 
 /** An answer for a prompt, with notices in parentheses. */
@@ -53,25 +59,51 @@ export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<s
   if (size > 0) yield decode(parts)
 }
 
-/** Sends every line of the stream and waits for the outputs. Throws unless all lines were executed. */
-export async function sendLines(session: UserSession, input: NodeJS.ReadableStream, timeoutMs: number): Promise<void> {
-  for await (const line of readLines(input)) {
-    if (line === '') continue
-    await session.waitUntilSettled(timeoutMs, MAX_OPEN - 1)
-    await session.waitForTurn()
-    session.sendLine(line)
+/** Sends every line of the stream and waits for the answers. Throws with the exit code unless all lines are done. */
+export function sendLines(session: UserSession, input: NodeJS.ReadableStream, timeoutMs: number): Promise<void> {
+  /** The lines before an unreadable one still get their answers. */
+  async function* readOrSettle(): AsyncGenerator<string> {
+    try {
+      yield* readLines(input)
+    } catch (error) {
+      await session.waitUntilSettled(timeoutMs)
+      throw error
+    }
   }
-  await session.waitUntilSettled(timeoutMs)
-  session.checkExecuted()
+  return runScript(session, async () => {
+    await session.matchAnswers(timeoutMs, 'notice')
+    for await (const line of readOrSettle()) {
+      if (line === '') {
+        session.skipLine()
+        continue
+      }
+      await session.waitUntilSettled(timeoutMs, MAX_OPEN - 1)
+      await session.waitForTurn()
+      session.sendLine(line)
+    }
+    await session.waitUntilSettled(timeoutMs)
+  })
 }
 
 /** Like `sendLines`, but each input is settled before the next is sent. */
-export async function sendOneByOne(session: UserSession, lines: string[], timeoutMs: number): Promise<void> {
-  for (const line of lines) {
-    session.sendLine(line)
-    await session.waitUntilSettled(timeoutMs)
-  }
-  session.checkExecuted()
+export function sendOneByOne(session: UserSession, texts: string[], timeoutMs: number): Promise<void> {
+  return runScript(session, async () => {
+    const isMatched = await session.matchAnswers(timeoutMs, 'output')
+    // A library takes each line of an input for a message.
+    for (const line of isMatched ? texts.flatMap((text) => text.split(/\r?\n/).filter(Boolean)) : texts) {
+      session.sendLine(line)
+      await session.waitUntilSettled(timeoutMs)
+    }
+  })
+}
+
+async function runScript(session: UserSession, send: () => Promise<void>): Promise<void> {
+  // A script repeats its lines after exit code 1, so answers that cannot be printed must not give that code.
+  lostOutput.exitCode = EXIT.inDoubt
+  await send().then(
+    () => session.conclude(),
+    (error: unknown) => session.conclude(error)
+  )
 }
 
 export interface Prompt {

@@ -17,7 +17,9 @@ import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Outpu
 import { NOT_TAKEN, RawOutputs } from '../../client/signed/raw-inputs.js'
 import { Terms } from '../../client/signed/terms.js'
 import { isWellFormed, toJson } from '../../sdk/node/exact-json.js'
-import { CliError } from '../errors.js'
+import { CliError, EXIT } from '../errors.js'
+import { answersFrames, type LineAnswer, LineAnswers } from './line-answers.js'
+import { exitCodeOf, type Verdict } from './verdicts.js'
 
 /** The notices that a session's client must request. */
 export const SESSION_NOTICES = ['inputs_settled', 'input_rate', 'standstill', 'jobs_running']
@@ -30,6 +32,8 @@ const RATE_SHARE = 0.99
 const LATE_SHARE = 0.1
 /** The interval at which a throttled session checks its rate limit. */
 const TURN_MS = 50
+
+const VERDICT_OF_FATE = { executed: 'done', lost: 'refused', open: 'inDoubt' } as const
 
 /** When a session signs its lines: only if the network requires it, whenever the network supports it, or always. */
 export type Signing = 'if-needed' | 'if-possible' | 'always'
@@ -53,13 +57,11 @@ export function answerOf(message: Message): Answer {
 }
 
 /** A contract library's frames are shown without their framing, each on its own line. */
-function textOf(output: Output): string {
-  return splitFrames(output.bytes)
-    .map((part) => (isFrame(part) ? formatFrame(part) : formatContent(part)))
-    .join('\n')
+function textOf(parts: (Frame | Uint8Array)[]): string {
+  return parts.map((part) => (isFrame(part) ? formatFrame(part) : formatContent(part))).join('\n')
 }
 
-function formatFrame({ kind, payload }: Frame): string {
+function formatFrame({ kind, payload }: LineAnswer): string {
   return `${kind === 'error' ? 'error: ' : ''}${formatContent(payload)}`
 }
 
@@ -93,11 +95,17 @@ function partOf(count: number, total: number): string {
  * answer several inputs or none.
  */
 export class UserSession {
-  /** The ids of unsettled inputs, each with its position on its connection. */
-  readonly #open = new Map<string, string>()
+  /** The ids of unsettled inputs, each with its position on its connection, and its frame's id if it has one. */
+  readonly #open = new Map<string, { place: string; frameId: string | undefined }>()
   #sent = 0
   #lost = 0
-  #refused = 0
+  readonly #counts: Record<Verdict, number> = { done: 0, refused: 0, inDoubt: 0 }
+  /** The errors in outputs that name no line. Each belongs to one of the lines that count as done. */
+  #looseRefusals = 0
+  /** Set while the lines travel as frames. */
+  #answers: LineAnswers | null = null
+  /** What an output is shown as, if it is not a line's answer. */
+  #looseKind: Answer['kind'] = 'output'
   /** The last ledger that has settled an input. */
   settledSeq = 0
   /** When an input was last settled. */
@@ -112,13 +120,15 @@ export class UserSession {
 
   constructor(
     readonly client: HotPocketClient,
-    readonly show: (answer: Answer) => void,
+    /** `isMatched` is true for the one answer of a line. */
+    readonly show: (answer: Answer, isMatched?: boolean) => void,
     private readonly lineEnd = '\n',
     private readonly signing: Signing = 'if-needed'
   ) {
     client.on('output', (output) => {
       // A user who gave `--network` expects everything on stdout to be proven by a receipt.
-      if (signing === 'always') show({ kind: 'notice', text: `sent without proof: ${textOf(output)}`, bytes: 0 })
+      if (signing === 'always')
+        show({ kind: 'notice', text: `sent without proof: ${textOf(splitFrames(output.bytes))}`, bytes: 0 })
       else this.#output(output)
     })
     client.on('notice', (notice) => this.#notice(notice))
@@ -133,15 +143,36 @@ export class UserSession {
     return this.#failure
   }
 
+  /**
+   * Gives each further line exactly one answer, if the contract has a library. Returns whether it has.
+   *
+   * @param looseKind what the contract's other messages are shown as
+   */
+  async matchAnswers(timeoutMs: number, looseKind: Answer['kind']): Promise<boolean> {
+    const line = LINES.get(this.client)
+    if (line === undefined || !(await answersFrames(line, timeoutMs))) return false
+    this.#looseKind = looseKind
+    this.#answers = new LineAnswers((answer) => {
+      this.show({ kind: 'output', text: formatFrame(answer), bytes: answer.payload.length }, true)
+    })
+    return true
+  }
+
   /** Sends one line as an input; its line end lets an `fdlist` contract tell inputs apart. */
   sendLine(line: string): void {
     if (this.#failure !== null) throw this.#failure
-    const content = Buffer.from(line + this.lineEnd)
-    if (this.#signs) return void this.#sendSigned(content)
+    const { id: frameId, content = Buffer.from(line + this.lineEnd) } = this.#answers?.frame(line) ?? {}
+    if (this.#signs) return void this.#sendSigned(content, frameId)
     const { challenge, publicKey } = this.client
     const ordinal = this.client.send(content.toString())
     this.#sent++
-    if (challenge !== null) this.#open.set(inputIdOf(publicKey, challenge, ordinal, content), `${challenge} ${ordinal}`)
+    if (challenge !== null)
+      this.#open.set(inputIdOf(publicKey, challenge, ordinal, content), { place: `${challenge} ${ordinal}`, frameId })
+  }
+
+  /** Stands for an empty line, which is not sent. */
+  skipLine(): void {
+    this.#answers?.skip()
   }
 
   /** Waits until the node has said how many inputs it takes a minute. */
@@ -175,9 +206,27 @@ export class UserSession {
     if (this.#lost > 0) throw new CliError(`${partOf(this.#lost, this.#sent)} had no effect`)
   }
 
-  /** Says how many lines the contract has refused, or returns null if none. */
-  describeRefusals(): string | null {
-    return this.#refused === 0 ? null : `the contract refused ${this.#refused} of ${formatCount(this.#sent, 'line')}`
+  /**
+   * Ends a script, and gives up the inputs that are not settled. Throws with the exit code unless all lines are done.
+   *
+   * @param cause what has ended the script early
+   */
+  conclude(cause?: unknown): void {
+    for (const id of this.#open.keys()) this.#settle(id, 'open')
+    const { inDoubt } = this.#counts
+    const loose = Math.min(this.#looseRefusals, this.#counts.done)
+    const [done, refused] = [this.#counts.done - loose, this.#counts.refused + loose]
+    const counts = { done, inDoubt, refused: refused + Number(cause !== undefined) }
+    const exitCode = exitCodeOf((['done', 'refused', 'inDoubt'] as const).filter((verdict) => counts[verdict] > 0))
+    if (exitCode === EXIT.ok) return
+    const facts = [
+      cause !== undefined && messageOf(cause),
+      this.#lost > 0 && `${partOf(this.#lost, this.#sent)} had no effect`,
+      refused > this.#lost && `the contract refused ${refused - this.#lost} of ${formatCount(this.#sent, 'line')}`,
+      inDoubt > 0 && `do not repeat the ${inDoubt} in doubt`,
+      done > 0 && `do not repeat the ${done} done`
+    ]
+    throw new CliError(facts.filter((fact) => fact !== false).join('; '), exitCode)
   }
 
   get #signs(): boolean {
@@ -187,9 +236,9 @@ export class UserSession {
     return terms.takesRequests && (this.signing === 'if-possible' || terms.signedOnly)
   }
 
-  async #sendSigned(content: Uint8Array): Promise<void> {
+  async #sendSigned(content: Uint8Array, frameId: string | undefined): Promise<void> {
     const id = `signed ${this.#sent++}`
-    this.#open.set(id, id)
+    this.#open.set(id, { place: id, frameId })
     try {
       // The session has its own timeout, which restarts whenever an input is settled.
       const answer = await this.client.requestRaw(content, { timeoutMs: Number.POSITIVE_INFINITY })
@@ -200,15 +249,18 @@ export class UserSession {
       // A failed or void ledger has been shown as a notice, and a closed connection is the session's failure.
       const isShown = (code === 'no_effect' && seq !== undefined) || code === 'closed' || code === 'aborted'
       if (!isShown) this.show({ kind: 'notice', text: messageOf(error), bytes: 0 })
-      if (code === 'answer_dropped') this.#settle(id, true)
-      else if (code === 'no_effect' || NOT_TAKEN.has(code)) this.#settle(id, false)
+      if (code === 'answer_dropped') this.#settle(id, 'open')
+      else if (code === 'no_effect' || NOT_TAKEN.has(code)) this.#settle(id, 'lost')
       this.#changes.notify()
     }
   }
 
   #output(output: Output): void {
-    this.#refused += countRefusals(output)
-    this.show({ kind: 'output', text: textOf(output), bytes: output.bytes.length })
+    const parts = splitFrames(output.bytes)
+    const loose = parts.filter((part) => !isFrame(part) || this.#answers?.take(part) !== true)
+    if (this.#answers === null) this.#looseRefusals += countRefusals(output)
+    if (loose.length > 0 || parts.length === 0)
+      this.show({ kind: this.#looseKind, text: textOf(loose), bytes: output.bytes.length })
     this.events.emit('output', output)
   }
 
@@ -216,7 +268,7 @@ export class UserSession {
     this.events.emit('notice', notice)
     if (notice.notice === 'inputs_settled') {
       this.settledSeq = notice.seq ?? this.settledSeq
-      for (const id of notice.ids ?? []) this.#settle(id, notice.status === 'ok')
+      for (const id of notice.ids ?? []) this.#settle(id, notice.status === 'ok' ? 'executed' : 'lost')
     } else if (notice.notice === 'input_rate') {
       const perMinute = Number(notice.perMinute)
       const left = Number(notice.left)
@@ -225,22 +277,25 @@ export class UserSession {
         this.#rate = new TokenBucket((perMinute * RATE_SHARE) / 60, Math.max(1, left - perMinute * LATE_SHARE))
       }
     } else {
-      if (notice.notice === 'input_refused') this.#settle(this.#idOf(notice.input), false)
-      else if (notice.notice === 'input_dropped') this.#settle(notice.id, false)
+      if (notice.notice === 'input_refused') this.#settle(this.#idOf(notice.input), 'lost')
+      else if (notice.notice === 'input_dropped') this.#settle(notice.id, 'lost')
       this.show({ kind: 'notice', text: describeNotice(notice), bytes: 0 })
     }
     this.#changes.notify()
   }
 
-  #settle(id: string | undefined, isExecuted: boolean): void {
-    if (id === undefined || !this.#open.delete(id)) return
-    if (!isExecuted) this.#lost++
+  #settle(id: string | undefined, fate: keyof typeof VERDICT_OF_FATE): void {
+    const input = this.#open.get(id ?? '')
+    if (id === undefined || input === undefined) return
+    this.#open.delete(id)
+    if (fate === 'lost') this.#lost++
+    this.#counts[(input.frameId !== undefined && this.#answers?.end(input.frameId, fate)) || VERDICT_OF_FATE[fate]]++
     this.#settledMs = performance.now()
   }
 
   #idOf(ordinal: number | undefined): string | undefined {
     const place = `${this.client.challenge} ${ordinal}`
-    for (const [id, other] of this.#open) if (other === place) return id
+    for (const [id, other] of this.#open) if (other.place === place) return id
     return undefined
   }
 

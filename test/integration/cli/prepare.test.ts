@@ -182,6 +182,7 @@ describe('what belongs to a program', () => {
     [{ '../seed/a': '' }, { state: '../seed' }, /ordinary folder inside the project/],
     [{}, { state: '.' }, /ordinary folder inside the project/],
     [{ 'main.py': '' }, { binary: 'python3', binargs: ['main.py'] }, /names main\.py, and nodes get only/],
+    [{}, { binary: ' python3' }, /begins or ends with white space: remove it from " python3"/],
     [{}, { binary: 'python3 bin/run' }, /takes the program alone/],
     [{}, { binary: 'bin/missing' }, /needs bin\/missing, which is not among/],
     [

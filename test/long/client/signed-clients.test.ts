@@ -36,7 +36,7 @@ it('`client` signs, verifies, and writes receipts that `verify` accepts', async 
   expect(asked).toMatchObject({ code: 1, stdout: '0x00ff\n', stderr: expect.stringContaining('unknown') })
   expect((await readFile(file, 'utf8')).trim().split('\n')).toHaveLength(2)
   expect(await runCli(['verify', file, '--network', network])).toMatchObject({ code: 0 })
-  expect(await client('--send', 'nonsense')).toMatchObject({ code: 0, stdout: 'error: unknown\n' })
+  expect(await client('--send', 'nonsense')).toMatchObject({ code: 1, stdout: 'error: unknown\n' })
   const strange = await client('--network', 'ab'.repeat(32), '--send', 'add')
   expect(strange).toMatchObject({ code: 1, stderr: expect.stringContaining(`of the network ${network}`) })
 }, 300_000)

@@ -25,15 +25,13 @@ export interface ProgramParts {
   reads: Reads & OrderedReads
 }
 
-const notReady = () =>
-  new HttpError(503, 'not_ready', 'this node does not have the agreed program yet: try again, or ask another node', {
-    retryAfterMs: 1000
-  })
+const notReady = (cause: string) =>
+  new HttpError(503, 'not_ready', `this node ${cause}: try again, or ask another node`, { retryAfterMs: 1000 })
 
 const FORM_UNKNOWN =
   'this node cannot tell just now whether the contract uses a library: try again, or add ?raw=false if it does and ?raw if it does not'
 
-/** The methods reject with HTTP status 503 while the agreed program is not installed here. */
+/** The methods reject with HTTP status 503 while this node lacks the agreed state or program. */
 export class ProgramInForce {
   readonly #parts: ProgramParts
   readonly #bin: string
@@ -50,13 +48,13 @@ export class ProgramInForce {
   async use<T>(work: (bin: string, installed: Installed) => Promise<T>): Promise<T> {
     const { engine, ledgers, programs } = this.#parts
     const configHash = engine.status.agreedState?.configHash
-    if (configHash === undefined) throw notReady()
+    if (configHash === undefined) throw notReady('is still checking or fetching its state')
     if (this.#agreed?.configHash !== configHash)
       this.#agreed = { configHash, program: (await readConfig(ledgers, configHash)).program }
     return await programs
       .use(this.#agreed.program, (installed) => work(this.#bin, installed))
       .catch((error: unknown) => {
-        throw error instanceof NodeError ? notReady() : error
+        throw error instanceof NodeError ? notReady('does not have the agreed program yet') : error
       })
   }
 

@@ -38,13 +38,13 @@ describe('hp-p2p verify', () => {
     )
   })
 
-  it('fails for a refusal, if it is told to', async () => {
+  it('fails for a refusal', async () => {
     const flags = ['--network', network.id, '--fail-on-refusal']
     const refusal = JSON.stringify(await network.receiptOf(ALICE, 'no'))
-    expect([(await verify(json, flags)).code, (await verify(refusal)).code]).toEqual([0, 0])
+    expect([(await verify(json, flags)).code, (await verify(refusal)).code]).toEqual([0, 1])
     expect(await verify(refusal, flags)).toMatchObject({ code: 1, stdout: expect.stringContaining('REFUSED') })
     const both = await verify(`[${json},${refusal}]`, [...flags, '--json'])
-    expect(both).toMatchObject({ code: 1, stderr: expect.stringContaining('receipt 2 of 2') })
+    expect(both).toMatchObject({ code: 3, stderr: expect.stringContaining('receipt 2 of 2') })
     expect(JSON.parse(both.stdout).proven).toBe(true)
   })
 
@@ -93,7 +93,7 @@ describe('hp-p2p verify', () => {
     ['an added field', JSON.stringify({ ...receipt, '\x1b[2J': 1 })]
   ])('refuses a file with the cause "%s"', async (cause, content) => {
     const { code, stdout, stderr } = await verify(content)
-    expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
+    expect({ code, stdout }).toEqual({ code: 3, stdout: '' })
     expect(stderr).toContain(cause)
     expect(stderr).not.toContain('\x1b')
   })
@@ -101,7 +101,7 @@ describe('hp-p2p verify', () => {
   it('needs the network, and never takes it from the receipt', async () => {
     expect(await verify(json, [])).toMatchObject({ code: 2, stderr: expect.stringContaining('not from the receipt') })
     const other = await verify(json, ['--network', ALICE, '--json'])
-    expect([other.code, JSON.parse(other.stdout).code]).toEqual([1, 'other_network'])
+    expect([other.code, JSON.parse(other.stdout).code]).toEqual([3, 'other_network'])
     for (const [path, cause] of [
       [dir, 'a folder'],
       [join(dir, 'none'), 'no such file']
@@ -121,6 +121,6 @@ describe('hp-p2p verify', () => {
       '--validators',
       network.config.unl.join()
     ]
-    expect([(await verify(after, flags)).code, (await verify(json, flags)).code]).toEqual([0, 1])
+    expect([(await verify(after, flags)).code, (await verify(json, flags)).code]).toEqual([0, 3])
   })
 })

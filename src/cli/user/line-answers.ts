@@ -1,0 +1,104 @@
+/**
+ * Gives each line of a script exactly one answer, in the order of the lines.
+ *
+ * A contract library answers a plain line with nothing if its handler returns nothing, and its refusal looks like any
+ * other text. It answers each frame once, with the frame's id and a kind. So the lines travel as frames if the contract
+ * has a library. See protocols/messages.md.
+ */
+import { randomBytes } from 'node:crypto'
+import { decodeText, encodeFrame, FORM_CALL, type Frame } from '../../base/codec/frames.js'
+import { tryParseJson } from '../../base/util/json.js'
+import { toAbortSignal } from '../../base/util/light-signal.js'
+import { pause } from '../../base/util/pause.js'
+import type { CallLine } from '../../client/calls/line.js'
+import { type Ending, withDeadline } from '../../client/waiting.js'
+import { CliError } from '../errors.js'
+import type { Verdict } from './verdicts.js'
+
+const RETRY_MS = 250
+
+/** Asks the node whether its contract answers frames. An `hpport` and a node of release 0.12 cannot tell. */
+export async function answersFrames(line: CallLine, timeoutMs: number): Promise<boolean> {
+  let reason = 'the node does not answer'
+  const ask = async (ending: Ending): Promise<boolean> => {
+    const signal = toAbortSignal(ending)
+    for (; !signal.aborted; await pause(RETRY_MS, signal)) {
+      const { calls } = line
+      if (calls === null) continue
+      if (!calls.serves('form')) return false
+      const reply = await new Promise<Uint8Array | string>((resolve) => {
+        ending.addEventListener('abort', () => resolve(reason))
+        calls.open(FORM_CALL, new Uint8Array(), {
+          answer: resolve,
+          refusal: (refusal) => resolve(refusal.reason),
+          loss: ({ message }) => resolve(message)
+        })
+      })
+      if (typeof reply !== 'string') return Object(tryParseJson(decodeText(reply))).frames === true
+      reason = reply
+    }
+    throw new CliError(`nothing was sent, because ${reason}: try again, or ask another node`)
+  }
+  return await withDeadline({ timeoutMs }, ask)
+}
+
+export type LineAnswer = Pick<Frame, 'kind' | 'payload'>
+
+const failure = (text: string): LineAnswer => ({ kind: 'error', payload: Buffer.from(text) })
+const WITHOUT_ANSWER = {
+  executed: failure('in doubt: the line has run, but its answer is missing'),
+  lost: failure('the line had no effect'),
+  open: failure('in doubt: the line may have run, or may still run')
+}
+
+export class LineAnswers {
+  /** All connections of a key get all its outputs. */
+  readonly #prefix = randomBytes(8).toString('hex')
+  #count = 0
+  /** The lines whose answers have not been shown, by their frames' ids. */
+  readonly #unshown = new Map<string, { answer?: LineAnswer; isEnded: boolean }>()
+
+  constructor(private readonly show: (answer: LineAnswer) => void) {}
+
+  /** Returns the input that carries the line, and the id to end it with. */
+  frame(line: string): { id: string; content: Buffer } {
+    const id = this.#nextId()
+    this.#unshown.set(id, { isEnded: false })
+    return { id, content: Buffer.from(encodeFrame({ id, kind: 'request', payload: Buffer.from(line) })) }
+  }
+
+  /** An empty line is not sent, and gets an empty answer. */
+  skip(): void {
+    this.#unshown.set(this.#nextId(), { answer: { kind: 'text', payload: new Uint8Array() }, isEnded: true })
+    this.#flush()
+  }
+
+  /** Returns false if the frame answers none of these lines. */
+  take({ id, kind, payload }: Frame): boolean {
+    const line = this.#unshown.get(id)
+    if (line === undefined || line.answer !== undefined || kind === 'request' || kind === 'confirm') return false
+    line.answer = { kind, payload }
+    return true
+  }
+
+  /** Call this once for each line, after all output of its ledger. */
+  end(id: string, fate: keyof typeof WITHOUT_ANSWER): Verdict {
+    const answer = this.#unshown.get(id)?.answer
+    this.#unshown.set(id, { answer: answer ?? WITHOUT_ANSWER[fate], isEnded: true })
+    this.#flush()
+    if (answer !== undefined) return answer.kind === 'error' ? 'refused' : 'done'
+    return fate === 'lost' ? 'refused' : 'inDoubt'
+  }
+
+  #nextId(): string {
+    return `${this.#prefix}-${this.#count++}`
+  }
+
+  #flush(): void {
+    for (const [id, { answer, isEnded }] of this.#unshown) {
+      if (answer === undefined || !isEnded) return
+      this.#unshown.delete(id)
+      this.show(answer)
+    }
+  }
+}

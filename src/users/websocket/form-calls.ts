@@ -1,0 +1,20 @@
+/**
+ * The WebSocket call that tells whether the contract answers frames. A client that sends lines needs frames to match
+ * each line with its answer, and must not send them to a contract without a library. See protocols/users.md, "Calls".
+ */
+import { FORM_CALL } from '../../base/codec/frames.js'
+import type { Call, CallService } from './calls.js'
+
+export class FormCalls implements CallService {
+  readonly kind = FORM_CALL
+  readonly name = 'form'
+
+  constructor(private readonly answersFrames: () => Promise<boolean>) {}
+
+  serve(call: Call): void {
+    this.answersFrames().then(
+      (frames) => call.answer(Buffer.from(JSON.stringify({ frames }))),
+      () => call.refuse('unavailable', 'this node cannot tell just now whether the contract uses a library')
+    )
+  }
+}
