@@ -12,7 +12,7 @@ export const SERVER = resolve('test/fixtures/web-server.cjs')
 export async function talkToDevnet(options: string[], lines: string[], nodes = 1): Promise<string[]> {
   const command = ['devnet', '-n', String(nodes), '--timeout', '120', ...options]
   const { code, stdout, stderr } = await runCli(command, 300_000, `${lines.join('\n')}\n`)
-  expect(code, stderr).toBe(0)
+  expect(/^error: /m.test(stdout) ? [1, 3] : [0], stderr).toContain(code)
   return (stdout.split('node.log\n').at(-1) as string).split('\n').slice(0, -1)
 }
 

@@ -29,7 +29,7 @@ import {
   binargsOption,
   isAdapter
 } from '../project/adapters/choice.js'
-import { openInteractiveSession, sendLines, showOnOneLine, showPlain } from '../terminal/lines.js'
+import { openInteractiveSession, sendLines, showPlain } from '../terminal/lines.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 import { connectUser } from '../user/connect.js'
 import { type Answer, SESSION_NOTICES, UserSession } from '../user/session.js'
@@ -129,7 +129,7 @@ async function talk(cluster: Cluster, output: ContractOutput): Promise<void> {
 async function pipe(cluster: Cluster, options: DevnetOptions): Promise<void> {
   const client = await connect(cluster, true)
   try {
-    const session = new UserSession(client, showOnOneLine, lineEndOf(cluster))
+    const session = new UserSession(client, showPlain, lineEndOf(cluster))
     const sending = session.learnRate().then(() => sendLines(session, process.stdin, options.timeout * 1000))
     sending.catch(() => {})
     await Promise.race([sending, cluster.waitForInterrupt()])

@@ -5,7 +5,6 @@ import { expect, it } from 'vitest'
 import { callCli } from '../../helpers/call-cli.js'
 import { type CliResult, runCli } from '../../helpers/cli.js'
 import { startCounters } from '../../helpers/counter-cluster.js'
-import { findFreePort } from '../../helpers/ports.js'
 
 const cluster = await startCounters({ nodes: 2, config: { exectimeout: 300_000 } }, 'scenes.mjs')
 const url = cluster.node(0).userUrl
@@ -61,9 +60,12 @@ it('gives the same for lines that are piped into devnet', { timeout: 900_000 }, 
   const contract = readFileSync(new URL('../../fixtures/clients/scenes.mjs', import.meta.url))
   writeFileSync(join(project, 'bin/contract.mjs'), contract)
   for (const { messages, code } of ROWS) {
-    const args = ['devnet', '--contract', project, '--nodes', '1', '--base-port', `${await findFreePort()}`]
+    const args = ['devnet', '--contract', project, '--nodes', '1', '--timeout', '120']
     const { stdout, ...rest } = await runCli(args, 280_000, messages.join('\n'))
-    expect({ ...rest, lines: stdout.split('\n').length - 1 }).toMatchObject({ code, lines: messages.length })
+    expect({ ...rest, lines: stdout.split('node.log\n').at(-1)?.match(/\n/g)?.length }).toMatchObject({
+      code,
+      lines: messages.length
+    })
   }
 })
 

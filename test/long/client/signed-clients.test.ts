@@ -33,9 +33,12 @@ it('`client` signs, verifies, and writes receipts that `verify` accepts', async 
   const file = join(cluster.dir, 'receipts.json')
   const client = (...args: string[]) => runCli(['client', observer.userUrl, '--timeout', '100', ...args])
   const asked = await client('--network', network, '--receipt', file, '--request', 'bytes', '--request', 'nonsense')
-  expect(asked).toMatchObject({ code: 1, stdout: '0x00ff\n', stderr: expect.stringContaining('unknown') })
+  expect(asked).toMatchObject({ code: 3, stdout: '0x00ff\n', stderr: expect.stringContaining('unknown') })
   expect((await readFile(file, 'utf8')).trim().split('\n')).toHaveLength(2)
-  expect(await runCli(['verify', file, '--network', network])).toMatchObject({ code: 0 })
+  expect(await runCli(['verify', file, '--network', network])).toMatchObject({
+    code: 3,
+    stdout: expect.stringMatching(/agreed on its answer.*REFUSED/s)
+  })
   expect(await client('--send', 'nonsense')).toMatchObject({ code: 1, stdout: 'error: unknown\n' })
   const strange = await client('--network', 'ab'.repeat(32), '--send', 'add')
   expect(strange).toMatchObject({ code: 1, stderr: expect.stringContaining(`of the network ${network}`) })

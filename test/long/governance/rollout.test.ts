@@ -89,7 +89,10 @@ describe('a network that grows by invitations and changes its program', { timeou
     expect(await fail(...args.with(4, 'no-such-shell'))).toMatch(/no-such-shell, which this node cannot run/)
     expect(await succeed(...args)).toContain(`approve it with: hp-p2p deploy <dir> ${hash}`)
     expect(await ask(1, 'b')).toBe('1 b\n')
-    await succeed('deploy', second.dir, hash, ...WAIT)
+    await cluster.waitUntil('the pending program', async () =>
+      (await succeed('deploy', second.dir, '--list')).includes(hash)
+    )
+    await succeed('deploy', second.dir, hash.slice(0, 16), ...WAIT)
     expect(await ask(0, 'c')).toBe('2 c\n')
     expect(await read()).toBe('2 r\n')
   })

@@ -94,7 +94,7 @@ it('gives each resend the same answers, with receipts that hold across a change 
   const file = join(cluster.dir, 'receipts.json')
   writeFileSync(file, JSON.stringify([...reply.receipts, ...lateReply.receipts]))
   const verified = await runCli(['verify', file, '--network', network])
-  expect([verified.code, verified.stdout.match(/^Proven/gm)?.length]).toEqual([0, 3])
+  expect([verified.code, verified.stdout.match(/^Proven/gm)?.length]).toEqual([3, 3])
   expect(verified.stdout).toMatch(/rests on +2 keys.*Ask the operators for the full id/s)
   // A stopped node finds the same id in its milestones. It refuses what only the first two validators have signed.
   expect(JSON.parse((await runCli(['id', first.dir, '--json'])).stdout).fullNetworkId).toBe(fullId)

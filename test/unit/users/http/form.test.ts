@@ -52,6 +52,15 @@ describe('the form of an unsigned request', () => {
     expect(await (await programWith('', new ReadError('failed', ''))).readsFrames()).toBe(false)
   })
 
+  it('does not blame the program while the node checks its state', async () => {
+    const parts = { config: { dir: '.' }, chain: { agreed: {} }, engine: { status: { agreedState: null } } }
+    const refusal = {
+      status: 503,
+      message: expect.stringMatching(/^this node is still checking or fetching its state/)
+    }
+    await expect(new ProgramInForce(parts as unknown as ProgramParts).readsFrames()).rejects.toMatchObject(refusal)
+  })
+
   it('is not guessed while reads are busy', async () => {
     const program = await programWith(LIBRARY, new ReadError('busy', ''), 'raw')
     await expect(program.readsFrames()).rejects.toMatchObject({ status: 503 })
