@@ -105,6 +105,11 @@ function bundle(dir: string): void {
   // Nor does any test read the types or the contract library, which need a run of the compiler.
   const needless = /^import '\.\/bundle-contract-library.*$|^pruneTypes\([\s\S]*?\)$/gm
   writeFileSync(script, readFileSync(script, 'utf8').replace('Object.keys(inputs)', '[]').replace(needless, ''))
+  // The script of release 0.12 imports one compiled module.
+  if (existsSync(join(dir, 'scripts/state-versions.mjs'))) {
+    const options = { entryPoints: ['src/adapters/options.ts'], outdir: 'dist/adapters', bundle: true }
+    buildSync({ ...options, absWorkingDir: dir, format: 'esm', platform: 'node' })
+  }
   execFileSync(process.execPath, [script], { cwd: dir })
   buildSync({
     absWorkingDir: dir,
