@@ -6,7 +6,7 @@
  * has a library. See protocols/messages.md.
  */
 import { randomBytes } from 'node:crypto'
-import { decodeText, encodeFrame, FORM_CALL, type Frame } from '../../base/codec/frames.js'
+import { decodeText, encodeFrame, FORM_CALL, type Frame, isSameBytes } from '../../base/codec/frames.js'
 import { tryParseJson } from '../../base/util/json.js'
 import { toAbortSignal } from '../../base/util/light-signal.js'
 import { pause } from '../../base/util/pause.js'
@@ -16,6 +16,7 @@ import { CliError } from '../errors.js'
 import type { Verdict } from './verdicts.js'
 
 const RETRY_MS = 250
+const NULL = Buffer.from('null')
 
 /** Asks the node whether its contract answers frames. An `hpport` and a node of release 0.12 cannot tell. */
 export async function answersFrames(line: CallLine, timeoutMs: number): Promise<boolean> {
@@ -42,9 +43,12 @@ export async function answersFrames(line: CallLine, timeoutMs: number): Promise<
   return await withDeadline({ timeoutMs }, ask)
 }
 
-export type LineAnswer = Pick<Frame, 'kind' | 'payload'>
+export interface LineAnswer extends Pick<Frame, 'kind' | 'payload'> {
+  /** True if the contract has said nothing, so that the answer only keeps the line's place. */
+  isFiller?: boolean
+}
 
-const failure = (text: string): LineAnswer => ({ kind: 'error', payload: Buffer.from(text) })
+const failure = (text: string): LineAnswer => ({ kind: 'error', payload: Buffer.from(text), isFiller: true })
 const WITHOUT_ANSWER = {
   executed: failure('in doubt: the line has run, but its answer is missing'),
   lost: failure('the line had no effect'),
@@ -77,7 +81,7 @@ export class LineAnswers {
   take({ id, kind, payload }: Frame): boolean {
     const line = this.#unshown.get(id)
     if (line === undefined || line.answer !== undefined || kind === 'request' || kind === 'confirm') return false
-    line.answer = { kind, payload }
+    line.answer = { kind, payload, isFiller: kind === 'json' && isSameBytes(payload, NULL) }
     return true
   }
 

@@ -146,13 +146,14 @@ export class UserSession {
   /**
    * Gives each further line exactly one answer, if the contract has a library. Returns whether it has.
    *
-   * @param looseKind what the contract's other messages are shown as
+   * @param isAligned shows an output for each line, and no other: the contract's further messages become notices
    */
-  async matchAnswers(timeoutMs: number, looseKind: Answer['kind']): Promise<boolean> {
+  async matchAnswers(timeoutMs: number, isAligned: boolean): Promise<boolean> {
     const line = LINES.get(this.client)
     if (line === undefined || !(await answersFrames(line, timeoutMs))) return false
-    this.#looseKind = looseKind
+    if (isAligned) this.#looseKind = 'notice'
     this.#answers = new LineAnswers((answer) => {
+      if (answer.isFiller && !isAligned) return
       this.show({ kind: 'output', text: formatFrame(answer), bytes: answer.payload.length }, true)
     })
     return true

@@ -78,7 +78,7 @@ it('the shell says which requests have run before a failure, and what a read has
   const sent = await shell('--timeout', '100', '--request', 'get', '--request', 'crash', '--ticket', file)
   const asked = await askInShell(file)
   for (const { stderr } of [sent, asked]) expect(stderr).toContain('stopped at request 2 of 2')
-  expect([sent.code, asked.code]).toEqual([1, 3])
+  expect([sent.code, asked.code]).toEqual([3, 3])
   // An answer that cannot be printed is no sign that the request had no effect.
   const full = openSync('/dev/full', 'w')
   const args = [MAIN, 'client', observer.userUrl, '--timeout', '100', '--request', 'get']
