@@ -66,8 +66,9 @@ it('a node that is cut off refuses reads or marks them, until it is back', { tim
   expect(before).toMatchObject({ code: 0, stderr: '' })
 
   await validator.stop()
-  const { seq, cutOff } = await observer.waitFor('the mark', (status) => status.cutOff !== undefined)
+  const { seq, cutOff, conditions } = await observer.waitFor('the mark', (status) => status.cutOff !== undefined)
   expect(cutOff).toEqual({ seq, ageMs: expect.any(Number), reason: expect.stringContaining('fewer validators') })
+  expect(conditions.flatMap(({ breaks }) => breaks)).toContain('reads')
   const library = await HotPocketClient.connect(observer.userUrl)
   const quorum = await QuorumClient.connect([observer.userUrl])
   onTestFinished(async () => void (await Promise.all([library.close(), quorum.close()])))

@@ -10,10 +10,13 @@ const KEPT = { factor: 100, leastMs: 500, mostMs: 5000 }
 
 /** A connected user has accepted the certificate, a start only delays a call, and a failed request has its own error. */
 const UNTOLD = ['certificate-invalid', 'starting', 'requests-fail']
+/** A read that these refuse says so itself, and they must not hide why another read has failed. */
+const CUT_OFF = ['no-quorum', 'stalled', 'catching-up']
 
 export function toPublic(conditions: readonly Condition[]): PublicConditions {
   const pick = (duty: UserDuty): PublicConditions => {
-    const found = conditions.find(({ code, breaks }) => breaks.includes(duty) && !UNTOLD.includes(code))
+    const untold = duty === 'reads' ? [...UNTOLD, ...CUT_OFF] : UNTOLD
+    const found = conditions.find(({ code, breaks }) => breaks.includes(duty) && !untold.includes(code))
     return found === undefined ? {} : { [duty]: { code: found.code, summary: found.summary } }
   }
   return { ...pick('requests'), ...pick('reads') }

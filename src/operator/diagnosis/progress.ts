@@ -9,10 +9,25 @@ import { check, raise } from './check.js'
 import { examineLag } from './lag.js'
 import { describeStandstill, type Standstill } from './standstill.js'
 
+type Isolation = { found: string; remedy: string } | null
+
 export function examineSync(
+  status: NodeStatus,
+  standstill: Standstill | null,
+  isolation: Isolation = null
+): DoctorCheck[] {
+  const checks = describeSync(status, standstill, isolation)
+  if (status.cutOff === undefined) return checks
+  // A node that is cut off refuses reads.
+  return checks.map((each) =>
+    each.breaks ? { ...each, breaks: [...new Set([...each.breaks, 'reads' as const])] } : each
+  )
+}
+
+function describeSync(
   { sync, role, seq, version, quorum, notVoting, lag }: NodeStatus,
   standstill: Standstill | null,
-  isolation: { found: string; remedy: string } | null = null
+  isolation: Isolation
 ): DoctorCheck[] {
   const found = `hp-p2p ${version} runs as ${role}, ${sync}, ledger ${seq}`
   const halt = standstill && describeStandstill(standstill)

@@ -1,5 +1,5 @@
 import type { WebSocketRoute } from 'playwright-core'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { openPage } from '../../helpers/browser.js'
 import { OPTIONS, startReader } from '../../helpers/web-guide.js'
@@ -9,7 +9,7 @@ const AWAY = 'Your own server is unavailable'
 const STALE = 'may be out of date'
 
 /** Two addresses of one node stand in for the page's own node and another firm's, which raises one price. */
-it("the template's page fails over, shows no false price, and returns", OPTIONS, async () => {
+it("the template's page fails over, shows no false price, returns, and opens in an outage", OPTIONS, async () => {
   const { base, followTo, type, path } = await startReader()
   const link = linkIn(await followTo(/North$/, /^npm test/))
   await type(`hp-p2p dev --nodes 2 --base-port ${base}`, 'The page is at')
@@ -52,6 +52,17 @@ it("the template's page fails over, shows no false price, and returns", OPTIONS,
   own.isUp = true
   await page.getByRole('heading', { name: 'EUR 100' }).waitFor()
   await page.getByText(new RegExp(`${AWAY}|${STALE}`)).waitFor({ state: 'detached' })
+
+  const { pid } = await adminRequest(path('.devnet/node2'), '/v1/status')
+  process.kill(pid, 'SIGSTOP')
+  onTestFinished(() => void process.kill(pid, 'SIGCONT'))
+  const findCutOff = async () => (await adminRequest(path('.devnet/node1'), '/v1/status')).cutOff
+  await expect.poll(findCutOff, { timeout: 180_000, interval: 1000 }).toBeDefined()
+  await page.reload()
+  await page.getByRole('heading', { name: 'EUR 100' }).waitFor()
+  expect(await page.locator('body').innerText()).toContain(STALE)
+  process.kill(pid, 'SIGCONT')
+  await page.getByText(STALE).waitFor({ state: 'detached' })
   // Under `dev`, the browser keeps no page.
   expect(await page.evaluate('Promise.all([navigator.serviceWorker.getRegistrations(), caches.keys()])')).toEqual([
     [],
