@@ -1,5 +1,7 @@
+import { readFileSync } from 'node:fs'
 import type { WebSocketRoute } from 'playwright-core'
 import { expect, it, onTestFinished } from 'vitest'
+import { pidPath } from '../../../src/base/system/directory-lock.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { openPage } from '../../helpers/browser.js'
 import { OPTIONS, startReader } from '../../helpers/web-guide.js'
@@ -53,7 +55,7 @@ it("the template's page fails over, shows no false price, returns, and opens in 
   await page.getByRole('heading', { name: 'EUR 100' }).waitFor()
   await page.getByText(new RegExp(`${AWAY}|${STALE}`)).waitFor({ state: 'detached' })
 
-  const { pid } = await adminRequest(path('.devnet/node2'), '/v1/status')
+  const pid = Number(readFileSync(pidPath(path('.devnet/node2')), 'utf8'))
   process.kill(pid, 'SIGSTOP')
   onTestFinished(() => void process.kill(pid, 'SIGCONT'))
   const findCutOff = async () => (await adminRequest(path('.devnet/node1'), '/v1/status')).cutOff

@@ -60,7 +60,10 @@ describe('a scripted user', () => {
 
   it('stops at the first input of which nothing comes', async () => {
     const { client, session } = open()
-    await expect(sendOneByOne(session, ['a', 'b', 'c'], 20)).rejects.toThrow(/^1 of 1 input not settled: .* 0\.02 s$/)
+    await expect(sendOneByOne(session, ['a', 'b', 'c'], 20)).rejects.toMatchObject({
+      exitCode: 3,
+      message: expect.stringMatching(/^1 of 1 input not settled: .* 0\.02 s; do not repeat the 1 in doubt$/)
+    })
     expect(client.sent).toEqual(['a\n'])
   })
 
