@@ -116,7 +116,7 @@ function findService(word: string): string | undefined {
 interface DirPlaces {
   first: number
   /** How many words follow the last directory, or null if there is only one. */
-  after: number | null
+  after: number | null | ((words: string[]) => number)
   isMissing(words: string[]): boolean
 }
 
@@ -127,7 +127,7 @@ export function placeDirs(command: Command, places: () => DirPlaces): void {
   OWN_PLACES.set(command, places)
 }
 
-const mayBeDir = (word: string): boolean =>
+export const mayBeDir = (word: string): boolean =>
   word.includes('/') || existsSync(resolve(word)) || listServiceDirs().some((dir) => basename(dir) === word)
 
 function placesOf(command: Command): DirPlaces | null {
@@ -151,7 +151,8 @@ function placesOf(command: Command): DirPlaces | null {
 function indexDirs(command: Command, words: string[]): number[] {
   const places = placesOf(command)
   if (places === null) return []
-  const end = places.after === null ? places.first + 1 : words.length - places.after
+  const after = typeof places.after === 'function' ? places.after(words) : places.after
+  const end = after === null ? places.first + 1 : words.length - after
   return [...words.keys()].slice(places.first, Math.max(end, 0))
 }
 

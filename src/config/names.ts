@@ -53,13 +53,16 @@ export const nameKey: KeySpec<string> = {
   scope: 'node'
 }
 
-/** Names a new node after its host. `name` in hp.cfg overrides it. */
-export async function saveDefaultName(dir: string, host = hostname()): Promise<void> {
+export function nameAfterHost(host = hostname()): string {
   const whole = host.replace(/\..*/, '')
   // The hosts of one fleet mostly differ at the end.
-  const name = whole.length > 16 ? `${whole.slice(0, 8)}..${whole.slice(-6)}` : whole
+  return whole.length > 16 ? `${whole.slice(0, 8)}..${whole.slice(-6)}` : whole
+}
+
+/** Names a new node after its host. `name` in hp.cfg overrides it. */
+export async function saveDefaultName(dir: string, host = hostname()): Promise<void> {
   // The node is complete by now, and works without a name.
-  await replaceFile(contractPaths(dir).defaultName, name, { mode: 0o644 }).catch(() => {})
+  await replaceFile(contractPaths(dir).defaultName, nameAfterHost(host), { mode: 0o644 }).catch(() => {})
 }
 
 /** A host's name that breaks the rule, such as a container's id, gives none. A node can do without a name. */

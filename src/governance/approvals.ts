@@ -119,6 +119,11 @@ export class Approvals {
     return this.#own.find((approval) => approval.kind === 'program')?.hash
   }
 
+  /** The nodes whose addition the operator approves, even while that approval is held back. */
+  get additions(): PublicKey[] {
+    return this.#own.flatMap((approval) => (approval.kind === 'add-validator' ? approval.key : []))
+  }
+
   /** Splits the candidate approvals into those that the next proposal carries and those that the guard holds back. */
   #choose(): { carried: ConfigApproval[]; held: { wish: ConfigApproval; reason: string }[] } {
     const carried = this.#own.filter((approval) => includes(this.#forced, approval))
@@ -157,6 +162,24 @@ export class Approvals {
       else if (isKnown) await this.#set(others, forced)
       if (!inForce) return 'pending'
       return isKnown ? 'taken-back' : 'in-force'
+    })
+  }
+
+  /**
+   * Approves several new validators at once, so that no proposal carries only some of them.
+   *
+   * @throws CodecError if there are too many approvals
+   */
+  addValidators(keys: readonly PublicKey[], isForced: boolean): Promise<void> {
+    return this.#mutex.run(async () => {
+      const added = keys
+        .map((key): ConfigApproval => ({ kind: 'add-validator', key }))
+        .filter((approval) => !isFulfilled(approval, this.#config))
+      const others = this.#own.filter(
+        (known) => !added.some((each) => targetOfApproval(each) === targetOfApproval(known))
+      )
+      const forced = this.#forced.filter((known) => includes(others, known))
+      await this.#set([...others, ...added], isForced ? [...forced, ...added] : forced)
     })
   }
 

@@ -177,6 +177,13 @@ export class Guests implements LedgerListener {
     return isChanged
   }
 
+  /** The same for nodes that the operator approves as validators. */
+  async setCandidates(keys: readonly PublicKey[], areGuests: boolean): Promise<boolean> {
+    const isChanged = await this.lists.setCandidates(keys, areGuests)
+    if (isChanged) await this.announce()
+    return isChanged
+  }
+
   /** Notifies the peers that this node's list has changed. */
   async announce(): Promise<void> {
     const { signal, log } = this.#options

@@ -62,7 +62,7 @@ export async function openGovernance(
     invitations,
     isAdapted: () => adapterOf(programs.installedOr(config.contract)) !== null,
     requestsPerLedger: () => requestsPerLedger(programs.installedOr(config.contract)),
-    invited: () => invitations.candidates(),
+    invited: () => [...invitations.candidates(), ...approvals.additions],
     namedObservers: () => [...config.network.observers, ...guests.lists.permanent()]
   }
 }

@@ -13,7 +13,7 @@ import type { Context } from './context.js'
 import type { Dialer } from './dialing/dialer.js'
 import { remoteOf } from './patches/socket.js'
 import type { HelloDecision } from './peers/hello.js'
-import type { Peer } from './peers/link.js'
+import type { Link, Peer } from './peers/link.js'
 import type { Peers } from './peers/peers.js'
 import { isRestricted, RESTRICTED } from './peers/restriction.js'
 import type { PeerScores } from './scores.js'
@@ -47,15 +47,23 @@ export class Admission {
     const { peers, limits } = this.#parts
     const isTrusted = this.#parts.members.isTrusted(publicKey)
     const remote = remoteOf(connection)
-    const links = peers.links()
+    // The strangers of a closed node compete only with each other: they neither keep out a guest, nor evict one.
+    const isStranger = this.isRestricted(publicKey)
+    const strangers = peers.links().filter((link) => this.isRestricted(link.publicKey))
+    const links = isStranger ? peers.links() : peers.links().filter((link) => !strangers.includes(link))
     if (!isTrusted && !isRelayed(remote)) {
       const group = groupOf(remote)
       const count = links.filter(({ connection }) => groupOf(remoteOf(connection)) === group).length
       if (count >= limits.maxConnectionsPerAddress) return false
     }
     if (!peers.isFull()) return true
-    const others = links.filter((link) => !link.isLeaving && !this.#parts.members.isTrusted(link.publicKey))
-    const link = chooseEvicted(others, ({ connection }) => remoteOf(connection), isTrusted ? null : remote)
+    const chooseAmong = (among: Link[], newcomer: string | null): Link | null => {
+      const others = among.filter((link) => !link.isLeaving && !this.#parts.members.isTrusted(link.publicKey))
+      return chooseEvicted(others, ({ connection }) => remoteOf(connection), newcomer)
+    }
+    const link = isStranger
+      ? chooseAmong(strangers, remote)
+      : (chooseAmong(strangers, null) ?? chooseAmong(links, isTrusted ? null : remote))
     if (link === null) return isTrusted
     if (peers.get(link.publicKey)?.primary === link) this.#evict(link.publicKey)
     else peers.cut(link, new Error('there are too many connections'))

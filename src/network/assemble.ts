@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path'
-import type { PrivateKey } from '@libp2p/interface'
+import type { Connection, PrivateKey } from '@libp2p/interface'
 import { LevelDatastore } from 'datastore-level'
 import type { LevelFileGuard } from '../base/leveldb/file-guard.js'
 import { messageOf } from '../base/util/thrown.js'
@@ -25,12 +25,13 @@ import { GossipMonitor } from './gossip/monitor.js'
 import { BanStore } from './peers/ban-store.js'
 import { Contacts } from './peers/contacts.js'
 import { openPeerStore } from './peers/database.js'
+import { Knocks } from './peers/knocks.js'
 import { Losses } from './peers/losses.js'
 import { Peers } from './peers/peers.js'
 import { isFromStranger } from './peers/restriction.js'
 import { trackSightings } from './peers/sightings.js'
 import { Greeter } from './protocols/greeter.js'
-import { ENTRY_PROTOCOL, INTRODUCE_PROTOCOL, Inviter, JOIN_PROTOCOL } from './protocols/invitation.js'
+import { ENTRY_PROTOCOL, INTRODUCE_PROTOCOL, Inviter, JOIN_PROTOCOL, KNOCK_PROTOCOL } from './protocols/invitation.js'
 import { PeerExchange } from './protocols/peer-exchange.js'
 import { StatusExchange } from './protocols/status-exchange.js'
 import { CommonRelays } from './reach/common-relays.js'
@@ -111,10 +112,16 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
   const statusExchange = new StatusExchange({ ...connected, selfInfo })
   const greeter = new Greeter({ ...connected, selfInfo, admission })
   for (const part of [greeter, statusExchange, peerExchange, reachability]) await part.start()
+  const knocks = new Knocks()
   if (options.node.invitation !== undefined) {
     const invitation = options.node.invitation.bind(options.node)
-    const inviter = new Inviter(invitation, (connection) => isFromStranger(context, connection), log)
+    const standingOf = (connection: Connection) => {
+      if (!options.restrict) return 'anybody'
+      return isFromStranger(context, connection) ? 'stranger' : 'admitted'
+    }
+    const inviter = new Inviter(invitation, standingOf, log)
     await node.handle(JOIN_PROTOCOL, inviter.onStream, { maxInboundStreams: 4 })
+    if (options.restrict) await node.handle(KNOCK_PROTOCOL, inviter.knockFor(knocks), { maxInboundStreams: 1 })
     const enter = options.node.enter?.bind(options.node)
     if (options.restrict && enter !== undefined)
       await node.handle(ENTRY_PROTOCOL, inviter.entryFor(enter), { maxInboundStreams: 4 })
@@ -136,6 +143,7 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
     losses: new Losses(known),
     sightings: await trackSightings(known, store),
     admission,
+    knocks,
     peerExchange,
     statusExchange,
     greeter

@@ -17,6 +17,7 @@ import type { NetworkLimits } from './limits.js'
 import { startMaintenance } from './maintenance.js'
 import { hardenListeners } from './patches/listeners.js'
 import { describePeer } from './peer-rows.js'
+import type { Knock } from './peers/knocks.js'
 import { NO_LONGER_ADMITTED } from './peers/restriction.js'
 import type { RequestOptions } from './requests/client.js'
 import type { HandlerOptions, RequestHandler } from './requests/server.js'
@@ -240,6 +241,12 @@ export class Network {
 
   peer(key: PublicKey): PeerInfo {
     return describePeer(key, this.#parts)
+  }
+
+  /** The strangers that have knocked at this closed node, and still wait. */
+  waiting(): Knock[] {
+    const { knocks, admission, scores } = this.#parts
+    return knocks.list().filter(({ publicKey }) => admission.isRestricted(publicKey) && !scores.isBanned(publicKey))
   }
 
   /** The relays of this node's links to validators, and the spare ones, as it reports them to its peers. */

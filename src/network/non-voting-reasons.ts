@@ -13,7 +13,8 @@ const REASONS = [
   'lock-unreadable',
   'no-state',
   'no-program',
-  'backlog'
+  'backlog',
+  'unconfirmed'
 ] as const
 
 /** `other` stands for the bits of a later release. */

@@ -48,7 +48,8 @@ export async function admitGuest(node: NodeView, publicKey: PublicKey): Promise<
  */
 export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<{ publicKey: PublicKey }> {
   const revoked = await node.invitations.revoke(publicKey)
-  const wasGuest = (await node.guests.setObserver(publicKey, false)) || revoked > 0
+  const wasCandidate = await node.guests.setCandidates([publicKey], false)
+  const wasGuest = (await node.guests.setObserver(publicKey, false)) || wasCandidate || revoked > 0
   if (wasGuest) node.log.info({ peer: publicKey }, `the operator has expelled node ${publicKey}`)
   const way = checkShutOut(node, publicKey)
   if (way !== null)

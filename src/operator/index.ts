@@ -17,6 +17,7 @@ import { examineRisks } from './diagnosis/risks.js'
 import { examineSavedKeys } from './diagnosis/saved-keys.js'
 import { logStart } from './diagnosis/setup-warnings.js'
 import { StandstillWatch } from './diagnosis/standstill.js'
+import { Gathering } from './gathering.js'
 import type { Monitoring } from './monitoring/index.js'
 import type { NodeView } from './node-view.js'
 import { checkProposalSafety } from './quorum-guard.js'
@@ -32,9 +33,11 @@ type QuorumView = Omit<NodeView, keyof Users | 'lateness'>
  * does not vote. Returns the one that users are told, whether the node is cut off.
  */
 export function watchQuorum(node: QuorumView): () => CutOff | null {
+  const gathering = new Gathering(node)
   node.approvals.guardWith(
     (approval, carried) =>
       (approval.kind === 'program' ? node.programs.checkApproval(approval.hash) : null) ??
+      gathering.check(approval) ??
       checkProposalSafety(node, approval, carried)
   )
   node.nonVotingReasons.connect(node)

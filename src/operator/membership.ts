@@ -13,7 +13,9 @@ import { isQuiet } from '../base/model/pace.js'
 import { isFulfilled } from '../consensus/approvals.js'
 import type { PendingChange } from '../governance/approvals.js'
 import { InvitationRefused } from '../governance/invitations.js'
+import { OBSERVERS_MAX } from '../governance/join/guest-lists.js'
 import {
+  type AdditionRequest,
   AdminError,
   type ApprovalRequest,
   type ApprovalResult,
@@ -27,7 +29,7 @@ import { checkExecTimeout, prepareApproval } from './deploys.js'
 import { describeLostGuests } from './guests.js'
 import { judgeLastCopies } from './last-copy.js'
 import { type NodeView, quorumNeeded, quorumStatus } from './node-view.js'
-import { checkApprovalSafety, describeUnknownPaths } from './quorum-guard.js'
+import { checkApprovalSafety, checkProposalSafety, describeUnknownPaths } from './quorum-guard.js'
 import { reachesQuorum } from './resilience/topology.js'
 
 function roleOf(node: NodeView): 'validator' | 'observer' {
@@ -106,6 +108,8 @@ export async function approve(
   node: NodeView,
   { wish: wanted, force = false }: ApprovalRequest
 ): Promise<ApprovalResult> {
+  if (wanted.kind === 'add-validator' && !node.chain.isValidator(wanted.key))
+    return (await addValidators(node, { keys: [wanted.key], force }))[0] as ApprovalResult
   // Asking the peers takes time, so it comes before the checks that depend on the current config.
   const history = wanted.kind === 'remove-validator' ? await judgeLastCopies(node, wanted.key) : null
   const notes = history?.notes ?? []
@@ -134,16 +138,60 @@ export async function approve(
   try {
     const revoked = wanted.kind === 'remove-validator' ? await node.invitations.revoke(wanted.key) : 0
     const added = await node.approvals.add(wanted, node.chain.agreed, force)
+    if (wanted.kind === 'remove-validator') await node.guests.setCandidates([wanted.key], false)
     const outcome = added === 'in-force' && revoked > 0 ? 'taken-back' : added
     if (wanted.kind === 'program') await node.programs.prune()
     if (wanted.kind === 'program' || isQuiet(node.chain.agreed)) node.engine.requestLedger()
     node.log.info({ wish: wanted, force }, `the operator has approved a change: ${outcome.replace('-', ' ')}`)
-    const change = node.approvals.pending(node.chain.agreed, node.publicKey).find((known) => isSame(known.wish, wanted))
-    return { outcome, change: change === undefined ? null : viewChange(node, change), notes }
+    return { outcome, change: findChange(node, wanted), notes }
   } catch (error) {
     if (error instanceof CodecError) throw new AdminError('bad-request', error.message)
     throw error
   }
+}
+
+const findChange = (node: NodeView, wanted: ConfigApproval): PendingChangeView | null =>
+  pendingChanges(node).find((known) => isSame(known.wish, wanted)) ?? null
+
+/**
+ * Approves all of these new validators or none, and lets them into a closed network. Each approval is held back until its
+ * node has caught up. Returns a result for each key.
+ */
+export async function addValidators(
+  node: NodeView,
+  { keys, force = false }: AdditionRequest
+): Promise<ApprovalResult[]> {
+  const additionOf = (key: PublicKey): ConfigApproval => ({ kind: 'add-validator', key })
+  const fresh = [...new Set(keys)].filter((key) => !node.chain.isValidator(key))
+  const resultOf = (key: PublicKey, outcome: ApprovalResult['outcome'], notes: string[] = []): ApprovalResult =>
+    fresh.includes(key)
+      ? { outcome, change: outcome === 'pending' ? findChange(node, additionOf(key)) : null, notes }
+      : { outcome: 'in-force', change: null, notes }
+  if (!node.engine.status.isValidator) return keys.map((key) => resultOf(key, 'not-counted'))
+  const overridden = new Map<PublicKey, string>()
+  for (const key of fresh) {
+    const wanted = additionOf(key)
+    checkPossible(node, wanted)
+    const danger = checkApprovalSafety(node, wanted, node.approvals.preview(wanted, node.chain.agreed))
+    if (danger !== null && !force) throw new AdminError('refused', danger)
+    // A forced approval does not wait for its node either.
+    const objection = force ? (danger ?? checkProposalSafety(node, wanted, [])) : null
+    if (objection !== null) overridden.set(key, objection)
+  }
+  const guests = node.config.network.restrict ? fresh : []
+  if (!node.guests.lists.hasRoomFor(...guests))
+    throw new AdminError('refused', `this node may have ${OBSERVERS_MAX} guests: \`hp-p2p peers expel\` some first`)
+  await node.approvals.addValidators(fresh, force).catch((error: unknown) => {
+    throw error instanceof CodecError ? new AdminError('bad-request', error.message) : error
+  })
+  await node.guests.setCandidates(
+    guests.filter((key) => node.approvals.additions.includes(key)),
+    true
+  )
+  if (isQuiet(node.chain.agreed)) node.engine.requestLedger()
+  for (const key of fresh)
+    node.log.info({ wish: additionOf(key), force }, 'the operator has approved a change: pending')
+  return keys.map((key) => resultOf(key, 'pending', [overridden.get(key) ?? []].flat()))
 }
 
 export async function approveInvitation(

@@ -5,6 +5,7 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { PublicKey } from '../base/model/index.js'
+import { APPROVAL_DIGITS_MIN } from '../base/model/node-name.js'
 import { ReserveError } from '../base/system/disk-reserve.js'
 import { errorCodeOf } from '../base/util/thrown.js'
 import { peerToMultiaddr } from '../config/index.js'
@@ -27,7 +28,7 @@ import { describeBelongings } from './belongings.js'
 import { describeProgram, viewDeployments } from './deploys.js'
 import { admitGuest, expelGuest, viewGuests } from './guests.js'
 import { judgeLastCopies } from './last-copy.js'
-import { approve, approveInvitation } from './membership.js'
+import { addValidators, approve, approveInvitation } from './membership.js'
 import type { NodeView } from './node-view.js'
 import { compareStates } from './state-diff.js'
 import { exportState } from './state-export.js'
@@ -37,6 +38,7 @@ const DAY_S = 24 * 3600
 const BACKUP_PATIENCE_MS = 10_000
 /** Digits of a key that name a known peer. */
 const PREFIX = /^[0-9a-f]{6,63}$/
+const WHOLE_KEY = "the start of a key can be forged: give the whole key, as the node's owner has sent it to you"
 
 export function createOperations(node: NodeView): AdminOperations {
   const absentAtStart = listAbsentFiles(node.config).catch(() => [])
@@ -45,12 +47,13 @@ export function createOperations(node: NodeView): AdminOperations {
       notes: [...(await judgeLastCopies(node, key)).notes, ...(await describeBelongings(node, key))]
     }),
     wish: (request) => approve(node, request),
+    addValidators: (request) => addValidators(node, request),
     deployments: () => viewDeployments(node),
     describeProgram: (hash, signal, fetch) => describeProgram(node, hash, signal, fetch),
     approveInvitation: (request) => approveInvitation(node, request),
     revokeInvitations: async () => ({ revoked: await node.invitations.revoke() }),
     guests: () => viewGuests(node),
-    admitGuest: (peer) => admitGuest(node, findPeer(node, peer)),
+    admitGuest: (peer) => admitGuest(node, findAdmitted(node, peer)),
     expelGuest: (peer) => expelGuest(node, findPeer(node, peer)),
     connectPeer: (address) => connectPeer(node, address),
     banPeer: (request) => banPeer(node, request),
@@ -86,6 +89,14 @@ function findPeer(node: NodeView, text: string): PublicKey {
     'bad-request',
     'a peer is named by its public key, by a key prefix of at least 6 digits, by its peer id, or by the name that you gave it with `hp-p2p peers name`; the name that it announces is only a claim'
   )
+}
+
+/** Any stranger can get a key onto the list of known peers, and can search for one that begins like another. */
+function findAdmitted(node: NodeView, text: string): PublicKey {
+  const key = findPeer(node, text)
+  const isInside = node.network.peer(key).connected || node.guests.has(key)
+  if (!PREFIX.test(text.toLowerCase()) || (isInside && text.length >= APPROVAL_DIGITS_MIN)) return key
+  throw new AdminError('bad-request', WHOLE_KEY)
 }
 
 function notSelf(node: NodeView, key: PublicKey): PublicKey {

@@ -12,10 +12,9 @@ import type { ConfigApproval, ConsensusConfig, PublicKey } from '../base/model/i
 import { abbreviate } from '../base/util/format.js'
 import { applyApprovals, isFulfilled } from '../consensus/approvals.js'
 import { quorumOf } from '../consensus/quorum.js'
-import { NOT_READY_YET } from './admin-api/index.js'
 import { SECOND_RELAY } from './admin-api/resilience-words.js'
 import { describeObstacle } from './diagnosis/absentees.js'
-import { type UnlSize, Voters } from './diagnosis/voters.js'
+import { type Obstacle, type UnlSize, Voters } from './diagnosis/voters.js'
 import { judgeChange, listRelays, type NetworkMap } from './resilience/judge.js'
 import { mapTopology, type TopologyView } from './resilience/topology.js'
 
@@ -31,14 +30,25 @@ function changesQuorum(approval: ConfigApproval): boolean {
   return 'key' in approval || (approval.kind === 'set' && approval.name === 'threshold')
 }
 
-/** Returns why the operator should not approve this, or null. `next` is the config that would result. */
+/**
+ * Returns why the operator should not approve this, or null. `next` is the config that would result. A new validator need
+ * not be ready yet, because its approval is held back until it is.
+ */
 export function checkApprovalSafety(node: TopologyView, approval: ConfigApproval, next: Unl): string | null {
   const voters = new Voters(node)
-  const unready = checkCandidate(voters, approval, next)
-  if (unready === null || approval.kind !== 'add-validator') return checkQuorum(node, voters, next)
+  const obstacle = approval.kind === 'add-validator' ? findObstacle(voters, approval.key, next) : null
+  if (obstacle === null || approval.kind !== 'add-validator') return checkQuorum(node, voters, next)
+  if (obstacle.cause !== 'too-old' && obstacle.cause !== 'banned') return null
   // The last error may quote the peer. `checkProposalSafety` omits it, because the console shows its result to anybody.
   const { lastError } = node.network.peer(approval.key)
-  return lastError === null ? unready : `${unready} (last error: ${lastError})`
+  const found = describeCandidate(approval.key, obstacle)
+  return lastError === null ? found : `${found} (last error: ${lastError})`
+}
+
+/** True if the node would vote once it is added. */
+export function isReadyToVote(node: TopologyView, key: PublicKey): boolean {
+  const next = applyApprovals(node.chain.agreed, [{ kind: 'add-validator', key }])
+  return findObstacle(new Voters(node), key, next) === null
 }
 
 /**
@@ -54,8 +64,10 @@ export function checkProposalSafety(
   if (!changesQuorum(approval) || isFulfilled(approval, agreed)) return null
   const voters = new Voters(node)
   const next = applyApprovals(agreed, [approval])
-  const unready = checkCandidate(voters, approval, next)
-  if (unready !== null) return unready
+  if (approval.kind === 'add-validator') {
+    const obstacle = findObstacle(voters, approval.key, next)
+    if (obstacle !== null) return describeCandidate(approval.key, obstacle)
+  }
   const open = carried.filter((other) => changesQuorum(other) && !isFulfilled(other, next))
   for (const outcome of listWorstOutcomes(voters, next, open, listRelays(mapTopology(node, voters)))) {
     const lost = checkQuorum(node, voters, outcome)
@@ -92,17 +104,12 @@ function* listWorstOutcomes(
   }
 }
 
-/** Returns why a node whose addition is approved could not vote, or null. Other approvals pass. */
-function checkCandidate(voters: Voters, approval: ConfigApproval, { unl, threshold }: Unl): string | null {
-  if (approval.kind !== 'add-validator') return null
-  const obstacle = voters.findObstacle(approval.key, sizeOf(unl.length, threshold))
-  if (obstacle === null) return null
-  const found = `${abbreviate(approval.key)} ${describeObstacle(obstacle)}`
-  if (obstacle.cause === 'too-old' || obstacle.cause === 'banned') return found
-  return obstacle.cause === 'down'
-    ? `${found}: start it as an observer, and ${NOT_READY_YET}`
-    : `${found}; ${NOT_READY_YET}`
+function findObstacle(voters: Voters, candidate: PublicKey, { unl, threshold }: Unl): Obstacle | null {
+  return voters.findObstacle(candidate, sizeOf(unl.length, threshold))
 }
+
+const describeCandidate = (key: PublicKey, obstacle: Obstacle): string =>
+  `${abbreviate(key)} ${describeObstacle(obstacle)}`
 
 /** Returns an error message if too few of these validators would vote and hear each other, or null. */
 function checkQuorum(node: TopologyView, voters: Voters, next: Unl): string | null {

@@ -4,6 +4,7 @@
  */
 
 import { VERSION } from '../base/util/package.js'
+import type { PeerInfo } from '../network/index.js'
 import { verifyKept } from '../storage/ledger/index.js'
 import { measureTree, type SyncProgress } from '../storage/state/index.js'
 import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from './admin-api/index.js'
@@ -163,8 +164,22 @@ function isStarting({ engine: { status } }: NodeView): boolean {
 }
 
 function peerRows(node: NodeView): PeerRow[] {
+  const all = node.network.peers()
+  const waiting = node.network.waiting().map(
+    ({ publicKey, claimedName, address, sinceMs, lastMs }): PeerRow => ({
+      ...peerRow(node, node.network.peer(publicKey)),
+      ...{ claimedName, address, waitingSinceMs: sinceMs, lastError: 'waits to be admitted', lastErrorAtMs: lastMs }
+    })
+  )
+  const known = all
+    .filter((peer) => !waiting.some(({ publicKey }) => publicKey === peer.publicKey))
+    .map((peer) => ({ ...peerRow(node, peer), ...(!peer.connected && { diagnosis: diagnose(peer, all) }) }))
+  return [...known, ...waiting]
+}
+
+function peerRow(node: NodeView, peer: PeerInfo): PeerRow {
   const oldest = node.engine.status.oldestSyncedSeq
-  return node.network.peers().map((peer, _, all) => ({
+  return {
     publicKey: peer.publicKey,
     peerId: peer.peerId,
     claimedName: peer.claimedName,
@@ -192,10 +207,9 @@ function peerRows(node: NodeView): PeerRow[] {
     connectedSinceMs: peer.connectedSince,
     lastError: peer.lastError,
     lastErrorAtMs: peer.lastErrorAt,
-    ...(!peer.connected && { diagnosis: diagnose(peer, all) }),
     bannedUntilMs: peer.bannedUntil,
     banReason: peer.banReason
-  }))
+  }
 }
 
 function viewState(node: NodeView): StateView {

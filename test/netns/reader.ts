@@ -35,7 +35,7 @@ export async function startReader(internet: Internet) {
   function type(machine: string, command: string) {
     const cwd = join(dir, machine)
     mkdirSync(cwd, { recursive: true })
-    const line = command.replace(/<(\w+)>/, (all, name) => known[name] ?? expect.fail(`nothing has printed ${all}`))
+    const line = command.replace(/<(\w+)>/g, (all, name) => known[name] ?? expect.fail(`nothing has printed ${all}`))
     const env = { PATH: `${dir}:${process.env.PATH}`, HOME: cwd, TMPDIR: dir }
     const { namespace } = internet.host(machine)
     const named = ['unshare', '--uts', 'bash', '-c', `hostname ${machine} && exec bash -c "$0"`]
@@ -53,7 +53,7 @@ export async function startReader(internet: Internet) {
   async function follow({ machine, command, shown }: Step): Promise<string> {
     let run = type(machine, command)
     const describe = () => run.printed
-    if (/^hp-p2p (run|join) /.test(command)) {
+    if (/^(\w+=\S+ )?hp-p2p (run|join) /.test(command)) {
       await waitUntil(`${machine}: ${command}`, () => showsIn(run.printed, shown), { describe })
     } else if (/^hp-p2p (peers|status)|\/v1\/read/.test(command)) {
       // A look may come before the network has got that far.
@@ -70,6 +70,8 @@ export async function startReader(internet: Internet) {
       expect(await run.ended, `${command}\n${run.printed}`).toEqual([0, null])
       expect(showsIn(run.printed, shown), `${command}\n${run.printed}`).toBe(true)
     }
+    if (command.startsWith('hp-p2p id ')) known.address = /\/ip4\/11\.\S+/.exec(run.printed)?.[0]
+    known[`${machine}_key`] ??= /with the key (\w{64})/.exec(run.printed)?.[1]
     return run.printed
   }
 

@@ -9,12 +9,12 @@ import { createInternet, describeLab } from './setup.js'
 const OF_TEST_MACHINE = /^warning +(no-process-limit|few-open-files|no-sandbox|disk-low).*\n.*\n/gm
 
 describeLab("the README's network", () => {
-  it('works as printed', async () => {
+  it('works as printed', { timeout: 480_000 }, async () => {
     const internet = await createInternet()
-    await internet.addHost('paris')
+    for (const name of ['paris', 'tokyo']) await internet.addHost(name)
     await internet.addHome('ada', 'cone')
     await internet.addHome('bob', 'symmetric')
-    const { dir, known, follow } = await startReader(internet)
+    const { dir, follow } = await startReader(internet)
     await follow({ machine: 'paris', command: 'hp-p2p init hello --template node', shown: '' })
     writeFileSync(join(dir, 'paris/hello/bin/contract.mjs'), await readSample('README.md', 'A first contract'))
     mkdirSync(join(dir, 'ada'))
@@ -25,7 +25,6 @@ describeLab("the README's network", () => {
       // Keys and ledgers differ from run to run.
       const shown = step.shown.replace(/[\da-f]{16}…|(?<=ms +)\d+/g, '…')
       const printed = await follow({ ...step, shown, command: step.command.replace(/^node /, node) })
-      if (step.command.startsWith('hp-p2p id ')) known.address = /\/ip4\/11\.\S+/.exec(printed)?.[0]
       if (process.env.HP_DEBUG) console.log(printed)
     }
     const status = (machine: string, shown: string) => follow({ machine, command: 'hp-p2p status node', shown })

@@ -96,7 +96,9 @@ describe('a closed network with a web server', { timeout: 300_000 }, () => {
       return wireOf((await adminRequest(first.dir, '/v1/config')).agreed) === WIRE.newest
     })
     const stranger = join(base, 'stranger')
-    expect(await fail('join', stranger, `${HOST}:${first.ports.peerport}`)).toMatch(/closed network.*hp-p2p invite/)
+    expect(await fail('join', stranger, `${HOST}:${first.ports.peerport}`, '--wait', '1')).toMatch(
+      /closed network.*hp-p2p invite/
+    )
     expect(existsSync(stranger)).toBe(false)
     expect(await warningsAt(first)).not.toContain('passwords')
   })

@@ -216,7 +216,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   for (const warning of config.warnings) printNote(`note: ${warning}`)
   const missing = ready === null ? ` put the contract's program, executable, at ${binary}, then` : ''
   printLine(
-    `Next:${missing} \`hp-p2p run ${shellWord(dir)}\`; add other nodes with \`hp-p2p invite\` and \`hp-p2p join\`.`
+    `Next:${missing} \`hp-p2p run ${shellWord(dir)}\`; add other nodes with \`hp-p2p join\` and \`hp-p2p unl add\`.`
   )
 }
 

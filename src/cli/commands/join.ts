@@ -1,7 +1,7 @@
 /**
  * `hp-p2p join` creates a new node's directory from a running network, starts the node, and shows its progress while it
- * catches up. With an invitation for a validator, the node then asks to be admitted. Otherwise it follows as an
- * observer, which does not vote. src/governance/join does the fetching and verifying.
+ * catches up. Without an invitation, it first waits until a closed network admits its key. The node follows as an
+ * observer, which does not vote, until a quorum has approved it as a validator. src/governance/join does the fetching and verifying.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -11,7 +11,7 @@ import { describeSpan, durationMs, isBareM, spellOutM } from '../../base/util/du
 import { formatBytes, formatCount } from '../../base/util/format.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { LOG_LEVELS, loadConfig, type NodeConfig } from '../../config/index.js'
-import { saveDefaultName } from '../../config/names.js'
+import { nameAfterHost, saveDefaultName } from '../../config/names.js'
 import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.js'
 import { CliError, EXIT } from '../errors.js'
 import { describeSupport } from '../operator/approvals.js'
@@ -21,7 +21,7 @@ import { loadNode } from '../operator/node-api.js'
 import { describeOwnName, nameOption } from '../operator/node-names.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { tryAddresses } from '../operator/try-addresses.js'
-import { addPortOptions, nodeAddress, type PortOptions, readNetworkId } from '../options.js'
+import { addPortOptions, nodeAddress, type PortOptions, readNetworkId, seconds } from '../options.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { exitNow } from '../start/exit.js'
@@ -35,6 +35,8 @@ interface JoinCommandOptions extends PortOptions, RecoveryOption, GrantOptions {
   name?: string
   history?: History
   start: boolean
+  /** In seconds. */
+  wait?: number
   loglevel?: NodeConfig['logLevel']
 }
 
@@ -43,8 +45,6 @@ const ADMISSION_POLL_MS = 1000
 /** The interval between progress lines when the output is no terminal. */
 const LINE_MS = 5000
 const BAR_WIDTH = 30
-/** An observer should join quickly, and nobody relies on its history. */
-export const OBSERVER_HISTORY = 5000
 
 function describeHistory({ history, base, awaitedFrom = base + 1, roundtimeMs }: Joined): string {
   if (typeof history === 'number')
@@ -111,14 +111,11 @@ async function followProgress(node: () => RunningNode): Promise<void> {
 }
 
 /** Reports the approvals that are still missing, until the node is a validator. */
-async function followAdmission(node: () => RunningNode): Promise<void> {
-  printLine('The node has caught up, and asks the validators to admit it.')
+async function followAdmission(node: () => RunningNode, publicKey: string): Promise<void> {
   for (let said = ''; ; await delay(ADMISSION_POLL_MS, undefined, { ref: false })) {
-    const { role, publicKey, pendingChanges } = node().admin.status()
+    const { role, pending } = node().admin.config()
     if (role === 'validator') return printLine('The node is a validator now.')
-    const change = pendingChanges.find(
-      ({ wish: approval }) => approval.kind === 'add-validator' && approval.key === publicKey
-    )
+    const change = pending.find(({ wish: approval }) => approval.kind === 'add-validator' && approval.key === publicKey)
     if (change === undefined || change.supporters.length >= change.needed || describeSupport(change) === said) continue
     said = describeSupport(change)
     printLine(`${said}. Their operators run: hp-p2p unl add <dir> ${publicKey}`)
@@ -142,16 +139,33 @@ function chooseNetworkId(given: string | undefined, invitation: Invitation | und
   return given === undefined || given === invitation.networkId ? networkIdIn(invitation) : given
 }
 
+function announceWait(key: string, isListed: boolean, { start }: JoinCommandOptions): void {
+  const commands = [
+    `  hp-p2p unl add <dir> ${key}      to make it a validator`,
+    `  hp-p2p peers admit <dir> ${key}  to make it an observer`
+  ]
+  printLine(`The network is closed. This node waits to be admitted, with the key ${key}`)
+  printLine(`Send that key to the operator of a validator, who runs one of these:\n${commands.join('\n')}`)
+  if (!isListed)
+    printNote('That node does not list who waits. On release 0.12, `peers admit` must come before `unl add`.')
+  if (!start) printNote('It becomes a validator only once it runs.')
+  printNote('If you stop this command, repeat it with the same directory, and the node keeps its key.')
+}
+
 async function runJoin(dir: string, given: string, options: JoinCommandOptions): Promise<void> {
   const invitation = isInvitation(given) ? parseInvitation(given) : undefined
   const addresses = invitation === undefined ? [nodeAddress(given)] : await addressesOf(invitation)
   const network = chooseNetworkId(options.network, invitation)
   const isCandidate = invitation !== undefined && !invitation.isForObserver
-  const history = options.history ?? (isCandidate ? 'full' : OBSERVER_HISTORY)
+  // Any observer may become a validator, so it keeps a validator's history from the start.
+  const history = options.history ?? 'full'
+  let hasWaited = false
   const aborting = new AbortController()
   const release = onStopSignal((name) => {
     if (aborting.signal.aborted && URGENT_SIGNALS.includes(name)) exitNow(EXIT.failed)
-    aborting.abort(new CliError('stopped: nothing was left behind'))
+    aborting.abort(
+      new CliError(hasWaited ? 'stopped: the same command goes on with the same key' : 'stopped: no node was made')
+    )
   }, NODE_STOP_SIGNALS)
   const { peerport, tcpport, pubport, hpport, name } = options
   const keys = { peerport, tcpport, pubport, hpport, name }
@@ -163,7 +177,16 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
     recoveries: options.recovery,
     history,
     isFromGenesis: options.history === 'full',
-    takesPeersHistory: invitation !== undefined && options.history === undefined,
+    takesPeersHistory: options.history === undefined,
+    waiting: {
+      name: name ?? nameAfterHost(),
+      forMs: 1000 * (options.wait ?? Number.POSITIVE_INFINITY),
+      onRefused: (key, isListed) => {
+        hasWaited = true
+        announceWait(key, isListed, options)
+      },
+      onUnreachable: (words) => printNote(`still waiting: ${printable(words)}`)
+    },
     config: chosen,
     decide: (settings) => decideOnNeeds(settings, options),
     willStart: options.start,
@@ -218,9 +241,12 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
       if (!isFirst) return
       void followProgress(() => current as RunningNode).then(async () => {
         if (fullId === null) printLine(`The network's id is ${(current as RunningNode).admin.status().fullNetworkId}`)
-        if (isCandidate) return await followAdmission(() => current as RunningNode)
-        printLine(`The node follows the network as an observer. To make it a validator, the operators of a quorum run:`)
-        printLine(`  hp-p2p unl add <their directory> ${joined.publicKey}`)
+        if (isCandidate) printLine('The node has caught up, and asks the validators to admit it.')
+        else if ((current as RunningNode).admin.config().role === 'observer') {
+          printLine('The node follows the network as an observer. It becomes a validator once a quorum has run:')
+          printLine(`  hp-p2p unl add <their directory> ${joined.publicKey}`)
+        }
+        await followAdmission(() => current as RunningNode, joined.publicKey)
       })
     }
   })
@@ -237,15 +263,16 @@ export function addJoinCommand(program: Command): void {
     .addOption(recoveryOption())
     .option(
       '--history <extent>',
-      `ledgers to fetch and to keep: "full", a time such as 30d, or how many of the newest (default: the inviter's time if it has one; otherwise all for an invited validator, and ${OBSERVER_HISTORY} for an observer)`,
+      `ledgers to fetch and to keep: "full", a time such as 30d, or how many of the newest (default: the other node's time if it has one, and otherwise all)`,
       readHistory
     )
   addGrantOptions(addPortOptions(join))
+    .option('--wait <seconds>', 'give up if a closed network has not admitted the node by then', seconds)
     .option('--no-start', 'create the directory but do not run the node')
     .addOption(new Option('--loglevel <level>', 'what to log').choices(LOG_LEVELS))
     .addHelpText(
       'after',
-      '\n<address> is a line from `hp-p2p invite`, or the address of any node of an open network to join as an observer.\nWithout <dir>, the node is made in $HP_P2P_DIR, or else in ./node.\n\nExample:\n  hp-p2p join ./mynode hpinvite1_...\n  hp-p2p join ./mynode /dns4/node.example/tcp/22860/ws/p2p/12D3KooW...'
+      '\n<address> is that of any node, or a line from `hp-p2p invite`. Without such a line, the node waits until a closed network admits it.\nWithout <dir>, the node is made in $HP_P2P_DIR, or else in ./node.\n\nExample:\n  hp-p2p join ./mynode /dns4/node.example/tcp/22860/ws/p2p/12D3KooW...\n  hp-p2p join ./mynode hpinvite1_...'
     )
     .action(runJoin)
 }

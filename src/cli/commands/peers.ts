@@ -5,10 +5,17 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { adminPost, adminRequest, type GuestRow, MAX_BAN_S, MAX_PINGS } from '../../operator/admin-api/index.js'
+import {
+  adminPost,
+  adminRequest,
+  type GuestRow,
+  MAX_BAN_S,
+  MAX_PINGS,
+  type PeerRow
+} from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { loadNames, resolveClaim, resolveName, saveName, withName } from '../operator/node-names.js'
-import { explainMissing, formatPeers, formatWidePeers, shortKey } from '../operator/peer-table.js'
+import { explainMissing, formatPeers, formatWaiting, formatWidePeers, shortKey } from '../operator/peer-table.js'
 import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
 import { formatJson, formatMs, formatTime, formatYesNo, printLine, printNote, printValue } from '../terminal/output.js'
 import { readHex32, readPeer } from '../terminal/pasted.js'
@@ -40,7 +47,10 @@ async function showPeers(dir: string, options: PeersOptions): Promise<void> {
     if (process.stdout.isTTY === true) process.stdout.write('\x1b[H\x1b[2J')
     printLine(`${formatTime(Date.now())}, ${peers.filter(({ connected }) => connected).length} connected`)
   }
-  printLine(peers.length === 0 ? 'no peers are known' : (options.wide ? formatWidePeers : formatPeers)(peers, names))
+  const waiting = options.wide ? [] : peers.filter(({ waitingSinceMs }) => waitingSinceMs !== undefined)
+  const known = peers.filter((peer) => !waiting.includes(peer))
+  printLine(known.length === 0 ? 'no peers are known' : (options.wide ? formatWidePeers : formatPeers)(known, names))
+  if (waiting.length > 0) printLine(`\n${formatWaiting(waiting, dir)}`)
   const missing = options.wide ? explainMissing(peers, names) : []
   if (missing.length > 0) printNote(['', ...missing].join('\n'))
 }
@@ -120,7 +130,11 @@ async function findKey(dir: string, peer: string): Promise<string> {
   if (whole !== null) return whole
   const known = (await adminRequest(dir, '/v1/peers')).filter(({ publicKey }) => publicKey !== null)
   const prefix = readPrefix(word)
-  const found = known.filter(({ publicKey, peerId }) => peerId === word || (prefix && publicKey?.startsWith(prefix)))
+  // A name stands for its key in an approval, so a stranger must not get one by a forged prefix.
+  const isStranger = ({ connected, role, lastSeenMs }: PeerRow) => !connected && role === 'unknown' && !lastSeenMs
+  const found = known.filter(
+    (peer) => peer.peerId === word || (prefix && peer.publicKey?.startsWith(prefix) && !isStranger(peer))
+  )
   if (found.length === 1) return found[0]?.publicKey as string
   throw new CliError(
     `${peer} names ${found.length === 0 ? 'no known peer' : 'several peers'}: give the full public key`
@@ -173,7 +187,9 @@ export function addPeersCommands(program: Command): void {
       '<dir>',
       'the node directory, if it is not the only one here; write ./connect for a directory named like a subcommand'
     )
-    .description('List a running node’s peers, and why any is not connected; or connect to, name, ban or admit a peer.')
+    .description(
+      'List a running node’s peers, why any is not connected, and who waits to be admitted; or connect to, name, ban or admit a peer.'
+    )
     .option('--watch [seconds]', `refresh the list, every ${DEFAULT_WATCH_S} s by default`, seconds)
     .option('--wide', 'all columns, with full keys, peer ids and addresses')
     .option('--json', 'print JSON; with --watch, one line for each refresh')
@@ -217,18 +233,22 @@ export function addPeersCommands(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p peers guests ./node1')
     .action(runGuests)
-  for (const [verb, description] of [
-    ['admit', "Let an existing node into a closed network as this validator's guest. A new node needs `invite`."],
-    ['expel', 'Remove a guest of this validator from a closed network.']
+  for (const [verb, description, peer] of [
+    [
+      'admit',
+      "Let a node into a closed network as this validator's guest, which does not vote.",
+      'its whole public key, its peer id, or a name from `peers name`'
+    ],
+    ['expel', 'Remove a guest of this validator from a closed network.', PEER]
   ] as const)
     peers
       .command(verb)
       .argument('<dir>', 'the directory of a running validator')
-      .argument('<peer>', PEER, readPeer)
+      .argument('<peer>', peer, readPeer)
       .description(description)
       .option('--json', 'print JSON')
-      .addHelpText('after', `\nExample:\n  hp-p2p peers ${verb} ./node1 3f1a9c`)
-      .action((dir: string, peer: string, options: JsonOption) => changeGuest(verb, dir, peer, options))
+      .addHelpText('after', `\nExample:\n  hp-p2p peers ${verb} ./node1 KEY`)
+      .action((dir: string, named: string, options: JsonOption) => changeGuest(verb, dir, named, options))
   program
     .command('ping')
     .argument('<dir>', 'the node directory')

@@ -1,5 +1,5 @@
 /**
- * `hp-p2p unl` lists the validators (the UNL, or unique node list), and approves adding or removing one. A change takes
+ * `hp-p2p unl` lists the validators (the UNL, or unique node list), and approves adding or removing some. A change takes
  * effect once a quorum of validators has approved it.
  */
 
@@ -8,7 +8,9 @@ import { formatCount } from '../../base/util/format.js'
 import { isContractDir } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
 import { adminRequest, type UnlRow, type UnlView } from '../../operator/admin-api/index.js'
+import { hasConfig, mayBeDir, placeDirs } from '../default-dir.js'
 import { usageError } from '../errors.js'
+import { addValidators } from '../operator/add-validators.js'
 import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'
 import { noteIfCutOff } from '../operator/data-age.js'
 import { isInvitation, parseInvitation } from '../operator/invitation-line.js'
@@ -56,6 +58,10 @@ async function findKey(dir: string, text: string, kind: Change): Promise<string 
   if (named !== null || prefix === null) return named
   const { validators, observers } = await adminRequest(dir, '/v1/unl')
   const keys = [...validators, ...observers].map(({ publicKey }) => publicKey)
+  if (kind === 'add-validator' && !keys.some((key) => key.startsWith(prefix)))
+    throw usageError(
+      `no known key begins with ${prefix}: for a node that waits, give the whole key, which its \`join\` has printed`
+    )
   return completePrefix(prefix, keys, { kind: 'key', shownBy: 'hp-p2p unl ls', isOffered: kind === 'add-validator' })
 }
 
@@ -95,9 +101,23 @@ async function runAdd(words: string[], options: ApprovalOptions): Promise<void> 
   if (await isContractDir(last)) {
     throw usageError(`name the invitation or the public key of the new validator; ${await describeCandidates(last)}`)
   }
-  const dirs = words.slice(0, -1)
-  if (isInvitation(last)) await addInvited(dirs, parseInvitation(last), options)
-  else await runChange('add-validator', words, options)
+  if (isInvitation(last)) return await addInvited(words.slice(0, -1), parseInvitation(last), options)
+  const count = countKeys(words)
+  if (count === 1) return await runChange('add-validator', words, options)
+  const dirs = words.slice(0, -count)
+  const keys = new Set<string>()
+  for (const word of words.slice(-count)) keys.add((await splitKey([...dirs, word], 'add-validator')).key)
+  await addValidators(dirs, [...keys], options)
+}
+
+/** The keys follow the last directory. The first word is a directory, and the last one a key, whatever they look like. */
+const countKeys = (words: string[]): number =>
+  words.length - 1 - Math.max(0, words.slice(0, -1).findLastIndex(mayBeDir)) || 1
+
+function lacksDir([first, ...others]: string[]): boolean {
+  if (first === undefined) return false
+  if (others.length === 0) return !hasConfig(first)
+  return !mayBeDir(first) && (readHex32(first) ?? readPrefix(first)) !== null
 }
 
 const ABOUT = `
@@ -116,11 +136,18 @@ export function addUnlCommands(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p unl ls ./node1')
     .action(runList)
-  addApprovalOptions(unl.command('add'))
-    .argument('<dir...>', 'node directories, then a public key or an invitation')
-    .usage('[options] <dir...> <key|invitation>')
-    .description('Approve an observer as a new validator; it must be connected and in sync.')
-    .addHelpText('after', `${ABOUT}\nExample:\n  hp-p2p unl add ./node1 KEY --wait\n  hp-p2p unl add net/node* KEY`)
+  const add = unl.command('add')
+  placeDirs(add, () => ({ first: 0, after: countKeys, isMissing: lacksDir }))
+  addApprovalOptions(add)
+    .argument('<dir...>', 'node directories, then public keys or one invitation')
+    .usage('[options] <dir...> <key...|invitation>')
+    .description(
+      'Admit waiting nodes or observers, and approve them as validators, which they become once they have caught up.'
+    )
+    .addHelpText(
+      'after',
+      `${ABOUT}\nExample:\n  hp-p2p unl add ./node1 KEY KEY KEY --wait\n  hp-p2p unl add net/node* KEY`
+    )
     .action(runAdd)
   addApprovalOptions(unl.command('remove'))
     .argument('<dir...>', 'node directories, then the public key')

@@ -13,7 +13,7 @@ import { saveDefaultName } from '../../config/names.js'
 import type { Access } from '../../governance/join/first-hop.js'
 import { withDeadline } from '../../network/wire/deadline.js'
 import type { JoinOptions } from '../../node/index.js'
-import { addressesOf, OBSERVER_HISTORY } from '../commands/join.js'
+import { addressesOf } from '../commands/join.js'
 import { CliError } from '../errors.js'
 import { findInvitation, networkIdIn } from '../operator/invitation-line.js'
 import { loadNode } from '../operator/node-api.js'
@@ -53,7 +53,7 @@ export async function probePeer(dir: string, peer: string): Promise<Access> {
   return await withDeadline(PROBE_MS, undefined, (signal) => probeAccess({ ...contact, signal }))
 }
 
-type Way = Pick<JoinOptions, 'address' | 'network' | 'invitation' | 'history'>
+type Way = Pick<JoinOptions, 'address' | 'network' | 'invitation'>
 
 /** Tries each way once. The error has a line for each. */
 async function joinByAny(ways: Way[], dir: string, key: NodeKey, options: SourceOptions): Promise<void> {
@@ -66,7 +66,7 @@ async function joinByAny(ways: Way[], dir: string, key: NodeKey, options: Source
         dir,
         key,
         recoveries: options.recovery,
-        history: options.history ?? way.history,
+        history: options.history ?? 'full',
         takesPeersHistory: options.history === undefined,
         config: {},
         decide: (settings) => decideOnNeeds(settings, options),
@@ -86,7 +86,7 @@ async function joinByAny(ways: Way[], dir: string, key: NodeKey, options: Source
 }
 
 export function joinSiblings(addresses: string[], dir: string, key: NodeKey, options: SourceOptions): Promise<void> {
-  const ways = addresses.map((address): Way => ({ address, network: null, history: 'full' }))
+  const ways = addresses.map((address): Way => ({ address, network: null }))
   return joinByAny(ways, dir, key, options)
 }
 
@@ -101,10 +101,7 @@ export async function joinInvited(file: string, dir: string, key: NodeKey, optio
   const isOpen = invitation.expiresMs > Date.now()
   if (!isOpen && key.isUnused)
     throw new Error(`the invitation in ${file} has expired: \`hp-p2p invite\` makes a new one`)
-  const known = {
-    network: networkIdIn(invitation),
-    history: invitation.isForObserver ? OBSERVER_HISTORY : ('full' as const)
-  }
+  const known = { network: networkIdIn(invitation) }
   const addresses = await addressesOf(invitation)
   const invited = isOpen ? addresses.map((address) => ({ ...known, address, invitation })) : []
   // A node that the network knows needs only the id and the addresses of an invitation that it has used up.

@@ -19,7 +19,6 @@ import {
   adminPost,
   adminRequest,
   type ConfigView,
-  NOT_READY_YET,
   type PendingChangeView
 } from '../../operator/admin-api/index.js'
 import { CliError, EXIT } from '../errors.js'
@@ -152,7 +151,7 @@ async function lacksQuorum(dir: string, approval: ConfigApproval): Promise<boole
   return view !== null && !isFulfilled(approval, view.agreed) && !view.reachesQuorum
 }
 
-/** Repeats the request until `endMs` while the node refuses it because the new validator is not ready yet. */
+/** Repeats the request until `endMs` while the node refuses it because old ledgers are still being fetched. */
 async function askUntilReady(
   dir: string,
   approval: ConfigApproval,
@@ -162,7 +161,7 @@ async function askUntilReady(
   for (let isFirst = true; ; isFirst = false) {
     const answer = await ask(dir, approval, force)
     const error = answer.error ?? ''
-    if (![NOT_READY_YET, STILL_FETCHING].some((words) => error.includes(words)) || Date.now() >= endMs) return answer
+    if (!error.includes(STILL_FETCHING) || Date.now() >= endMs) return answer
     if (isFirst) printNote(`waiting: ${printable(error.replace(FORCE_ADVICE, ''))}`)
     await delay(POLL_MS)
   }
@@ -176,7 +175,7 @@ function isFinal({ message }: AdminError): boolean {
 /** Only the removed node knows these, and its operator need not approve. */
 const BEFORE_STOPPING = 'Before that node stops for good, move its integrations, private files and scheduled backups.'
 
-const NOT_COUNTED =
+export const NOT_COUNTED =
   'this node is an observer: only the approvals of validators count, so run this command on their nodes'
 
 function describeAnswer(approval: ConfigApproval, answer: NodeAnswer, isOneOfMany: boolean, names: NodeNames): string {

@@ -1,12 +1,13 @@
 /** Formats the brief and the wide table of `hp-p2p peers`. */
 
+import { APPROVAL_DIGITS_MIN } from '../../base/model/node-name.js'
 import { describeSpan } from '../../base/util/duration.js'
 import { formatBytes } from '../../base/util/format.js'
+import { shellWord } from '../../base/util/shell-word.js'
 import type { NodeNames } from '../../config/names.js'
 import { listClaims } from '../../operator/admin-api/claimed-names.js'
 import type { PeerRow } from '../../operator/admin-api/index.js'
 import { formatMs, formatTime, formatYesNo, printable } from '../terminal/output.js'
-import { APPROVAL_DIGITS_MIN } from '../terminal/prefix.js'
 import { type Column, formatTable } from '../terminal/table.js'
 import { terminalWidth, wrapText } from '../terminal/terminal.js'
 
@@ -89,6 +90,23 @@ function columnsOf(names: NodeNames, address: (peer: PeerRow) => string): Column
 export function formatWidePeers(peers: PeerRow[], names: NodeNames): string {
   const columns = columnsOf(names, (peer) => text(peer.address))
   return formatTable(peers, columns)
+}
+
+/** Keys are whole and unwrapped, to be compared and copied. No command names them, because anybody can knock. */
+export function formatWaiting(waiting: PeerRow[], dir: string): string {
+  const columns: Column<PeerRow>[] = [
+    { title: 'waits to be admitted', value: (peer) => text(peer.publicKey) },
+    { title: 'calls itself', value: (peer) => peer.claimedName ?? '-' },
+    { title: 'from', value: ownAddress },
+    { title: 'for', value: ({ waitingSinceMs = 0 }) => describeSpan(Math.max(0, Date.now() - waitingSinceMs)) }
+  ]
+  const node = printable(shellWord(dir))
+  return [
+    formatTable(waiting, columns, null),
+    "Anybody can knock under any name, so get the key from the node's owner. Then, on a validator:",
+    `  hp-p2p unl add ${node} KEY...   for validators`,
+    `  hp-p2p peers admit ${node} KEY  for an observer`
+  ].join('\n')
 }
 
 /** The lines that say why peers are not connected, for which the wide table has no column. */

@@ -1,10 +1,9 @@
 /** Lets the first digits of a key or hash stand for it, wherever the node knows the candidates. */
+import { APPROVAL_DIGITS_MIN } from '../../base/model/node-name.js'
 import { usageError } from '../errors.js'
 import { unwrap } from './pasted.js'
 
 const DIGITS_MIN = 6
-/** Anybody can search for a key or a program with fewer given digits, and offer it for approval in place of the right one. */
-export const APPROVAL_DIGITS_MIN = 16
 
 /** Returns the digits of a pasted beginning, also with the dots that tables print after it, or null. */
 export function readPrefix(text: string): string | null {

@@ -136,7 +136,7 @@ function addUpkeep(parts: WithExecution, { approvals, programs, invited }: Gover
   const backfill = new Backfill(forPart(parts, 'ledger'))
   const scrub = createScrub({ ...parts, holes: backfill.holes })
   const eraser = new Eraser({ ...forPart(parts, 'ledger'), programs })
-  const pacemaker = new Pacemaker({ ...parts, approvals })
+  const pacemaker = new Pacemaker({ ...parts, approvals, invited })
   const flowControl = new FlowControl({ ...parts, invited, onPause: (ms) => parts.users.pending.time.paused(ms) })
   const stateScrub = new StateScrub(forPart(parts, 'state'))
   return { ...parts, backfill, scrub, eraser, pacemaker, flowControl, stateScrub }

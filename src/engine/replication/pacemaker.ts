@@ -11,10 +11,10 @@
  * - It starts at most one ledger a second.
  * - A condition that may last for days, such as a dead validator or an approval without a quorum, causes ledgers only
  *   when it begins or ends. An abstention causes them while it lasts, because ledgers end it.
- * - Nodes that are no validators cost nothing to create, so all of them share a small budget.
+ * - Observers cost nothing to create, so all of them share a small budget, unless the operator wants them as validators.
  */
 
-import type { ConfigApproval, Ledger } from '../../base/model/index.js'
+import type { ConfigApproval, Ledger, PublicKey } from '../../base/model/index.js'
 import { BRISK_ROUNDTIME_MS, isQuiet } from '../../base/model/pace.js'
 import { TokenBucket } from '../../base/util/rates/token-bucket.js'
 import { isAbstentionCause } from '../../consensus/abstention.js'
@@ -39,6 +39,8 @@ export interface PacemakerOptions {
   closes: Pick<CloseTimes, 'silenceMs' | 'oldestSynced'>
   network: { peers(): Peer[] }
   approvals: { readonly own: ConfigApproval[] }
+  /** The nodes that this node's operator wants as validators. */
+  invited(): PublicKey[]
   executor: { readonly hasUnagreedIdleEffect: boolean }
   backlog: { readonly isExecuting: boolean }
   forwarding: { inbox: { readonly hasSeenExpiry: boolean }; forwarder: { noteQuietSecond(): void } }
@@ -89,9 +91,10 @@ export class Pacemaker implements LedgerListener {
     const oldestSynced = closes.oldestSynced(driver.tip.seq) - 1
     const describe = ({ publicKey, isResponsive, nonVotingReasons, seq }: Peer): string =>
       `${publicKey} ${isResponsive} ${nonVotingReasons} ${(seq ?? 0) >= oldestSynced}`
+    const invited = this.#options.invited()
     const describeAll = (areValidators: boolean): string[] =>
       peers
-        .filter(({ inUnl }) => inUnl === areValidators)
+        .filter(({ inUnl, publicKey }) => (inUnl || invited.includes(publicKey)) === areValidators)
         .map(describe)
         .sort()
     const before = this.#seen

@@ -36,6 +36,7 @@ const RELAY_GRACE_MS = 60_000
 const CLOCK_SLACK_MS = 60_000
 const META = {
   own: 'guests',
+  candidates: 'guests-candidates',
   inviter: 'inviter',
   pruned: 'guests-pruned',
   of: (validator: PublicKey) => `guests.${prefixOf(validator)}`
@@ -83,6 +84,8 @@ export class GuestLists implements LedgerListener {
   readonly #options: GuestListsOptions
   readonly #lists = new Map<PublicKey, Guest[]>()
   #observers: PublicKey[] = []
+  /** The nodes that are guests because the operator approves them as validators. They must connect to catch up. */
+  #candidates: PublicKey[] = []
   #inviter: v.InferOutput<typeof INVITER> | null = null
 
   private constructor(options: GuestListsOptions) {
@@ -93,6 +96,7 @@ export class GuestLists implements LedgerListener {
     const { ledgers, chain } = options
     const lists = new GuestLists(options)
     lists.#observers = (await readStored(ledgers, META.own, v.array(v.string()))) ?? []
+    lists.#candidates = (await readStored(ledgers, META.candidates, v.array(v.string()))) ?? []
     lists.#inviter = await readStored(ledgers, META.inviter, INVITER)
     for (const validator of chain.agreed.unl) {
       const guests = await readStored(ledgers, META.of(validator), v.array(GUEST))
@@ -105,7 +109,7 @@ export class GuestLists implements LedgerListener {
   /** The list that this node sends to its peers. */
   get own(): GuestList {
     const { ledgers, chain } = this.#options
-    const all = [...this.#observers.map((key) => ({ key, untilMs: 0 })), ...this.invited()]
+    const all = [...this.#named().map((key) => ({ key, untilMs: 0 })), ...this.invited()]
     const guests = all.filter(({ key }) => !chain.isValidator(key))
     return { guests, seq: ledgers.tipLink().header.seq, since: chain.dates.validatorsSince }
   }
@@ -142,8 +146,20 @@ export class GuestLists implements LedgerListener {
     return this.#inviter !== null && seq < this.#inviter.untilSeq && timeMs < this.#inviter.untilMs
   }
 
-  hasRoomFor(key: PublicKey): boolean {
-    return this.#observers.length < OBSERVERS_MAX || this.#observers.includes(key)
+  #named(...more: PublicKey[]): PublicKey[] {
+    return [...new Set([...this.#observers, ...this.#candidates, ...more])]
+  }
+
+  hasRoomFor(...keys: PublicKey[]): boolean {
+    return this.#named(...keys).length <= OBSERVERS_MAX
+  }
+
+  /** Adds or removes future validators. Returns false if nothing changes. */
+  async setCandidates(keys: readonly PublicKey[], areGuests: boolean): Promise<boolean> {
+    if (keys.every((key) => this.#candidates.includes(key) === areGuests)) return false
+    this.#candidates = [...this.#candidates.filter((key) => !keys.includes(key)), ...(areGuests ? keys : [])]
+    await writeStored(this.#options.ledgers, META.candidates, this.#candidates)
+    return true
   }
 
   /** Adds or removes a permanent guest of this node. Returns false if nothing changes. */
@@ -188,6 +204,7 @@ export class GuestLists implements LedgerListener {
     const now = chain.dates.validatorsSince
     const isGone = (key: PublicKey): boolean => chain.isValidator(key) || chain.dates.removedAt(key) > before
     for (const key of this.#observers.filter(isGone)) await this.setObserver(key, false)
+    await this.setCandidates(this.#candidates.filter(isGone), false)
     for (const host of this.#lists.keys()) {
       const guests = (this.#lists.get(host) ?? []).filter(({ key }) => !isGone(key))
       await this.#store(host, chain.isValidator(host) ? guests : [])

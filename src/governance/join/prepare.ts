@@ -48,7 +48,7 @@ import { wantedFor } from '../../engine/peers/start-records.js'
 import { beginVotes, createLedgerStore } from '../../engine/replication/stopped.js'
 import { type Network, NetworkError, RequestError } from '../../network/index.js'
 import { createNetwork } from '../../network/network.js'
-import { MAX_INVITATION_BYTES } from '../../network/protocols/invitation.js'
+import { MAX_INVITATION_BYTES, NotAdmitted } from '../../network/protocols/invitation.js'
 import { RECENT_LEDGERS } from '../../storage/ledger/index.js'
 import { chooseJoinedCommand } from '../programs/command.js'
 import { type ContractManifest, manifestHash } from '../programs/manifest.js'
@@ -68,6 +68,7 @@ import { checkNamedValidators } from './named-validators.js'
 import { mayStartQuickly } from './quick-start.js'
 import { askForSettings } from './settings.js'
 import { takeStart } from './take-start.js'
+import { type Waiting, WaitingKey, waitForAdmission } from './waiting.js'
 
 const INVITATION_TIMEOUT_MS = 15_000
 const HELLO_TIMEOUT_MS = 20_000
@@ -76,16 +77,6 @@ const HELLO_FACTOR = 6
 const HELLO_POLL_MS = 20
 const ASSUMED_CLOSED =
   'the other node did not say whether its network is closed, so this node admits only validators and their guests: if the network is open, set "restrict": false in hp.cfg'
-
-/** The peer has turned this node away in the hello handshake. */
-class HelloRefusal extends NodeError {
-  constructor(
-    message: string,
-    readonly isRestricted: boolean
-  ) {
-    super(message)
-  }
-}
 
 export interface JoinOptions {
   /** The directory to be made. */
@@ -100,6 +91,8 @@ export interface JoinOptions {
   recoveries?: Hash[] | undefined
   /** Unless the invitation is for an observer, the node asks to become a validator once it has caught up. */
   invitation?: (InvitationSecret & { networkId: Hash; isForObserver?: boolean }) | undefined
+  /** Makes a node without an invitation wait until a closed network admits it. */
+  waiting?: Waiting | undefined
   /** The ledgers to fetch, as far as the peer has them, and to keep. */
   history: History
   /** If the peer limits its history to a time, that takes the place of `history`. */
@@ -142,7 +135,8 @@ export interface Joined {
 
 /**
  * Creates a new node's directory from what one peer provides: genesis, config, contract and starting ledger. The
- * ledger's certificates are verified from the genesis on. A failure leaves nothing behind.
+ * ledger's certificates are verified from the genesis on. A failure leaves nothing behind, except the key of a node
+ * that has knocked.
  *
  * @throws NodeError, NetworkError, LedgerStoreError or ConfigError, with a message for the operator
  */
@@ -152,28 +146,61 @@ export async function prepareJoin(options: JoinOptions): Promise<Joined> {
   // All attempts use the same name, so each clears what a killed attempt left. The lock excludes concurrent attempts.
   const place = join(dirname(dir), `.${basename(dir)}.joining`)
   const lock = await acquireNodeLock(place, 'command')
+  const waitingKey = new WaitingKey(place)
+  const draft = join(place, 'node')
   try {
-    const draft = join(place, 'node')
     await removeAll(draft)
     // The new node has no WebRTC yet, and the same relay carries a plain connection too.
     const address = options.address.replace('/p2p-circuit/webrtc/', '/p2p-circuit/')
-    const joined = await prepareIn(draft, { ...options, address })
+    const joined = await prepareOnceAdmitted(draft, waitingKey, { ...options, address })
     await syncFolder(draft)
+    await waitingKey.remove()
     await rename(draft, dir)
     await syncUpwards(dirname(dir))
     return joined
   } finally {
-    await removeAll(place)
+    await removeAll((await waitingKey.isStored()) ? draft : place)
     await lock.release()
   }
 }
 
-async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
-  const { address, invitation, signal, onStep } = options
+interface OwnKey {
+  pair: KeyPair
+  /** It cannot have signed a vote. */
+  isUnused: boolean
+  /** No closed node can know it. */
+  isNew: boolean
+}
+
+async function chooseKey(dir: string, waitingKey: WaitingKey, { key }: JoinOptions): Promise<OwnKey> {
+  if (key !== undefined) return { ...key, isNew: false }
   const given = await readGivenKey(dir)
-  const { pair: keyPair, isUnused } = options.key ?? { pair: given ?? createKeyPair(), isUnused: given === null }
+  if (given !== null) return { pair: given, isUnused: false, isNew: false }
+  const kept = await waitingKey.read()
+  return { pair: kept ?? createKeyPair(), isUnused: true, isNew: kept === null }
+}
+
+async function prepareOnceAdmitted(dir: string, waitingKey: WaitingKey, options: JoinOptions): Promise<Joined> {
+  const { waiting, invitation, signal } = options
+  const key = await chooseKey(dir, waitingKey, options)
+  if (waiting === undefined || invitation !== undefined) return await prepareIn(dir, key, options)
+  const attempt = async (wasRefused: boolean): Promise<Joined> => {
+    await removeAll(dir)
+    return await prepareIn(dir, { ...key, isNew: key.isNew && !wasRefused }, options)
+  }
+  const keep = async () => (key.isNew ? await waitingKey.store(key.pair) : undefined)
+  return await waitForAdmission(attempt, { key: key.pair.publicKey, keep, signal }, waiting)
+}
+
+async function prepareIn(
+  dir: string,
+  { pair: keyPair, isUnused, isNew }: OwnKey,
+  options: JoinOptions
+): Promise<Joined> {
+  const { address, invitation, waiting, signal, onStep } = options
   const claim = invitation && createClaim(invitation, invitation.networkId, keyPair.publicKey)
-  const invited = await askFirstHop(address, claim, { keyPair, timeoutMs: INVITATION_TIMEOUT_MS, signal })
+  const asking = { keyPair, knockAs: waiting?.name, timeoutMs: INVITATION_TIMEOUT_MS, signal }
+  const invited = await askFirstHop(address, claim, asking)
   const genesis = readInvitation(invited.invitation, address)
   const networkId = networkIdOf(genesis)
   if (options.network !== null && bareIdOf(options.network) !== networkId) {
@@ -181,10 +208,10 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
       `${address} belongs to network ${networkId}, not to ${bareIdOf(options.network)}: is it the right node, and the right --network?`
     )
   }
-  onStep('found the network')
   return await withPeer(invited, keyPair, genesis, options, async (network) => {
+    onStep('found the network')
     const { peer, relay } = invited
-    const access = await findAccess(network, invited, { isKeyNew: options.key === undefined && given === null, signal })
+    const access = await findAccess(network, invited, { isKeyNew: isNew, signal })
     const isClosed = access !== 'open'
     const peersHistory = toDuration(network.peer(peer).historyMs ?? 0)
     const history = (options.takesPeersHistory ? peersHistory : null) ?? options.history
@@ -209,7 +236,6 @@ export async function probeAccess(contact: Contact): Promise<Access> {
     if (hop.relay === undefined) return 'open'
     return await withPeer(hop, keyPair, readInvitation(hop.invitation, address), contact, async () => 'open' as const)
   } catch (error) {
-    if (error instanceof HelloRefusal && error.isRestricted) return 'closed'
     return error instanceof NetworkError && error.code === 'refused' ? 'closed' : 'unknown'
   }
 }
@@ -229,7 +255,7 @@ async function withPeer<T>(
       if (peer === hop.peer || peer === hop.relay) branch.abort(new NodeError(words))
     })
     try {
-      await waitForPeer(network, hop, AbortSignal.any([contact.signal, branch.signal]))
+      await waitForPeer(network, hop, contact.address, AbortSignal.any([contact.signal, branch.signal]))
       return await use(network)
     } finally {
       await network.stop()
@@ -351,7 +377,14 @@ function connect(
     networkId: zero.header.networkId,
     node: {
       validators: () => genesis.config.unl,
-      describe: () => ({ ...describeNetwork(genesis), role: 'observer', ...standing, lcl: zero.hash }),
+      // Validators may have approved this key already, and must not take the command for a node that could vote.
+      describe: () => ({
+        ...describeNetwork(genesis),
+        ...standing,
+        role: 'observer',
+        lcl: zero.hash,
+        nonVotingReasons: ['no-state']
+      }),
       judgeBranch: (theirs) => {
         const words = describeJoinGap(theirs, accepted)
         if (words !== null) onOtherBranch(theirs.publicKey, words)
@@ -367,7 +400,12 @@ function connect(
   })
 }
 
-async function waitForPeer(network: Network, { peer, relay, tookMs }: FirstHop, signal: AbortSignal): Promise<void> {
+async function waitForPeer(
+  network: Network,
+  { peer, relay, tookMs }: FirstHop,
+  address: string,
+  signal: AbortSignal
+): Promise<void> {
   const endMs = performance.now() + HELLO_TIMEOUT_MS + HELLO_FACTOR * tookMs
   for (;;) {
     await pause(HELLO_POLL_MS, signal)
@@ -375,8 +413,8 @@ async function waitForPeer(network: Network, { peer, relay, tookMs }: FirstHop, 
     if (network.connected().includes(peer)) return
     const why = network.peers().find(({ publicKey }) => publicKey === peer)?.lastError ?? 'no answer'
     if (why.startsWith('refused by the peer')) {
-      const words = `that node refuses the new node: ${why}. The new node's key was ${network.publicKey}.`
-      throw new HelloRefusal(words, network.peer(peer).refusal?.code === 'restricted')
+      if (network.peer(peer).refusal?.code === 'restricted') throw new NotAdmitted(address, false)
+      throw new NodeError(`that node refuses the new node: ${why}. The new node's key was ${network.publicKey}.`)
     }
     if (performance.now() <= endMs) continue
     if (relay === undefined) throw new NodeError(`the node was reached and did not complete the handshake: ${why}`)
@@ -411,7 +449,8 @@ async function storeStart(
     if (parts.isKeyUnused) await beginVotes(dir, store, parts.keyPair.publicKey)
     const wanted = options.isFromGenesis ? { ledgers: Number.POSITIVE_INFINITY } : wantedFor(history)
     const needsAllFirst = options.isFromGenesis || (history === 'full' && !options.takesPeersHistory)
-    const isQuick = isCandidate && !needsAllFirst && (await mayStartQuickly(network, peer, wanted, signal))
+    const mayBeQuick = (isCandidate || options.takesPeersHistory === true) && !needsAllFirst
+    const isQuick = mayBeQuick && (await mayStartQuickly(network, peer, wanted, signal))
     const { isFetching, ...offer } = await askForOlder(network, peer, signal)
     const start = await takeStart(store, { ...parts, ...(isQuick ? { ledgers: RECENT_LEDGERS } : wanted), log, signal })
     await (isQuick || isFetching !== false ? store.older.expect(history, offer) : store.older.noteSetting(history))

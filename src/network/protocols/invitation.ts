@@ -1,8 +1,8 @@
 /**
  * Both sides of the first step of `hp-p2p join`. The hello handshake requires the network id, which a new node does not
  * have yet, so these protocols hand out the genesis without it (the message `Invitation`). They are open to anybody and
- * therefore rate-limited. A closed network answers only a node that proves that it holds an invitation from a
- * validator. protocols/join.md has the wire format.
+ * therefore rate-limited. A closed network answers only a node whose key it admits, or that proves that it holds an
+ * invitation from a validator. Any other node may knock. protocols/join.md has the wire format.
  */
 
 import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
@@ -25,6 +25,7 @@ import { repairedTcp } from '../patches/tcp.js'
 import { repairedWebSockets } from '../patches/websockets.js'
 import { provideWithResolvers } from '../patches/with-resolvers.js'
 import { repairedYamux } from '../patches/yamux.js'
+import type { Knocks } from '../peers/knocks.js'
 import { Deadline, HANDSHAKE_SLACK_MAX_MS, HandshakeDeadline, raceAbort } from '../wire/deadline.js'
 import { FRAME_ERROR, FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'
 
@@ -33,6 +34,8 @@ export const JOIN_PROTOCOL = '/hp/join/1'
 export const ENTRY_PROTOCOL = '/hp/entry/1'
 /** Shows a claim to the relay of the inviter. The answer is empty, whatever came of it. */
 export const INTRODUCE_PROTOCOL = '/hp/introduce/1'
+/** Tells a closed node the name of a stranger that waits to be admitted. The answer is empty. */
+export const KNOCK_PROTOCOL = '/hp/knock/1'
 
 /** An invitation is a genesis and a ledger's number. */
 export const MAX_INVITATION_BYTES = LIMITS.genesisBytes + 16
@@ -44,10 +47,24 @@ const PER_ADDRESS = { perSecond: 1, burst: 10 }
 const IN_ALL = { perSecond: 50, burst: 200 }
 const ADDRESSES_MAX = 4096
 const RESTRICTED_REMEDY =
-  'is in a closed network ("restrict"): join with a line that a validator has made by `hp-p2p invite`, or by `hp-p2p invite --observer`'
+  'is in a closed network ("restrict"), and no validator has admitted this node: that takes `hp-p2p peers admit` with its key, or a line from `hp-p2p invite`'
 
 const NOT_INTRODUCED =
   'is the relay of a closed network, and does not accept the invitation. Either that is used or revoked, or the inviting node is not connected there: `hp-p2p invite` on any validator makes a new one'
+
+/** A closed node does not admit the key, which has shown no invitation. */
+export class NotAdmitted extends NetworkError {
+  /** @param isListed the node has taken the knock */
+  constructor(
+    address: string,
+    readonly isListed: boolean
+  ) {
+    super('refused', `${address} ${RESTRICTED_REMEDY}`)
+  }
+}
+
+/** What `restrict` makes of the asking node. On an open node, everybody is `anybody`. */
+type Standing = 'stranger' | 'admitted' | 'anybody'
 
 /** Returns the answer, or the reason for a refusal. */
 type Responder = (deadline: Deadline) => Promise<Uint8Array | string>
@@ -66,26 +83,53 @@ async function readClaim(stream: Stream, connection: Connection, deadline: Deadl
   return [frame.body, from]
 }
 
+function isFirst(seen: WeakSet<Connection>, connection: Connection): boolean {
+  if (seen.has(connection)) return false
+  seen.add(connection)
+  return true
+}
+
 /** The server side of these protocols. */
 export class Inviter {
   readonly #invitation: () => Uint8Array
-  readonly #isStranger: (connection: Connection) => boolean
+  readonly #standingOf: (connection: Connection) => Standing
   readonly #log: Logger
   readonly #all = new TokenBucket(IN_ALL.perSecond, IN_ALL.burst)
   readonly #addresses = new BoundedMap<string, TokenBucket>(ADDRESSES_MAX)
+  readonly #refused = new WeakSet<Connection>()
+  readonly #knocked = new WeakSet<Connection>()
 
   /**
    * @param invitation the answer, at most `MAX_INVITATION_BYTES`
-   * @param isStranger whether `restrict` keeps the asking node out. The genesis may hold the contract's environment.
+   * @param standingOf a stranger gets no answer, because the genesis may hold the contract's environment.
    */
-  constructor(invitation: () => Uint8Array, isStranger: (connection: Connection) => boolean, log: Logger) {
-    this.#isStranger = isStranger
+  constructor(invitation: () => Uint8Array, standingOf: (connection: Connection) => Standing, log: Logger) {
+    this.#standingOf = standingOf
     this.#invitation = invitation
     this.#log = log
   }
 
-  readonly onStream: StreamHandler = (stream, connection) =>
-    this.#serve(stream, connection, async () => (this.#isStranger(connection) ? '' : this.#invitation()))
+  /**
+   * On a closed node, neither a connection's first refusal nor an admitted key draws on the shared rates. Strangers could
+   * otherwise use them up, and keep a new node from learning that it must wait, or that it is admitted.
+   */
+  readonly onStream: StreamHandler = (stream, connection) => {
+    const standing = this.#standingOf(connection)
+    const respond = async () => (standing === 'stranger' ? '' : this.#invitation())
+    if (standing === 'admitted') this.#serveIf(this.#bucketOf(`${connection.remotePeer}`).take(), stream, respond)
+    else if (standing === 'stranger' && isFirst(this.#refused, connection)) this.#serveIf(true, stream, respond)
+    else this.#serve(stream, connection, respond)
+  }
+
+  /** A connection may knock once, so each knock costs its sender a handshake. */
+  knockFor(knocks: Knocks): StreamHandler {
+    return (stream, connection) =>
+      this.#serveIf(isFirst(this.#knocked, connection), stream, async (deadline) => {
+        const [name, from] = await readClaim(stream, connection, deadline)
+        knocks.add(from, Buffer.from(name).toString('latin1'), connection.remoteAddr.toString())
+        return new Uint8Array()
+      })
+  }
 
   /** @param enter judges a claim, and returns the reason of a refusal, or null */
   entryFor(enter: (claim: Uint8Array, from: PublicKey) => string | null): StreamHandler {
@@ -105,7 +149,11 @@ export class Inviter {
 
   #serve(stream: Stream, connection: Connection, respond: Responder): void {
     const from = connection.remoteAddr.toString()
-    if (!this.#mayAsk(ipOf(from) ?? from)) {
+    this.#serveIf(this.#bucketOf(ipOf(from) ?? from).take() && this.#all.take(), stream, respond)
+  }
+
+  #serveIf(mayAsk: boolean, stream: Stream, respond: Responder): void {
+    if (!mayAsk) {
       stream.abort(new Error('asked too often'))
       return
     }
@@ -115,9 +163,8 @@ export class Inviter {
     })
   }
 
-  #mayAsk(address: string): boolean {
-    const bucket = this.#addresses.touch(address, () => new TokenBucket(PER_ADDRESS.perSecond, PER_ADDRESS.burst))
-    return bucket.take() && this.#all.take()
+  #bucketOf(asker: string): TokenBucket {
+    return this.#addresses.touch(asker, () => new TokenBucket(PER_ADDRESS.perSecond, PER_ADDRESS.burst))
   }
 
   async #answer(stream: Stream, respond: Responder): Promise<void> {
@@ -139,6 +186,8 @@ export interface AskOptions {
   claim?: Uint8Array | undefined
   /** Takes the place of the claim if the node is only the relay of the inviter. */
   introduction?: Uint8Array | undefined
+  /** Without a claim, the node knocks with this name if it is refused. */
+  knockAs?: string | undefined
   timeoutMs: number
   signal?: AbortSignal
 }
@@ -150,7 +199,7 @@ export interface AskOptions {
  */
 export async function askForInvitation(
   address: string,
-  { keyPair, claim, introduction, timeoutMs, signal }: AskOptions
+  { keyPair, claim, introduction, knockAs, timeoutMs, signal }: AskOptions
 ): Promise<{ invitation: Uint8Array; peer: string; neededClaim: boolean }> {
   parseAddress(address)
   provideWithResolvers()
@@ -180,7 +229,11 @@ export async function askForInvitation(
     const open = await ask(connection, JOIN_PROTOCOL, null, deadline)
     if (!open.isRefused) return { invitation: open.body, peer, neededClaim: false }
     if (introduction !== undefined) throw new NetworkError('unreachable', `${address} ${NOT_INTRODUCED}`)
-    if (claim === undefined) throw new NetworkError('refused', `${address} ${RESTRICTED_REMEDY}`)
+    if (claim === undefined) {
+      // Admission does not depend on the knock, which release 0.12 does not take.
+      const knock = knockAs === undefined ? null : ask(connection, KNOCK_PROTOCOL, Buffer.from(knockAs), deadline)
+      throw new NotAdmitted(address, (await knock?.catch(() => null))?.isRefused === false)
+    }
     const closed = await ask(connection, ENTRY_PROTOCOL, claim, deadline)
     if (!closed.isRefused) return { invitation: closed.body, peer, neededClaim: true }
     const reason = Buffer.from(closed.body)

@@ -10,10 +10,10 @@ import { HELLO_PROTOCOL } from '../peers/hello.js'
 import type { Peers } from '../peers/peers.js'
 import { isFromStranger, RESTRICTED } from '../peers/restriction.js'
 import { resumeReading } from '../wire/frames.js'
-import { ENTRY_PROTOCOL, INTRODUCE_PROTOCOL, JOIN_PROTOCOL } from './invitation.js'
+import { ENTRY_PROTOCOL, INTRODUCE_PROTOCOL, JOIN_PROTOCOL, KNOCK_PROTOCOL } from './invitation.js'
 
 /** A node needs these to be admitted. In a closed network, they tell a stranger only that it is refused. */
-const FOR_ANYBODY = [HELLO_PROTOCOL, JOIN_PROTOCOL, ENTRY_PROTOCOL, INTRODUCE_PROTOCOL]
+const FOR_ANYBODY = [HELLO_PROTOCOL, JOIN_PROTOCOL, ENTRY_PROTOCOL, INTRODUCE_PROTOCOL, KNOCK_PROTOCOL]
 /** Stock libp2p peers use these as soon as they connect. They are not for those whom `restrict` keeps out. */
 const BEFORE_HELLO = [...FOR_ANYBODY, '/ipfs/id/1.0.0', '/ipfs/ping/1.0.0']
 

@@ -2,7 +2,10 @@ import type { PeerRow } from './types.js'
 
 type Names = Record<string, string>
 
-/** The names that peers announce, by key. No peer may take a name that the operator has given to another. */
+/**
+ * The names that peers announce, by key. No peer may take a name that the operator has given to another, and
+ * a stranger's name appears only beside its knock.
+ */
 export function listClaims(
   peers: readonly PeerRow[],
   given: Names,
@@ -10,7 +13,7 @@ export function listClaims(
 ): Names {
   const taken = new Set(Object.values(given).map((name) => name.toLowerCase()))
   const claims: Names = {}
-  for (const { publicKey: key, claimedName: name } of peers)
-    if (key && name && !taken.has(name.toLowerCase())) claims[key] = format(name, key)
+  for (const { publicKey: key, claimedName: name, waitingSinceMs } of peers)
+    if (key && name && waitingSinceMs === undefined && !taken.has(name.toLowerCase())) claims[key] = format(name, key)
   return claims
 }

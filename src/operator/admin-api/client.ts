@@ -28,6 +28,7 @@ import type {
 } from './integrations.js'
 import type { ConfigView, UnlView } from './membership.js'
 import type {
+  AdditionRequest,
   ApprovalRequest,
   ApprovalResult,
   BackupRequest,
@@ -94,6 +95,7 @@ export interface AdminPosts {
   '/v1/leave': { body: Record<string, never>; answer: Record<string, never> }
   '/v1/console': { body: { port?: number | undefined }; answer: ConsoleLink }
   '/v1/wishes': { body: ApprovalRequest; answer: ApprovalResult }
+  '/v1/unl/add': { body: AdditionRequest; answer: ApprovalResult[] }
   '/v1/programs/describe': { body: { hash: string; fetch?: boolean }; answer: ProgramView }
   '/v1/invitations': { body: InvitationRequest; answer: { holder: PublicKey | null } }
   '/v1/invitations/revoke': { body: Record<string, never>; answer: { revoked: number } }

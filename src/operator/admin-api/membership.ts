@@ -5,9 +5,6 @@
 
 import type { ConfigApproval, ConsensusConfig, Hash, PublicKey } from '../../base/model/index.js'
 
-/** The end of the message that refuses a new validator for a reason that may be temporary. */
-export const NOT_READY_YET = 'wait until it is ready'
-
 /** A change of the config that is approved and not in force. */
 export interface PendingChangeView {
   wish: ConfigApproval

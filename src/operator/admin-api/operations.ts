@@ -10,8 +10,12 @@ import type { RolloutOperations } from './rollout.js'
 
 export interface ApprovalRequest {
   wish: ConfigApproval
-  /** Accepts an approval that would leave the network without a quorum, or that names a node that is not ready. */
+  /** Accepts an approval that would leave the network without a quorum, and does not wait until a new validator is ready. */
   force?: boolean | undefined
+}
+
+export interface AdditionRequest extends Pick<ApprovalRequest, 'force'> {
+  keys: PublicKey[]
 }
 
 export interface ApprovalResult {
@@ -187,6 +191,7 @@ export interface StateDiffView {
  */
 export interface AdminOperations extends RolloutOperations {
   wish(request: ApprovalRequest): Promise<ApprovalResult>
+  addValidators(request: AdditionRequest): Promise<ApprovalResult[]>
   previewRemoval?(key: PublicKey): Promise<{ notes: string[] }>
   connectPeer(address: string): Promise<{ publicKey: PublicKey }>
   banPeer(request: BanRequest): { publicKey: PublicKey; untilMs: number }

@@ -4,7 +4,7 @@
  */
 
 import * as v from 'valibot'
-import { CONFIG_NUMBERS } from '../../base/codec/limits.js'
+import { CONFIG_NUMBERS, LIMITS } from '../../base/codec/limits.js'
 import type { ConfigNumber } from '../../base/model/index.js'
 import { AdminError } from './errors.js'
 import { streamFile } from './file-stream.js'
@@ -47,6 +47,10 @@ const APPROVAL = v.strictObject({
     v.strictObject({ kind: v.literal('program'), hash }),
     SETTING_APPROVAL
   ]),
+  force: v.optional(v.boolean())
+})
+const ADDITION = v.strictObject({
+  keys: v.pipe(v.array(key), v.minLength(1), v.maxLength(LIMITS.validators)),
   force: v.optional(v.boolean())
 })
 const CONSOLE = v.strictObject({ port: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))) })
@@ -223,6 +227,14 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     '/v1/wishes',
     operation('Approves a change of the validators, a setting or the program.', APPROVAL, (source, request) =>
       source.wish(request)
+    )
+  ],
+  [
+    '/v1/unl/add',
+    operation(
+      'Approves several new validators, which then enter together. Returns a result for each key.',
+      ADDITION,
+      (source, request) => source.addValidators(request)
     )
   ],
   [

@@ -177,6 +177,8 @@ export interface PeerRow {
   peerId: string
   /** What the peer calls itself. Nothing proves it, and several peers may claim one name. */
   claimedName?: string
+  /** Set for a stranger that has knocked at this closed node, and waits to be admitted. */
+  waitingSinceMs?: number
   /** When an absent peer was last heard, if that is known. */
   lastSeenMs?: number
   role: NodeRole | 'unknown'

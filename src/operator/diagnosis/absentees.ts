@@ -138,6 +138,7 @@ function describeNonVotingReason(reason: NonVotingReason): string {
     'no-state': 'lacks the agreed state',
     'no-program': 'lacks the deployed program',
     backlog: 'is behind with its executions',
+    unconfirmed: 'has not shown that it computes the agreed results',
     other: 'does not vote, for a reason that only a newer release knows'
   }[reason]
 }
@@ -193,5 +194,7 @@ function adviseOnNonVoting(reason: NonVotingReason, outlook: Outlook): string {
     return 'it repairs the ledger from peers; if no peer has that ledger, stop the node and give it an export with `hp-p2p ledger import`'
   if (reason === 'backlog')
     return 'wait, and stop no other validator; `hp-p2p status` on that node says whether it gains'
-  return reason === 'other' ? `run ${ASK_IT}` : `it fetches that from peers; if this persists, ${ASK_IT} says why`
+  return reason === 'other' || reason === 'unconfirmed'
+    ? `run ${ASK_IT}`
+    : `it fetches that from peers; if this persists, ${ASK_IT} says why`
 }

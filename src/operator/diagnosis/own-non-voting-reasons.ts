@@ -9,7 +9,7 @@ import type { Programs } from '../../governance/deploy/programs.js'
 import type { Network, NonVotingReason } from '../../network/index.js'
 
 interface Parts {
-  engine: { status: Pick<EngineStatus, 'abstentionCauses' | 'diverged' | 'lag'> }
+  engine: { status: Pick<EngineStatus, 'abstentionCauses' | 'diverged' | 'lag' | 'isValidator' | 'isInAgreement'> }
   programs: Pick<Programs, 'problem'>
   network: Pick<Network, 'updateSelf'>
 }
@@ -34,6 +34,8 @@ export class OwnNonVotingReasons {
     if (engine.status.diverged !== null) nonVotingReasons.push('no-state')
     if (programs.problem !== null) nonVotingReasons.push('no-program')
     if (engine.status.lag !== null) nonVotingReasons.push('backlog')
+    // An observer whose contract fails, perhaps for lack of an interpreter, would void the executions of a small network.
+    if (!engine.status.isValidator && !engine.status.isInAgreement) nonVotingReasons.push('unconfirmed')
     return nonVotingReasons
   }
 

@@ -79,10 +79,12 @@ export function examineHistory(
   const secondCopy =
     history === 'full' && awaitedFrom === 1
       ? 'keep that node running until this one has fetched the old ledgers'
-      : 'add a node with `join --history full` unless one is still fetching old ledgers, or make backups of the node that has them'
+      : typeof history === 'number'
+        ? 'set "history": "full" in hp.cfg and restart this node, which then fetches the old ledgers, or make backups of the node that has them'
+        : 'add a node with `join --history full` unless one is still fetching old ledgers, or make backups of the node that has them'
   const advice =
     only === undefined ? 'keep a backup or `ledger export` that has the old ledgers, if you need them' : secondCopy
-  // Observers keep a short history by default, so every network with one validator begins like this.
+  // A lone validator holds the only copy of everything, so this is no news.
   return [raise('history-at-risk', found, advice, validators === 1 && only !== undefined ? { state: 'note' } : {})]
 }
 

@@ -11,7 +11,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { OBSERVER_HISTORY } from '../../../src/cli/commands/join.js'
 import { contractPaths } from '../../../src/config/index.js'
 import { SHORT_HISTORY } from '../../../src/governance/join/quick-start.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
@@ -28,8 +27,8 @@ import { writeRegister } from './variants.js'
 import { Witness } from './witness.js'
 
 const PATIENCE_MS = 900_000
-/** More than any window by which a node fetches, caches, searches or keeps ledgers. The longest is an observer's history. */
-const PAST_LEDGERS = OBSERVER_HISTORY + 200
+/** More than any window by which a node fetches, caches, searches or keeps ledgers. */
+const PAST_LEDGERS = SHORT_HISTORY + 200
 const WRITES_BETWEEN = 10
 
 export async function runSuccession(options: HistoryOptions): Promise<HistoryOutcome> {

@@ -9,21 +9,23 @@ import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { WIRE } from '../../../src/base/model/wire.js'
 import { toPrivateKey } from '../../../src/network/addresses/peer-id.js'
 import { NetworkError } from '../../../src/network/index.js'
+import type { NetworkLimits } from '../../../src/network/limits.js'
 import { exchangeHello, HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
-import { askForInvitation } from '../../../src/network/protocols/invitation.js'
+import { askForInvitation, JOIN_PROTOCOL, KNOCK_PROTOCOL } from '../../../src/network/protocols/invitation.js'
 import type { HelloInfo } from '../../../src/network/types.js'
 import { Deadline } from '../../../src/network/wire/deadline.js'
+import { FRAME_MESSAGE, FrameReader, writeFrame } from '../../../src/network/wire/frames.js'
 import { startAttacker } from '../../unit/network/attacker.js'
 import { startNode, until } from '../../unit/network/helpers.js'
 
 const SECRET = 'members-only'
 const TIMEOUT_MS = 60_000
 
-async function startRestricted(observers: string[] = []) {
+async function startRestricted(observers: string[] = [], limits: Partial<NetworkLimits> = {}) {
   const own = createKeyPair()
   const { options } = await startNode(createKeyPair(), { description: { contractId: SECRET, seq: 4711 } })
   const node = { ...options.node, validators: () => [own.publicKey], invitation: () => Buffer.from(SECRET) }
-  return await startNode(own, { restrict: true, observers, node })
+  return await startNode(own, { restrict: true, observers, node, limits })
 }
 
 it('a restricted node gives its genesis only to those on its list', { timeout: TIMEOUT_MS }, async () => {
@@ -32,6 +34,52 @@ it('a restricted node gives its genesis only to those on its list', { timeout: T
   const ask = (keyPair = createKeyPair()) => askForInvitation(address, { keyPair, timeoutMs: TIMEOUT_MS })
   await expect(ask()).rejects.toThrow(/"restrict".*hp-p2p invite/)
   expect(Buffer.from((await ask(listed)).invitation).toString()).toBe(SECRET)
+})
+
+it('a node that knocks is listed until it is admitted', { timeout: TIMEOUT_MS }, async () => {
+  const [observers, keyPair] = [[] as string[], createKeyPair()]
+  const { address, network } = await startRestricted(observers)
+  const asking = askForInvitation(address, { keyPair, knockAs: 'ada', timeoutMs: TIMEOUT_MS })
+  await expect(asking).rejects.toMatchObject({ code: 'refused', isListed: true })
+  expect(network.waiting()).toMatchObject([{ publicKey: keyPair.publicKey, claimedName: 'ada' }])
+  observers.push(keyPair.publicKey)
+  expect(network.waiting()).toEqual([])
+})
+
+it('a knock gets an empty answer, once for each connection', { timeout: TIMEOUT_MS }, async () => {
+  const { connection } = await startAttacker(await startRestricted(), false)
+  const knock = async () => {
+    const [stream, deadline] = [await connection.newStream(KNOCK_PROTOCOL), new Deadline(TIMEOUT_MS)]
+    onTestFinished(() => deadline.clear())
+    const reader = new FrameReader(stream)
+    await writeFrame(stream, FRAME_MESSAGE, Buffer.from('ada'), deadline)
+    return (await reader.read(1024, deadline))?.body.length
+  }
+  expect(await knock()).toBe(0)
+  expect(await knock().catch(() => undefined)).toBeUndefined()
+})
+
+it('strangers at its address keep a node neither from knocking nor from entering', {
+  timeout: TIMEOUT_MS
+}, async () => {
+  const [observers, keyPair] = [[] as string[], createKeyPair()]
+  const node = await startRestricted(observers, { maxConnections: 3, maxConnectionsPerAddress: 3 })
+  const { connection } = await startAttacker(node, false)
+  const useUpRate = async () => {
+    for (let count = 0; count < 15; count++)
+      await connection.newStream(JOIN_PROTOCOL).then(
+        (stream) => stream.close(),
+        () => {}
+      )
+  }
+  const ask = () => askForInvitation(node.address, { keyPair, knockAs: 'ada', timeoutMs: TIMEOUT_MS })
+  await useUpRate()
+  await expect(ask()).rejects.toMatchObject({ isListed: true })
+
+  for (let count = 0; count < 3; count++) await startAttacker(node, false).catch(() => {})
+  observers.push(keyPair.publicKey)
+  await useUpRate()
+  expect(Buffer.from((await ask()).invitation).toString()).toBe(SECRET)
 })
 
 it('the hello of a restricted node tells a stranger nothing new', { timeout: TIMEOUT_MS }, async () => {

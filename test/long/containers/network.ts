@@ -135,7 +135,7 @@ export class Validators {
   }
 
   async expectClosed(): Promise<void> {
-    const words = ['hp-p2p', 'join', '/tmp/stranger', '127.0.0.1:22860', '--no-start']
+    const words = ['hp-p2p', 'join', '/tmp/stranger', '127.0.0.1:22860', '--no-start', '--wait', '1']
     for (const index of ALL) await expect(this.exec(index, ...words)).rejects.toThrow('closed network')
   }
 }

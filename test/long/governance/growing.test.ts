@@ -126,7 +126,9 @@ describe('a network that grows and shrinks', () => {
     await first.start()
     await cluster.waitUntilReady()
     // Nobody who is not there, and never the last one.
-    await expectRefused(['unl', 'add', first.dir, second.publicKey], /is not connected to this node/)
+    const early = await expectDone(['unl', 'add', first.dir, second.publicKey])
+    expect(early.stdout).toMatch(/holds its approval back.* is not connected to this node/)
+    await expectDone(['unl', 'remove', first.dir, second.publicKey])
     await expectRefused(['unl', 'remove', first.dir, first.publicKey], /no validator would be left/)
 
     // Before the inputs begin: many nodes that catch up at once on few cores would take their time.

@@ -150,7 +150,14 @@ async function listOpen(): Promise<string[]> {
   const open: string[] = []
   for (const node of running) {
     // Only its own release can connect to a node of 0.8.
-    await run([node.main, 'join', newPath(), addressOf(node), '--no-start']).then(
+    await run([
+      node.main,
+      'join',
+      newPath(),
+      addressOf(node),
+      '--no-start',
+      ...(node.main === MAIN ? ['--wait', '0.1'] : [])
+    ]).then(
       () => open.push(node.publicKey),
       ({ stderr }) => expect(stderr).toContain('is in a closed network')
     )

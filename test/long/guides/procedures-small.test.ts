@@ -61,11 +61,8 @@ describe("the manual's procedures under load, where every validator is needed", 
       await net.expectAllVote(2)
       const others = (await net.operators()).slice(1)
       const { invitation } = await invite()
-      const words = { mynode: others, '<invitation or public key>': invitation }
-      await new Section('Add and remove validators').run(
-        'hp-p2p unl add mynode <invitation or public key> --wait',
-        words
-      )
+      const words = { mynode: others, '<public keys>': invitation }
+      await new Section('Add and remove validators').run('hp-p2p unl add mynode <public keys> --wait', words)
       await net.expectAllVote(3)
     })
   })

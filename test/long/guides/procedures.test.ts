@@ -20,10 +20,9 @@ await editConfig(a.dir, { adminport })
 await cluster.startAll()
 
 const members = new Section('Add and remove validators')
-const ADD = 'hp-p2p unl add mynode <invitation or public key> --wait'
+const ADD = 'hp-p2p unl add mynode <public keys> --wait'
 /** On a busy machine, a new node may need more than the default minute to catch up. */
-const add = async (key: string) =>
-  members.run(ADD, { mynode: await net.operators(), '<invitation or public key>': key }, '180')
+const add = async (key: string) => members.run(ADD, { mynode: await net.operators(), '<public keys>': key }, '180')
 const remove = async ({ publicKey }: NodeProcess) =>
   members.run('hp-p2p unl remove mynode <public key> --wait', {
     mynode: await net.operators(),

@@ -19,7 +19,6 @@ describeLab('the tutorial', () => {
     for (const step of steps) {
       const { machine, command } = step
       const printed = await follow(step)
-      known.invitation = /hpinvite1_\S+/.exec(printed)?.[0] ?? known.invitation
       if (command.endsWith('deploy node guestbook')) known.hash = /[0-9a-f]{64}/.exec(printed)?.[0]
       if (command.includes(' init ')) writeFileSync(join(dir, machine, 'guestbook/bin/contract.mjs'), contract)
     }

@@ -8,6 +8,7 @@ import { MAIN } from '../../helpers/node-process.js'
 import { run } from '../../helpers/pack.js'
 import { showsIn } from '../../helpers/shown-output.js'
 import { installBetterSqlite } from '../../helpers/sqlite-builds.js'
+import { waitUntil } from '../../helpers/wait.js'
 import { restoreLastNight } from './restore.js'
 import { fetchHttps, SETUP_MS, startMachines, waitForSync } from './setup.js'
 
@@ -27,19 +28,32 @@ async function makeProject(): Promise<string> {
   return project
 }
 
-it('the manual deploys a web application in 25 steps', { ...NEEDS_MACHINES, timeout: SETUP_MS }, async () => {
-  expect(COMMANDS.length + OTHER_STEPS).toBe(25)
+/** `join` keeps its terminal until the operator stops it to install the service. */
+async function type(machine: Machine, command: string): Promise<string> {
+  if (command.includes('service install')) await machine.run('[ ! -e join.log ] || hp-p2p stop node')
+  if (!command.startsWith('hp-p2p join')) return await machine.run(command)
+  await machine.run(`setsid ${command} >join.log 2>&1 </dev/null &`)
+  await waitUntil('its key', async () => (await machine.attempt('grep -q "keeps its key" join.log')).code === 0)
+  return await machine.run('cat join.log')
+}
+
+it('the manual deploys a web application in 21 steps', { ...NEEDS_MACHINES, timeout: SETUP_MS }, async () => {
+  expect(COMMANDS.length + OTHER_STEPS).toBe(21)
   const project = await makeProject()
   const machines = await startMachines('north', 'south', 'east', 'west')
   const on = (name: string): Machine => machines.find((each) => each.name === name) ?? expect.fail(name)
   await on('north').receive(project)
 
-  let [invitation, hash] = ['', '']
+  const known: Record<string, string | undefined> = {}
   for (const [, name = '', command = '', shown = ''] of COMMANDS) {
-    const printed = await on(name).run(command.replace('<invitation>', invitation).replace('<hash>', hash))
+    const printed = await type(
+      on(name),
+      command.replace(/<(\w+)>/g, (all, word) => known[word] ?? expect.fail(all))
+    )
     expect(showsIn(printed, shown), `${command}\n${printed}`).toBe(true)
-    invitation = /hpinvite1_\S+/.exec(printed)?.[0] ?? invitation
-    hash = /^program +(\w{64})$/m.exec(printed)?.[1] ?? hash
+    known.network_id ??= /^network id +(\S+)$/m.exec(printed)?.[1]
+    known[`${name}_key`] ??= /with the key (\w{64})/.exec(printed)?.[1]
+    known.hash = /^program +(\w{64})$/m.exec(printed)?.[1] ?? known.hash
   }
 
   for (const machine of machines) {

@@ -121,7 +121,15 @@ it('tells distance by the shortest round trip beside that of the quorum, and onl
 
 it('a node notifies its peers when its reasons for not voting change, though no ledger closes', () => {
   const parts = {
-    engine: { status: { abstentionCauses: [], diverged: null as string | null, lag: null as LagStatus | null } },
+    engine: {
+      status: {
+        abstentionCauses: [],
+        diverged: null as string | null,
+        lag: null as LagStatus | null,
+        isValidator: true,
+        isInAgreement: false
+      }
+    },
     programs: { problem: null as string | null },
     network: { updateSelf: vi.fn() }
   }
@@ -135,6 +143,15 @@ it('a node notifies its peers when its reasons for not voting change, though no 
   nonVotingReasons.poll()
   expect(nonVotingReasons.current).toEqual(['no-state', 'no-program', 'backlog'])
   expect(parts.network.updateSelf).toHaveBeenCalledOnce()
+})
+
+it('an observer counts as unable to vote until it has computed an agreed result', () => {
+  const status = { abstentionCauses: [], diverged: null, lag: null, isValidator: false, isInAgreement: false }
+  const reasons = new OwnNonVotingReasons()
+  reasons.connect({ engine: { status }, programs: { problem: null }, network: { updateSelf: vi.fn() } })
+  expect(reasons.current).toEqual(['unconfirmed'])
+  status.isInAgreement = true
+  expect(reasons.current).toEqual([])
 })
 
 it('a validator that has missed ledgers does not count before it proposes, although its hello reports nothing', async () => {

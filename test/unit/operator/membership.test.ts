@@ -21,6 +21,14 @@ async function expectRefused(setting: Setting, wanted: ConfigApproval, words: Re
   expect(node.approvals.own).toEqual([wanted])
 }
 
+async function expectHeldBack(setting: Setting, wanted: ConfigApproval, words: RegExp): Promise<void> {
+  const node = await createView(setting)
+  expect((await approve(node, { wish: wanted })).change?.heldBack).toMatch(words)
+  expect(node.approvals.own).toEqual([])
+  expect(await approve(node, { wish: wanted, force: true })).toMatchObject({ notes: [expect.stringMatching(words)] })
+  expect(node.approvals.own).toEqual([wanted])
+}
+
 describe('an approval of a change', () => {
   it('is refused for a validator that nobody can be, however much it is wanted', async () => {
     const node = await createView({ unl: unlOf(1), peers: { [key(0)]: TIP } })
@@ -39,13 +47,13 @@ describe('an approval of a change', () => {
       change: { wish: add(1), supporters: [SELF], missing: [], needed: 1, own: true },
       notes: []
     })
-    await expectRefused({ unl: unlOf(1) }, add(1), /1111111111111111… is not connected to this node/)
-    await expectRefused(
+    await expectHeldBack({ unl: unlOf(1) }, add(1), /1111111111111111… is not connected to this node/)
+    await expectHeldBack(
       { unl: unlOf(1), peers: { [key(1)]: TIP - 1 } },
       add(1),
       /not in sync yet: it is at ledger 99 of/
     )
-    await expectRefused({ unl: unlOf(1), peers: { [key(1)]: null } }, add(1), /not in sync yet; wait/)
+    await expectHeldBack({ unl: unlOf(1), peers: { [key(1)]: null } }, add(1), /not in sync yet$/)
   })
 
   it('leaves a quorum of those in touch, also together with the other approvals', async () => {

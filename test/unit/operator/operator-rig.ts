@@ -5,6 +5,7 @@ import { quorumOf } from '../../../src/consensus/quorum.js'
 import { holdingsOf } from '../../../src/engine/peers/holdings.js'
 import { Approvals } from '../../../src/governance/approvals.js'
 import { type NonVotingReason, type PeerInfo, type RelayUse, RequestError } from '../../../src/network/index.js'
+import { Gathering } from '../../../src/operator/gathering.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
 import { checkProposalSafety } from '../../../src/operator/quorum-guard.js'
 import type { Hole } from '../../../src/storage/ledger/activity.js'
@@ -78,6 +79,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
       return holdingsOf(parts.ledgers as never, holes)
     }
   }
+  const candidates = new Set<PublicKey>()
   const parts = {
     chain: { agreed, isValidator: (each: PublicKey) => agreed.unl.includes(each) },
     publicKey: SELF,
@@ -95,7 +97,12 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
       reachability: () => ({ state: 'public', source: 'peers' })
     },
     config: { dir: '/srv/node', network: { restrict: false, observers: [] as PublicKey[] } },
-    guests: { lists: { list: () => [] as { key: PublicKey; host: PublicKey }[] } },
+    guests: {
+      lists: { list: () => [] as { key: PublicKey; host: PublicKey }[], hasRoomFor: () => true },
+      setCandidates: async (keys: PublicKey[], areGuests: boolean) => {
+        for (const each of keys) candidates[areGuests ? 'add' : 'delete'](each)
+      }
+    },
     ledgers: {
       ...{ history: 'full', tip: () => ({ seq: TIP }), tipLink: () => ({ header: { timeMs: Date.now() } }) },
       ...{ first: () => 1, earlier: () => [], older: { awaited: null }, firstSince: async () => TIP }
@@ -111,8 +118,11 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
       ...parts,
       approvals: await Approvals.load(store, agreed)
     } as unknown as NodeView
-    node.approvals.guardWith((approval, carried) => checkProposalSafety(node, approval, carried))
+    const gathering = new Gathering(node)
+    node.approvals.guardWith(
+      (approval, carried) => gathering.check(approval) ?? checkProposalSafety(node, approval, carried)
+    )
     return node
   }
-  return { ...parts, status, holes, node: await restart(), restart, agreed, peers, facts }
+  return { ...parts, status, holes, node: await restart(), restart, agreed, peers, facts, candidates }
 }

@@ -12,10 +12,11 @@ describe('a change counts only validators that will vote', () => {
   it('a new validator must not be silent, unless it would be needed and speak', async () => {
     const four = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3, 4) })
     four.facts[key(4)] = { nonVotingReasons: ['journal-lost'] }
-    await expect(ask(four.node, add(4))).rejects.toThrow(/4444… abstains: its journal is gone.*; wait until/)
+    expect((await ask(four.node, add(4))).change?.heldBack).toMatch(/4444… abstains: its journal is gone/)
     const one = await createRig({ unl: unlOf(1), peers: synced(4) })
     one.facts[key(4)] = { nonVotingReasons: ['journal-lost'] }
-    expect(await ask(one.node, add(4))).toMatchObject({ outcome: 'pending', notes: [] })
+    await ask(one.node, add(4))
+    expect(one.node.approvals.own).toEqual([add(4)])
   })
 
   it.each([

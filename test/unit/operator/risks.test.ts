@@ -90,7 +90,7 @@ describe('the warning about the history', () => {
   it('advises waiting for a backfill instead of adding a node', () => {
     expect(examineHistory(false, [peer(true)], 'full', 2, 1)[0]?.advice).toMatch(/^keep that node running until/)
     expect(examineHistory(false, [peer(true)], 'full', 2, 40)[0]?.advice).toContain('add a node')
-    expect(examineHistory(false, [peer(true)], 5000, 2, 1)[0]?.advice).toContain('add a node')
+    expect(examineHistory(false, [peer(true)], 5000, 2, 1)[0]?.advice).toContain('set "history": "full"')
     expect(examineHistory(true, [peer(false)])[0]?.advice).toContain('unless one is still fetching')
   })
 

@@ -19,6 +19,7 @@ function start(roundtimeMs = 45_000) {
     closes: { silenceMs: 1000, oldestSynced: (seq: number) => seq },
     network: { peers: () => peers },
     approvals: { own: [] as ConfigApproval[] },
+    invited: () => ['candidate'],
     executor: { hasUnagreedIdleEffect: false },
     backlog: { isExecuting: false },
     forwarding: { inbox: { hasSeenExpiry: false }, forwarder: { noteQuietSecond: vi.fn() } },
@@ -96,6 +97,8 @@ it('does not let observers keep the network busy', () => {
     return minute()
   })
   expect(ledgers.slice(16)).toEqual(Array(14).fill(0))
+  peers[2] = peer('candidate', false)
+  expect(minute(), 'they cannot use up the ledgers that a future validator needs').toBeGreaterThan(0)
 })
 
 it('has the effects of idle ledgers agreed, unless every ledger has some', () => {

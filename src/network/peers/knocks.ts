@@ -1,0 +1,47 @@
+/**
+ * The strangers that wait at a closed node to be admitted. The list is only for the operator to read: admission goes by
+ * the key, whether or not it is listed. So a flood can crowd the list, but it keeps nobody out.
+ */
+
+import type { PublicKey } from '../../base/model/index.js'
+import { isNodeName } from '../../base/model/node-name.js'
+import { chooseEvicted } from '../addresses/eviction.js'
+
+export const KNOCKS_MAX = 64
+/** A waiting node knocks every few seconds. */
+const LISTED_MS = 30_000
+
+export interface Knock {
+  /** The handshake has proven that the node holds this key. */
+  publicKey: PublicKey
+  claimedName: string | undefined
+  /** Where the last knock came from. */
+  address: string
+  sinceMs: number
+  lastMs: number
+}
+
+export class Knocks {
+  readonly #waiting = new Map<PublicKey, Knock>()
+
+  /** A full list takes a node only in place of one from an address that has more entries. */
+  add(publicKey: PublicKey, name: string, address: string): void {
+    const others = this.list()
+    const known = this.#waiting.get(publicKey)
+    if (known === undefined && others.length >= KNOCKS_MAX) {
+      const evicted = chooseEvicted(others, (each) => each.address, address)
+      if (evicted === null) return
+      this.#waiting.delete(evicted.publicKey)
+    }
+    const lastMs = Date.now()
+    const claimedName = isNodeName(name) ? name : undefined
+    this.#waiting.set(publicKey, { publicKey, claimedName, address, sinceMs: known?.sinceMs ?? lastMs, lastMs })
+  }
+
+  /** Oldest first. */
+  list(): Knock[] {
+    for (const { publicKey, lastMs } of this.#waiting.values())
+      if (Date.now() - lastMs > LISTED_MS) this.#waiting.delete(publicKey)
+    return [...this.#waiting.values()]
+  }
+}
