@@ -88,6 +88,8 @@ export interface BackupResult {
   ledgers?: SavedLedgers | undefined
   /** The program in force is missing or damaged, so no older backup gives way to this one. */
   lacksProgram?: boolean | undefined
+  /** A hash of the names and sizes of the original program's files, and their total size. */
+  originalProgram?: { digest: string; bytes: number } | undefined
   /** What was left out, in words. */
   notes: string[]
   /** How many backups are kept, if the disk has room for fewer than `keep`. */

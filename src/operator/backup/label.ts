@@ -1,8 +1,10 @@
 /**
  * A backup's label says which ledgers it has, as in `1to500`, or with a gap `1to20_340to500`. It stands unencrypted in
  * the file's first bytes, because a node cannot decrypt its backups, and operators' scripts rely on their names.
+ * It ends with the outline of the original program, as in `_bin0123456789abx4096`, which release 0.12 ignores.
  */
 import type { KeptRange } from '../../storage/ledger/index.js'
+import type { Outline } from './original-outline.js'
 
 /** The label, and whether the keys follow, are within so many bytes. */
 export const HEAD_BYTES = 1024
@@ -17,6 +19,13 @@ export const formatLabel = (ranges: KeptRange[]): string =>
     .sort((a, b) => a.first - b.first)
     .map(({ first, last }) => `${first}to${last}`)
     .join('_') || '0to0'
+
+export const formatOutline = ({ digest, bytes }: Outline): string => `_bin${digest}x${bytes}`
+
+export function parseOutline(label: string): Outline | null {
+  const [, digest, bytes] = /_bin([0-9a-f]+)x(\d{1,16})/.exec(label) ?? []
+  return digest === undefined ? null : { digest, bytes: Number(bytes) }
+}
 
 /** Finds the label in a manifest or a header of age. Returns '' for a backup from before release 0.11. */
 export const findLabel = (head: string): string =>

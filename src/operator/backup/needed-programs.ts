@@ -16,7 +16,7 @@ const describeFault = (hash: Hash): string =>
   `program ${hash} is missing or damaged in the backup: the restored node needs a peer that has it`
 
 /** Names the deployed programs that `dir` lacks for executing ledger `seq`, and for going back if that is a trial. */
-export async function findProgramFaults(
+async function findProgramFaults(
   dir: string,
   ledgers: SharedLedgers,
   seq: number,

@@ -44,7 +44,7 @@ import { ArchiveError, toArchiveError } from './errors.js'
 import { importFrames } from './ledger-file.js'
 import { FrameQueue, LedgerFrames, type LedgerProgress, ledgerFrameBytes } from './ledger-frames.js'
 import { APPROVALS_META, isSavedMeta, OBSERVERS_MAX } from './metas.js'
-import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
+import { type ProgramCheck, requireProgram } from './needed-programs.js'
 import { restorePrivateFiles } from './private-files.js'
 import { requireRefetchable, skipLedgers } from './skip-ledgers.js'
 import type { Manifest } from './write-backup.js'
@@ -53,6 +53,8 @@ const KEYLESS =
   'a backup without keys holds no private files and no integrations: copy them from the old directory before the first start'
 const NO_PRIVATE_FILES =
   'the release that made this backup saved no private files: if the contract keeps any beside state/, such as a key, copy them from the old directory before the first start'
+const LACKS_PROGRAM =
+  'a file of the program is missing in the backup: compare bin/ with that of another node or backup before the first start'
 
 export interface RestoreOptions extends LedgerProgress, ProgramCheck {
   /** Also restores the ledgers beyond the saved state. The node must then execute them with their agreed results. */
@@ -237,7 +239,8 @@ class Restore {
     return await withLedgerStore(this.#dir, async (store) => {
       const { first, tip, agreeing, warnings, skippedFrom } = await this.#restoreLedgers(store, manifest)
       await this.#restoreState(manifest)
-      const { history } = await loadConfig(this.#dir, { checkFiles: false })
+      const config = await loadConfig(this.#dir, { checkFiles: false })
+      const { history } = config
       const { awaited } = manifest
       const backupFrom = awaited?.backupFrom ?? skippedFrom
       // A backup is complete if its node awaited only ledgers that it had pruned.
@@ -265,7 +268,10 @@ class Restore {
       const { networkId, stateRoot } = manifest
       await markNetwork(this.#dir, networkId)
       const { seq, timeMs } = agreeing
-      notes.push(...warnings, ...(await findProgramFaults(this.#dir, store, seq, this.#options)))
+      const program = await requireProgram(config, store, seq, this.#options)
+      // Only the running node could tell that an argument names a file of the program.
+      if (program.isWhole && manifest.lacksProgram) program.notes.push(LACKS_PROGRAM)
+      notes.push(...warnings, ...program.notes)
       const place = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }
       const role = { isValidator: unl.includes(publicKey), validators: unl.length, isNewKey }
       const fullNetworkId = (await fullNetworkIdOf(store)) ?? networkId
@@ -285,9 +291,20 @@ class Restore {
     if (!Array.isArray(observers) || observers.length > OBSERVERS_MAX || !observers.every(isHash))
       throw this.#archive.damaged('its list of observers is invalid')
     const holds = { keys: fields.keys === true, privateFiles: fields.privateFiles === true }
+    const lacks = fields.lacksProgram === true && { lacksProgram: true as const }
     const awaited = v.is(PENDING, fields.awaited) && { awaited: fields.awaited }
     const id = typeof fields.id === 'string' ? fields.id : undefined
-    return { id, version: String(version), networkId, seq: seq as number, stateRoot, ...holds, observers, ...awaited }
+    return {
+      id,
+      version: String(version),
+      networkId,
+      seq: seq as number,
+      stateRoot,
+      ...holds,
+      ...lacks,
+      observers,
+      ...awaited
+    }
   }
 
   async #restoreFiles({ keys }: Manifest): Promise<void> {

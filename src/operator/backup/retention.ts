@@ -12,10 +12,11 @@
  */
 import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../storage/ledger/index.js'
 import type { BackupResult } from '../admin-api/operations.js'
-import { formatLabel, parseLabel } from './label.js'
+import { formatLabel, parseLabel, parseOutline } from './label.js'
 import { readMark } from './names.js'
+import type { Outline } from './original-outline.js'
 
-export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore' | 'lacksProgram'>
+export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore' | 'lacksProgram' | 'originalProgram'>
 
 /** Returns null for a backup without a label. */
 type RangesOf = (name: string) => KeptRange[] | null
@@ -35,6 +36,8 @@ export interface Place {
 }
 
 const UNLABELLED = 'it has no label that says which ledgers it has: delete it by hand once you do not need it'
+const OTHER_PROGRAM =
+  'files of the original program have changed or vanished since: if that is intended, delete it by hand'
 
 /** Reading a backup takes long, and the rule may ask about one several times. */
 export function askOnce<T>(ask: (name: string) => Promise<T>): (name: string) => Promise<T> {
@@ -57,7 +60,6 @@ export async function findSpared(
   outdated: string[],
   place: Place
 ): Promise<Map<string, string>> {
-  // No label says which backups have the program.
   if (made.lacksProgram) return new Map(outdated.map((name) => [name, 'the new backup lacks the program']))
   const spared = new Map<string, string>()
   if (outdated.length === 0) return spared
@@ -66,8 +68,12 @@ export async function findSpared(
   }
   const all = [...newest, ...outdated]
   const ranges = new Map([[made.name, made.ledgers ? parseLabel(formatLabel(made.ledgers.ranges)) : null]])
+  const ofOtherProgram: (Outline & { name: string })[] = []
   for (const name of all) {
     const label = await place.readLabel(name)
+    const outline = parseOutline(label ?? '')
+    if (outline && made.originalProgram && outline.digest !== made.originalProgram.digest)
+      ofOtherProgram.push({ name, ...outline })
     if (label === null) spare(name, 'it could not be read, and may have ledgers that the newer backups lack')
     else if (parseLabel(label) === null) spare(name, UNLABELLED)
     else ranges.set(name, parseLabel(label))
@@ -80,6 +86,10 @@ export async function findSpared(
 
   // If only damaged backups have what is lacking, one of them is still better than none.
   const pick = async (ranked: string[]) => (await findFirst(ranked, place.isGood)) ?? ranked[0]
+  // The last change of bin/ may be a loss, and so may each of several in a row.
+  if (ofOtherProgram.some(({ name }) => outdated.includes(name)))
+    for (const ranked of [ofOtherProgram, ofOtherProgram.toSorted((a, b) => b.bytes - a.bytes)])
+      spare(await pick(ranked.map(({ name }) => name)), OTHER_PROGRAM)
   const kept = [made.name]
   const adds = (name: string) => findExtra(made, rangesOf, kept, name).answers.length > 0
   if (outdated.some(adds))

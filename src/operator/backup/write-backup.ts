@@ -24,10 +24,11 @@ import type { BackupResult } from '../admin-api/index.js'
 import { type ArchiveTarget, type ArchiveWriter, VERSIONS, writeArchive } from './archive.js'
 import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
-import { formatLabel } from './label.js'
+import { formatLabel, formatOutline } from './label.js'
 import { findLastSound, type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
 import { OBSERVERS_MAX, savedMetas } from './metas.js'
 import { type ProgramCheck, requireProgram } from './needed-programs.js'
+import { outlineOriginal } from './original-outline.js'
 import { checkBackupFolder } from './place.js'
 import { PrivateFiles } from './private-files.js'
 import type { Contents } from './retention.js'
@@ -82,6 +83,8 @@ export interface Manifest {
   ledgers?: string
   /** True if the private files were saved, even if there were none. Older backups lack the field. */
   privateFiles: boolean
+  /** Present if the program in force was missing or damaged. */
+  lacksProgram?: true
   /** These nodes may have a newer backup. */
   observers: PublicKey[]
   /** Present if the node was still to fetch older ledgers. The restored node goes on with that. */
@@ -167,8 +170,10 @@ async function writePinned(
   const first = Math.min(ledgers.first(), last + 1)
   const earlier = await findEarlier(ledgers, options.signal)
   const ranges = [...earlier.ranges, ...(first <= last ? [{ first, last }] : [])]
-  const label = formatLabel(ranges)
+  const originalProgram = await outlineOriginal(dir)
+  const label = formatLabel(ranges) + formatOutline(originalProgram)
   const contents: Contents = {
+    originalProgram,
     ledgers: { ranges, prunedBefore: await ledgers.older.findPrunedBefore(), lacksOutputs },
     ...(awaitedBefore && { awaitedBefore })
   }
@@ -192,6 +197,7 @@ async function writePinned(
       ledgers: label,
       privateFiles: keys,
       observers,
+      ...(!ofProgram.isWhole && { lacksProgram: true }),
       ...((awaitedBefore || wanted) && { awaited: pending })
     }
     await archive.write(BACKUP_FRAMES.manifest, Buffer.from(JSON.stringify(manifest)))

@@ -441,6 +441,21 @@ it('does not take ledgers for pruned because a quickly restored backup lacked th
   expect(site.list()).toContain(full)
 })
 
+it.for(KINDS)('keeps the backup with all files of the original program: %s', async (kind) => {
+  const site = await new Site(kind).create()
+  const files = ['a.js', 'b.js', 'c.js'].map((name) => join(site.dir, 'bin/lib', name))
+  fs.mkdirSync(join(site.dir, 'bin/lib'))
+  for (const path of files) fs.writeFileSync(path, 'code')
+  const names = [await site.night(1)]
+  for (const path of files) {
+    fs.rmSync(path)
+    names.push(await site.night(1))
+  }
+  const newest = await site.night(1)
+  expect(site.list()).toEqual([names[0], names[2], newest])
+  expect(site.notes.join()).toContain(`${names[0]} is kept, because files of the original program have changed`)
+})
+
 it.for(KINDS)('deletes no backup for one that lacks the program: %s', async (kind) => {
   const site = await new Site(kind).create()
   const [{ config }, program] = [contractPaths(site.dir), join(site.dir, 'bin/app')]
@@ -451,5 +466,5 @@ it.for(KINDS)('deletes no backup for one that lacks the program: %s', async (kin
   names.push(await site.night(1), await site.night(1))
   expect(site.list()).toEqual(names)
   fs.writeFileSync(program, '')
-  expect([await site.night(1)]).toEqual(site.list())
+  expect([names[2], await site.night(1)]).toEqual(site.list())
 })

@@ -1,0 +1,36 @@
+/**
+ * The original program has no agreed hash, so nothing shows that its bin/ has lost a file. A backup therefore records the
+ * outline of that folder, by which retention.ts keeps a backup from before a change.
+ */
+import { lstat, readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { blake3Hex } from '../../base/crypto/index.js'
+import { ifThere } from '../../base/util/files.js'
+import { findOriginalRoot } from '../../config/index.js'
+import type { BackupResult } from '../admin-api/index.js'
+import { toArchiveError } from './errors.js'
+
+export type Outline = NonNullable<BackupResult['originalProgram']>
+
+const DIGEST_LENGTH = 12
+
+async function listFiles(root: string, folder: string, found: [path: string, bytes: number][] = []) {
+  for (const entry of (await ifThere(readdir(join(root, folder), { withFileTypes: true }))) ?? []) {
+    const path = `${folder}/${entry.name}`
+    if (entry.isDirectory()) await listFiles(root, path, found)
+    else found.push([path, (await ifThere(lstat(join(root, path))))?.size ?? 0])
+  }
+  return found
+}
+
+/** Hashes only names and sizes, so that a backup need not read a large program twice. */
+export async function outlineOriginal(dir: string): Promise<Outline> {
+  const files = await listFiles(await findOriginalRoot(dir), 'bin').catch((error: unknown) => {
+    throw toArchiveError(error, 'bin/ cannot be read')
+  })
+  files.sort(([a], [b]) => (a < b ? -1 : 1))
+  return {
+    digest: blake3Hex(Buffer.from(JSON.stringify(files))).slice(0, DIGEST_LENGTH),
+    bytes: files.reduce((sum, [, bytes]) => sum + bytes, 0)
+  }
+}
