@@ -73,7 +73,7 @@ export function explainAbstention(cause: AbstentionCause): string {
 }
 
 const ALONE_ADVICE =
-  'Its ledgers show it as the only validator, but other nodes may have later ledgers that add more, so it waits for those ledgers. If no node and no backup has any, stop it, run `hp-p2p forget-votes <dir>`, and start it again'
+  'Its ledgers show it as the only validator, but other nodes may have later ledgers that add more, so it waits for those ledgers. If no node and no backup has any, run `hp-p2p forget-votes <dir>`'
 
 /** Says why a validator abstains and for how long, for `status` and the log. */
 export function describeAbstention(reason: AbstentionReason, validators: number, isTimeAhead: boolean): string {

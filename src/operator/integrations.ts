@@ -3,6 +3,7 @@ import type { Logger } from 'pino'
 import type { PublicKey } from '../base/model/index.js'
 import { formatCount } from '../base/util/format.js'
 import { IntegrationError, parseRecords } from '../users/integrations/records.js'
+import { isRemovedKey } from '../users/integrations/removed-key.js'
 import type { IntegrationStore, Issued } from '../users/integrations/store.js'
 import type { Integration } from '../users/integrations/types.js'
 import { targetOf } from '../users/webhooks/receiver.js'
@@ -43,6 +44,7 @@ function parseExport(text: string): Integration {
   try {
     const [integration, other] = parseRecords(text)
     if (integration?.nodes !== undefined && other === undefined) return integration
+    if (integration !== undefined && other === undefined && isRemovedKey(text)) return integration
   } catch (error) {
     if (!(error instanceof IntegrationError)) throw error
   }
@@ -111,9 +113,9 @@ export function operateIntegrations(store: IntegrationStore, host: IntegrationHo
       const issued = await store.add(name, webhook, lastSeq())
       return { ...describe(issued, 'added'), token: issued.token }
     }),
-    renew: refusing(async ({ name, webhook, overlapMs }) => {
-      // Nothing may stand in the way of revoking a token, so this only warns.
-      const { check, found } = guardWaiting(true)
+    renew: refusing(async ({ name, webhook, overlapMs, dropWaiting }) => {
+      // A renewal that leaves the webhook as it is drops nothing, so nothing stands in the way of revoking a token.
+      const { check, found } = guardWaiting(dropWaiting)
       const issued = await store.renew(name, webhook, lastSeq(), { overlapMs, check })
       return { ...describe(issued, 'renewed'), token: issued.token, ...found }
     }),
@@ -140,12 +142,15 @@ export function operateIntegrations(store: IntegrationStore, host: IntegrationHo
     }),
     import: refusing(async ({ text, dropWaiting }) => {
       const [integration, own] = [parseExport(text), await nodeKey()]
-      if (!integration.nodes?.includes(own))
+      if (integration.nodes?.includes(own) === false)
         throw new IntegrationError(`This export is meant for another node: export it again with --to ${own}.`)
       const { check, found } = guardWaiting(dropWaiting)
       await store.import(integration, check)
       return { ...note(integration, 'imported'), ...found }
     }),
-    remove: refusing(async ({ name }) => note(await store.remove(name), 'removed'))
+    remove: refusing(async ({ name }) => {
+      const { integration, keptIn } = await store.remove(name)
+      return { ...note(integration, 'removed'), keptIn }
+    })
   }
 }

@@ -26,6 +26,7 @@ import { ArchiveError, backUp, exportLedgers as exportChain } from './backup/ind
 import { listAbsentFiles } from './backup/needed-programs.js'
 import { describeBelongings } from './belongings.js'
 import { describeProgram, viewDeployments } from './deploys.js'
+import { forgetVotes } from './forget-votes.js'
 import { admitGuest, expelGuest, viewGuests } from './guests.js'
 import { judgeLastCopies } from './last-copy.js'
 import { addValidators, approve, approveInvitation } from './membership.js'
@@ -65,6 +66,7 @@ export function createOperations(node: NodeView): AdminOperations {
     streamBackup: (request, send, signal) => backup(node, absentAtStart, request, send, signal),
     exportLedgers: ({ path, ...request }, signal) => exportLedgers(node, request, path, signal),
     streamExport: (request, send, signal) => exportLedgers(node, request, send, signal),
+    forgetVotes: (force) => forgetVotes(node, force),
     exportState: () => exportState(node.state),
     stateDiff: ({ peer, files }) => compareStates(node, findPeer(node, peer), { files }),
     ping: (peer, count) => ping(node, findPeer(node, peer), count)

@@ -55,6 +55,7 @@ export const QUESTIONS: Question[] = [
   { method: 'POST', path: '/v1/programs/describe', body: { hash: '00'.repeat(32) } },
   { method: 'POST', path: '/v1/invitations', body: { key: '{peer}', expiresMs: Number.MAX_SAFE_INTEGER } },
   { method: 'POST', path: '/v1/invitations/revoke', body: {} },
+  { method: 'POST', path: '/v1/votes/forget', body: { force: false } },
   { method: 'POST', path: '/v1/console', body: {} },
   { method: 'POST', path: '/v1/leave', body: {} }
 ]

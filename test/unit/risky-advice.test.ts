@@ -17,7 +17,8 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
     5,
     'help; a spare directory; forget-votes only for a lone validator, if no backup is newer'
   ],
-  'cli/commands/directory.ts': [2, 'help'],
+  'cli/commands/directory.ts': [1, 'help'],
+  'cli/commands/forget-votes.ts': [1, 'help'],
   'cli/commands/recover.ts': [6, 'help, and the next steps of a recovery that the operator has begun [lost-quorum]'],
   'cli/operator/new-key.ts': [1, 'only if the quorum needs a key that is gone [new-key]'],
   'cli/operator/recovery-option.ts': [1, 'says where a hash comes from'],

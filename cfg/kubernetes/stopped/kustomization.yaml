@@ -1,4 +1,4 @@
-# Keeps the pods with their volumes and keys, but runs no node: for `restore`, `forget-votes` and `recover`.
+# Keeps the pods with their volumes and keys, but runs no node: for `restore` and `recover`.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

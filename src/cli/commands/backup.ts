@@ -177,7 +177,7 @@ async function adviceOf(report: RestoreReport): Promise<string[]> {
     'Never run this node and the original at the same time: two nodes with one key can cast conflicting votes.'
   ]
   lines.push(
-    `If you restore the whole network, first start the node with the highest ledger, even if it is an observer. This one has ledger ${report.tip}. See "Restore the whole network" in docs/recovery.md.`
+    `If you restore the whole network, start all nodes, the one with the highest ledger first, and then run \`forget-votes\` on each validator. This one has ledger ${report.tip}. See "Restore the whole network" in docs/recovery.md.`
   )
   if (report.isValidator && report.validators > 1)
     lines.push(

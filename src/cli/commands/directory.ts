@@ -1,7 +1,6 @@
 /**
  * The commands that create or alter a node directory, which holds one node's keys, settings, program, ledgers and
- * state: `new` creates it, `rekey` replaces its key, and `forget-votes` lets a validator vote again after it has lost
- * the journal of its votes.
+ * state: `new` creates it, and `rekey` replaces its key.
  */
 
 import { existsSync } from 'node:fs'
@@ -24,8 +23,7 @@ import { CliError, usageError } from '../errors.js'
 import { readPlainHistory } from '../operator/history-option.js'
 import { identify } from '../operator/identity.js'
 import { untilSignal } from '../operator/long-task.js'
-import { adviseOnEntry, adviseOnKey, loadRekey, readAgreed } from '../operator/new-key.js'
-import { loadNode } from '../operator/node-api.js'
+import { adviseOnEntry, adviseOnKey, loadRekey, readAgreed, refuseLossOfValidator } from '../operator/new-key.js'
 import { describeOwnName, nameOption } from '../operator/node-names.js'
 import { describeKind, warnIfExposed } from '../operator/open-network.js'
 import { findContract, findImportsBehind } from '../operator/own-program.js'
@@ -40,6 +38,7 @@ import { listSome, type PrepareOptions, type Program, prepareProgram, writeProgr
 import { buildAsOwner, lookAsOwner, withReadableFolder } from '../sudo/build.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
+import { addForgetVotesCommand } from './forget-votes.js'
 
 interface NewOptions extends PortOptions, GrantOptions, ExecTimeoutOption {
   binary?: string
@@ -220,10 +219,11 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   )
 }
 
-async function runRekey(dir: string, options: JsonOption): Promise<void> {
+async function runRekey(dir: string, options: JsonOption & { force?: boolean }): Promise<void> {
   await requireContractDir(dir)
   const agreed = await readAgreed(dir)
   await withCommandLock(dir, async () => {
+    if (!options.force) await refuseLossOfValidator(dir, agreed)
     // The directory is usually a fresh copy, and `cp` syncs nothing.
     await makeDurable(await realpath(dir))
     const result = await (await loadRekey()).rekeyContractDir(dir)
@@ -253,15 +253,6 @@ async function runRekey(dir: string, options: JsonOption): Promise<void> {
     // If the operator simply stopped and rekeyed it, the network would lose a validator that it still counts on.
     throw new CliError(`${error.message}; if it is a validator, \`hp-p2p unl remove\` its key before that`)
   })
-}
-
-async function runForgetVotes(dir: string, options: JsonOption): Promise<void> {
-  await requireContractDir(dir)
-  if ((await readAgreed(dir)) === null) throw new CliError(`${dir} has no ledgers yet: it has never voted`)
-  await (await loadNode()).forgetVotes(dir)
-  const { publicKey } = identify(await loadConfig(dir, { checkFiles: false }))
-  if (options.json) return printValue({ dir, publicKey })
-  printLine(`Validator ${publicKey} will vote again after its next start.`)
 }
 
 export function addDirectoryCommands(program: Command): void {
@@ -309,26 +300,9 @@ export function addDirectoryCommands(program: Command): void {
   program
     .command('rekey <dir>')
     .description('Give a stopped node or a copied directory a new key, and drop the old key and its journal.')
+    .option('--force', "drop a validator's key too, as in a copy of its directory")
     .option('--json', 'print JSON')
-    .addHelpText(
-      'after',
-      '\nThe old key cannot be recovered. If no other node has it, `unl remove` it first.\n\nExample:\n  cp -r node1 node2 && hp-p2p rekey ./node2'
-    )
+    .addHelpText('after', '\nExample:\n  cp -r node1 node2 && hp-p2p rekey ./node2 --force')
     .action(runRekey)
-  program
-    .command('forget-votes <dir>')
-    .description(
-      'Let a validator that lost its journal vote at its next start. Use it for a lone validator, or when so many were restored or lost their journals that no ledger closes.'
-    )
-    .option('--json', 'print JSON')
-    .addHelpText(
-      'after',
-      `
-Stop all validators that abstain, make sure that each has the newest ledgers, and run this command on each of them.
-If only a few lost their journals, wait instead: they could contradict votes that other validators still know.
-
-Example:
-  hp-p2p forget-votes ./node1`
-    )
-    .action(runForgetVotes)
+  addForgetVotesCommand(program)
 }

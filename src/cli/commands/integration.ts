@@ -39,13 +39,13 @@ interface WebhookOptions extends JsonOption {
   api?: boolean
   maxAttempts?: number | false
   overlap?: number
+  dropWaiting?: boolean
 }
 
 interface EditOptions extends Omit<WebhookOptions, 'webhook'> {
   webhook?: string | false
   newSecret?: boolean
   unshare?: boolean
-  dropWaiting?: boolean
 }
 
 const FILE_BYTES_MAX = 16 * 1024
@@ -124,7 +124,7 @@ async function operate<T>(
 }
 
 async function issue(verb: 'add' | 'renew', dir: string, name: string, options: WebhookOptions): Promise<void> {
-  const request = await toRequest(name, options)
+  const request = { ...(await toRequest(name, options)), dropWaiting: options.dropWaiting }
   const issued = await operate(
     dir,
     () => adminPost(dir, `/v1/integrations/${verb}`, request),
@@ -279,8 +279,10 @@ async function runRemove(dir: string, name: string, { json }: JsonOption): Promi
   if (removed.nodes)
     printNote('warning: the token and the webhook still work at the other node, until you remove them there too')
   if (json) return printValue(removed)
-  printLine(`${removed.name} is removed, with its key ${removed.publicKey}`)
-  printNote('Older backups still hold that key, so revoke its permissions in the contract too.')
+  printLine(`${removed.name} is removed. Its key ${removed.publicKey} is kept in ${printable(removed.keptIn)}`)
+  printNote(
+    'Revoke the permissions of that key in the contract, and then delete the file. `integration import` brings it back.'
+  )
 }
 
 function addWebhookOptions(command: Command): Command {
@@ -358,12 +360,13 @@ export function addIntegrationCommands(program: Command): void {
       readOverlap
     )
     .option('--no-reply', 'ignore the responses from now on')
+    .option('--drop-waiting', 'change the webhook even if that drops waiting events')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p integration renew ./node1 erp')
     .action((dir: string, name: string, options: WebhookOptions) => issue('renew', dir, name, options))
   integration
     .command('remove <dir> <name>')
-    .description('Delete an integration with its key. Its token stops working at once.')
+    .description('Remove an integration, and keep only its key in cfg/. Its token stops working at once.')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p integration remove ./node1 erp')
     .action(runRemove)

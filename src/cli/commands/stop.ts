@@ -1,14 +1,10 @@
 /** `hp-p2p stop` finds the process that holds a node's directory, sends it SIGTERM, and waits until it is gone. */
-import { readFile, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { findNodeProcess } from '../../base/system/directory-lock.js'
 import { closedError, hasLedgers } from '../../base/system/directory-owner.js'
-import { isAbsence } from '../../base/util/files.js'
-import { decodeSavedText } from '../../base/util/saved-text.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
-import { contractPaths } from '../../config/index.js'
 import { adminRequest, type NodeStatus } from '../../operator/admin-api/index.js'
 import { SECOND_RELAY } from '../../operator/admin-api/resilience-words.js'
 import { CliError } from '../errors.js'
@@ -42,26 +38,13 @@ export function askBeforeStop(dir: string, timeoutS = STATUS_WAIT_S): Promise<No
   return adminRequest(dir, '/v1/status', { timeoutMs }).catch(() => null)
 }
 
-/**
- * The node may have the only copy of a key whose file was deleted or cut off.
- * Scripts rely on a stop after any other change, such as a new key or a wiped `seckeyfile`, so those only get `warnOfMissingKeys`.
- */
-async function refuseLossOfKey(dir: string, status: NodeStatus | null): Promise<void> {
-  const { config, integrations } = contractPaths(dir)
-  for (const { code, severity, subject = '', cause } of status?.conditions ?? []) {
-    const path = resolve(dir, subject)
-    if (code !== 'key-missing' || severity !== 'problem' || ![config, integrations].includes(path)) continue
-    if (!(await isCutOff(path).catch(isAbsence))) continue
-    throw new CliError(
-      `${printable(cause)}, and the running node may have the only copy of its keys: first follow "A lost key" in docs/recovery.md, or add --force`
-    )
-  }
-}
-
-async function isCutOff(path: string): Promise<boolean> {
-  if (!(await stat(path)).isFile()) return false
-  const text = decodeSavedText(await readFile(path))
-  return text.trim() === '' || text.split('{').length > text.split('}').length
+/** A key that probably still exists, as on a closed volume, is no `problem`, and gets only `warnOfMissingKeys`. */
+export function refuseLossOfKey(status: NodeStatus | null): void {
+  const loss = status?.conditions.find(({ code, severity }) => code === 'key-missing' && severity === 'problem')
+  if (loss === undefined) return
+  throw new CliError(
+    `${printable(loss.cause)}, and the running node may have the only copy of its keys: first follow "A lost key" in docs/recovery.md. If you have a copy, use \`hp-p2p stop --force\``
+  )
 }
 
 export function warnOfMissingKeys(status: NodeStatus | null): void {
@@ -104,7 +87,7 @@ async function runStop(dir: string, { timeout, force }: { timeout: number; force
     return printLine(`No node runs on ${where}.`)
   }
   const status = await askBeforeStop(dir, timeout)
-  if (!force) await refuseLossOfKey(dir, status)
+  if (!force) refuseLossOfKey(status)
   warnOfMissingKeys(status)
   warnOfStandstill(status)
   if (await signalAndWait(dir, pid, 'SIGTERM', timeout)) return printLine(`The node on ${where} has stopped.`)

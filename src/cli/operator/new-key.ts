@@ -3,9 +3,18 @@
  * operator must have it admitted, and perhaps have the old one removed.
  */
 
+import { lstat, realpath } from 'node:fs/promises'
 import type { ConsensusConfig } from '../../base/model/index.js'
-import type { RekeyResult } from '../../config/index.js'
+import { isWithin } from '../../base/util/is-within.js'
+import {
+  contractPaths,
+  findLostHistory,
+  parseConfigText,
+  type RekeyResult,
+  readConfigText
+} from '../../config/index.js'
 import { quorumOf } from '../../consensus/quorum.js'
+import { CliError } from '../errors.js'
 import { withLedgersIfAny } from './node-api.js'
 
 export const loadRekey = () => import('../../operator/offline/rekey.js')
@@ -13,6 +22,27 @@ export const loadRekey = () => import('../../operator/offline/rekey.js')
 /** Reads the agreed config from a stopped node's ledgers. Returns null if the node has no ledgers. */
 export async function readAgreed(dir: string): Promise<ConsensusConfig | null> {
   return await withLedgersIfAny(dir, (ledgers) => ledgers.config())
+}
+
+/**
+ * Nothing tells a copy of a directory from the original, which may have the only copy of its key. To keep the old key in
+ * the directory instead would hand it to whoever gets the copy.
+ *
+ * @throws CliError if `rekey` would destroy a key that is, or may be, a validator's
+ */
+export async function refuseLossOfValidator(dir: string, agreed: ConsensusConfig | null): Promise<void> {
+  const { seckey, pubkey } = parseConfigText((await readConfigText(dir)).text)
+  // `rekey` leaves a key file alone, and a linked hp.cfg that lies elsewhere.
+  const { config } = contractPaths(dir)
+  const isShared = (await lstat(config)).isSymbolicLink() && !isWithin(await realpath(config), await realpath(dir))
+  if (typeof seckey !== 'string' || isShared) return
+  const key = String(pubkey).toLowerCase()
+  if (agreed === null ? (await findLostHistory(dir)) === null : !agreed.unl.includes(key)) return
+  const role =
+    agreed === null ? 'may be a validator' : agreed.unl.length === 1 ? 'is the only validator' : 'is a validator'
+  throw new CliError(
+    `${key} ${role}, and this directory may have the only copy of that key: first follow "A new key" in docs/recovery.md. If this directory is a copy, add --force`
+  )
 }
 
 /** Before the first start, `unl` in hp.cfg still decides which validators the network waits for. */

@@ -23,6 +23,7 @@ import {
   writeConfig
 } from '../../config/index.js'
 import { runDoctor } from '../commands/doctor.js'
+import { askBeforeStop, refuseLossOfKey } from '../commands/stop.js'
 import { CliError } from '../errors.js'
 import { findNodeOwner } from '../sudo/owners.js'
 import { printLine } from '../terminal/output.js'
@@ -180,6 +181,8 @@ async function plan(given: string, service: Service, choices: Choices): Promise<
     return [planMove(node, service, 'finish moving'), { says: `install ${service.dir}`, run }]
   }
   const isRunning = await checkRunning(node.path, service)
+  // The node's socket could be a link to one that only root may use.
+  if (isRunning) refuseLossOfKey(await asUser(node.owner, () => askBeforeStop(node.path)))
   await refuseNewerFormat(node.path)
   const [config, placing] = await (node.path === service.dir ? planTakeover(node) : planArrival(node, service))
   await refuseSharedPorts(config, service)

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { asUser } from '../../base/system/credentials.js'
 import { exists } from '../../base/util/files.js'
-import { askBeforeStop, warnOfMissingKeys, warnOfStandstill } from '../commands/stop.js'
+import { askBeforeStop, refuseLossOfKey, warnOfMissingKeys, warnOfStandstill } from '../commands/stop.js'
 import { CliError } from '../errors.js'
 import { printLine, printNote } from '../terminal/output.js'
 import { findBackupSettings, formatBackupFlags } from './backups.js'
@@ -35,6 +35,7 @@ async function plan(service: Service): Promise<Step[]> {
     throw new CliError(`there is no service named ${service.name}: \`systemctl list-units 'hp-p2p@*'\` lists them`)
   // The node's socket could be a link to one that only root may use.
   const status = (await exists(NODES)) ? await asUser(await findOwner(NODES), () => askBeforeStop(service.dir)) : null
+  refuseLossOfKey(status)
   warnOfMissingKeys(status)
   warnOfStandstill(status)
   return [...steps, { says: 'reload systemd', run: () => runTool('systemctl', 'daemon-reload') }]

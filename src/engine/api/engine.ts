@@ -106,6 +106,11 @@ export interface Engine {
     options: { maxDifferences: number; signal: AbortSignal }
   ): Promise<StateDiff>
 
+  // Recover.
+
+  /** Restarts the node without its votes, if `status.isHeldByLostVotes` still holds once consensus has stopped. */
+  forgetVotes(): void
+
   // Serve users, in this order.
 
   /** Must be called once, before the engine starts. */

@@ -103,6 +103,8 @@ export interface EngineFacts {
   isAbandoned: boolean
   /** After a restore, those whose backups may be newer than this validator's ledgers. */
   awaitedObservers: PublicKey[]
+  /** True for a validator that abstains or waits for a reason that `forgetVotes` clears. */
+  isHeldByLostVotes: boolean
   holdings: Holdings
   history: HistoryStatus
   /** The ledgers whose outputs may still come from peers. */

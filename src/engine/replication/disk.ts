@@ -31,6 +31,7 @@ import type { DiskJournalFile } from './driver/journal-file.js'
 import { noteJournal } from './driver/journal-note.js'
 import { restoreResultFromFile } from './driver/journaled-result.js'
 import { migrateLastRun } from './migrate-last-run.js'
+import { prepareForgetting } from './recovery/forget-votes.js'
 import { Recoveries } from './recovery/recoveries.js'
 
 /** The open stores of a node, and what they held at the start. */
@@ -54,6 +55,7 @@ export interface Disk {
    */
   knownFrom: number
   abstentionReasons: AbstentionReason[]
+  restartWithoutVotes: ReturnType<typeof prepareForgetting>
 }
 
 export const DISK_PLATFORM = { createRunner, levelFiles: LEVEL_FILES }
@@ -99,6 +101,7 @@ export async function openDisk(
   // This comes before the journal is parsed, because a damaged journal aborts the start and the operator then moves it
   // away.
   await restoreResultFromFile(ledgers, paths.journal)
+  const restartWithoutVotes = prepareForgetting(ledgers, paths.journal, lifecycle, log)
   const file = await openJournalFile(paths.journal)
   const { journal, records } = await Journal.open(file, networkId, config.keys.publicKey, aside)
   lifecycle.onStop('journal', () => journal.close())
@@ -118,7 +121,7 @@ export async function openDisk(
   journal.carryResults(() => ledgers.executions.unsynced)
   const { tip, knownFrom } = await readTip(ledgers, log)
   if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', mayVoteFrom: knownFrom })
-  const opened = { aside, ledgers, chain, recoveries, state, runner, genesis, networkId }
+  const opened = { aside, ledgers, chain, recoveries, state, runner, genesis, networkId, restartWithoutVotes }
   return { ...opened, journal, journalFile: file, journalRecords: records, tip, knownFrom, abstentionReasons }
 }
 

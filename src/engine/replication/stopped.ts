@@ -6,15 +6,14 @@
 import { commandLog } from '../../base/logs/command-log.js'
 import type { Hash, PublicKey } from '../../base/model/index.js'
 import { withCommandLock } from '../../base/system/directory-lock.js'
-import { exists, withOpen } from '../../base/util/files.js'
-import { SetAside } from '../../base/util/set-aside.js'
+import { withOpen } from '../../base/util/files.js'
 import { ConfigError, contractPaths, readRecoveries } from '../../config/index.js'
-import { LedgerStoreError } from '../../storage/ledger/index.js'
 import { LedgerStore, type LedgerStoreOptions } from '../../storage/ledger/store.js'
 import { StateStore } from '../../storage/state/store.js'
 import { inspectJournalFile, JournalError } from './driver/journal.js'
-import { beginJournal, forgetJournal, hasLostJournal } from './driver/journal-note.js'
+import { beginJournal, hasLostJournal } from './driver/journal-note.js'
 import { restoreResultFromFile } from './driver/journaled-result.js'
+import { dropJournal } from './recovery/forget-votes.js'
 
 export { readVotes } from './recovery/last-votes.js'
 export { listRecoveries } from './recovery/recoveries.js'
@@ -95,15 +94,5 @@ export async function inspectVotes(
  * @throws DirectoryError when its node runs; LedgerStoreError
  */
 export async function forgetVotes(dir: string): Promise<void> {
-  await withStoppedLedgers(dir, async (ledgers) => {
-    const { journal } = contractPaths(dir)
-    // This command is also the remedy for a journal that the disk cannot read.
-    await restoreResultFromFile(ledgers, journal).catch((error: unknown) => {
-      if (error instanceof LedgerStoreError) throw error
-    })
-    // After a kill between these two steps, the journal still binds the validator.
-    await forgetJournal(ledgers)
-    if (await exists(journal))
-      await new SetAside(journal, commandLog()).move('journal', journal, 'the votes are forgotten')
-  })
+  await withStoppedLedgers(dir, (ledgers) => dropJournal(ledgers, contractPaths(dir).journal, commandLog()))
 }

@@ -7,6 +7,7 @@ import type { Parts } from './assemble.js'
 import { learnSettlement } from './execution/fast-forward.js'
 import { diffWithPeer } from './fetch/state-copy.js'
 import { drainInputs } from './inputs/drain.js'
+import { isHeldByLostVotes } from './recovery/forget-votes.js'
 
 export function createEngine(parts: Parts): Engine {
   const { users, source, driver, executor, leases } = parts
@@ -40,6 +41,7 @@ export function createEngine(parts: Parts): Engine {
       executor.observer = observer
     },
     diffState: (peer, local, options) => diffWithPeer(parts.network, peer, local, options),
+    forgetVotes: () => parts.restartWithoutVotes(() => isHeldByLostVotes(parts)),
 
     attachUsers(layer) {
       users.layer = layer
@@ -110,6 +112,7 @@ function createFacts(parts: Parts): EngineFacts {
     targetSeq: () => catchUp.target,
     isAbandoned: () => forks.isAbandoned,
     awaitedObservers: () => restoreGate.awaited,
+    isHeldByLostVotes: () => isHeldByLostVotes(parts),
     holdings: () => holdingsOf(ledgers, backfill.holes),
     history: () => backfill.status,
     outputsAwaited: () => backfill.awaited,

@@ -24,6 +24,7 @@ import type {
   IntegrationRequest,
   IntegrationRow,
   IssuedIntegration,
+  RemovedIntegration,
   ShareRequest
 } from './integrations.js'
 import type { ConfigView, UnlView } from './membership.js'
@@ -61,6 +62,7 @@ import type {
   VerifyProgress,
   VerifyResult
 } from './types.js'
+import type { VotesOutcome } from './votes.js'
 
 /** This limit is far above the size of any real answer. */
 const MAX_ANSWER_BYTES = 32 * 1024 * 1024
@@ -104,7 +106,7 @@ export interface AdminPosts {
   '/v1/integrations/edit': { body: EditRequest; answer: EditedIntegration }
   '/v1/integrations/export': { body: ShareRequest; answer: { text: string } }
   '/v1/integrations/import': { body: ImportRequest; answer: EditedIntegration }
-  '/v1/integrations/remove': { body: { name: string }; answer: IntegrationRow }
+  '/v1/integrations/remove': { body: { name: string }; answer: RemovedIntegration }
   '/v1/peers/connect': { body: { address: string }; answer: { publicKey: PublicKey } }
   '/v1/peers/ban': { body: BanRequest; answer: { publicKey: PublicKey; untilMs: number } }
   '/v1/peers/unban': { body: { peer: string }; answer: { publicKey: PublicKey; wasBanned: boolean } }
@@ -116,6 +118,7 @@ export interface AdminPosts {
   '/v1/ledgers/requests': { body: RequestSearch; answer: RequestsFound }
   '/v1/ledgers/search': { body: LedgerSearch; answer: LedgersFound }
   '/v1/state/diff': { body: StateDiffRequest; answer: StateDiffView }
+  '/v1/votes/forget': { body: { force?: boolean | undefined }; answer: VotesOutcome }
   '/v1/webhooks/skip': { body: SkipRequest; answer: SkippedEvent }
   '/v1/webhooks/resume': { body: ResumeRequest; answer: { from: number } }
 }

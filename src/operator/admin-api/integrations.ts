@@ -43,6 +43,11 @@ export interface IssuedIntegration extends EditedIntegration {
   token: string
 }
 
+export interface RemovedIntegration extends IntegrationRow {
+  /** The file that keeps its key. */
+  keptIn: string
+}
+
 export interface IntegrationRequest {
   name: string
   /** For a renewal, only what is to change. Stored headers of other names stay, unless `dropHeaders` is true. */
@@ -53,6 +58,8 @@ export interface IntegrationRequest {
     | undefined
   /** For how long the old secret signs beside a new one. */
   overlapMs?: number | undefined
+  /** Without it, a change that would drop waiting events is refused. */
+  dropWaiting?: boolean | undefined
 }
 
 export interface EditRequest extends Omit<IntegrationRequest, 'webhook'> {
@@ -60,8 +67,6 @@ export interface EditRequest extends Omit<IntegrationRequest, 'webhook'> {
   webhook?: IntegrationRequest['webhook'] | null
   newSecret?: boolean | undefined
   unshare?: boolean | undefined
-  /** Without it, a change that would drop waiting events is refused. */
-  dropWaiting?: boolean | undefined
 }
 
 export interface ShareRequest {
@@ -84,5 +89,5 @@ export interface IntegrationOperations {
   edit(request: EditRequest): Promise<EditedIntegration>
   export(request: ShareRequest): Promise<{ text: string }>
   import(request: ImportRequest): Promise<EditedIntegration>
-  remove(request: { name: string }): Promise<IntegrationRow>
+  remove(request: { name: string }): Promise<RemovedIntegration>
 }

@@ -7,6 +7,7 @@ import type { ConfigApproval, Hash, PublicKey } from '../../base/model/index.js'
 import type { Send } from '../../base/util/send.js'
 import type { PendingChangeView } from './membership.js'
 import type { RolloutOperations } from './rollout.js'
+import type { VotesOutcome } from './votes.js'
 
 export interface ApprovalRequest {
   wish: ConfigApproval
@@ -209,4 +210,5 @@ export interface AdminOperations extends RolloutOperations {
   exportState?(): AsyncIterable<Uint8Array>
   /** Compares this node's state with a peer's current state. */
   stateDiff(request: StateDiffRequest): Promise<StateDiffView>
+  forgetVotes(force?: boolean): VotesOutcome
 }

@@ -80,14 +80,14 @@ const INTEGRATION = v.strictObject({
 const flag = v.optional(v.boolean())
 const RENEWAL = v.strictObject({
   ...INTEGRATION.entries,
+  dropWaiting: flag,
   overlapMs: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(1e15)))
 })
 const EDIT = v.strictObject({
   ...RENEWAL.entries,
   webhook: v.nullish(INTEGRATION.entries.webhook.wrapped),
   newSecret: flag,
-  unshare: flag,
-  dropWaiting: flag
+  unshare: flag
 })
 const CONNECT = v.strictObject({ address })
 const BAN = v.strictObject({
@@ -299,8 +299,10 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   ],
   [
     '/v1/integrations/remove',
-    operation('Deletes an integration with its key.', v.pick(INTEGRATION, ['name']), (source, request) =>
-      integrationsOf(source).remove(request)
+    operation(
+      'Removes an integration, and keeps its key in a file.',
+      v.pick(INTEGRATION, ['name']),
+      (source, request) => integrationsOf(source).remove(request)
     )
   ],
   [
@@ -396,6 +398,14 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     '/v1/state/diff',
     operation("Compares this node's state with a peer's.", STATE_DIFF, (source, request) => source.stateDiff(request))
+  ],
+  [
+    '/v1/votes/forget',
+    operation(
+      'One attempt of `hp-p2p forget-votes`. Repeat it while `outcome` is `waits` or `forgets`.',
+      v.strictObject({ force: flag }),
+      (source, { force }) => source.forgetVotes(force)
+    )
   ],
   [
     '/v1/webhooks/skip',

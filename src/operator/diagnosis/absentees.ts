@@ -17,7 +17,7 @@ import { type Obstacle, Voters, type VotersView } from './voters.js'
 /**
  * The reasons for which a validator abstains because it may have lost its earlier votes. `forget-votes` clears them.
  */
-const LOST_VOTES: readonly NonVotingReason[] = ['journal-lost', 'ledgers-lost', 'parent-replaced']
+export const LOST_VOTES: readonly NonVotingReason[] = ['journal-lost', 'ledgers-lost', 'parent-replaced']
 
 /** The causes of a validator that runs, and lacks only a connection. */
 const APART: readonly Obstacle['cause'][] = ['unreachable', 'cut-off', 'banned', 'shut-out']
@@ -88,7 +88,7 @@ export function findAbsentees(
 }
 
 const adviseAlone = (dir: string): string =>
-  `it is the only validator, so requests wait: if no node and no backup has later ledgers, stop it, run \`hp-p2p forget-votes ${shellWord(dir)}\`, and start it`
+  `it is the only validator, so requests wait: if no node and no backup has later ledgers, run \`hp-p2p forget-votes ${shellWord(dir)}\``
 
 function hasLostVotes(obstacle: Obstacle): boolean {
   return obstacle.cause === 'self-reported' && LOST_VOTES.includes(obstacle.reason)
@@ -188,7 +188,7 @@ function adviseOnNonVoting(reason: NonVotingReason, outlook: Outlook): string {
       return 'it votes again after ledgers have closed without it: bring back the other validators'
     if (outlook === 'too-few-remember')
       return 'too few validators remember their votes: start all nodes; if no ledger closes then, the next step appears here. If a node is lost, see "Lost votes" in docs/recovery.md'
-    return 'too few validators remember their votes: once no node has newer ledgers, stop the validators that abstain, run `hp-p2p forget-votes` on each, and start them'
+    return 'too few validators remember their votes: start all nodes, the observers too, and run `hp-p2p forget-votes` on each validator that abstains'
   }
   if (isAbstentionCause(reason))
     return 'it repairs the ledger from peers; if no peer has that ledger, stop the node and give it an export with `hp-p2p ledger import`'

@@ -22,7 +22,7 @@ export async function adviseAfterRecovery(dir: string, key: PublicKey, isWritten
     if (ledgers.getGenesis() === null || !(await hasLostVotes(dir, ledgers))) return null
     const lost = 'This node was restored, or has lost its journal.'
     const command = `hp-p2p forget-votes ${shellWord(dir)}`
-    const ifHalted = `${lost} If no ledger closes once all new validators have the recovery, stop it and run: ${command}`
+    const ifHalted = `${lost} If no ledger closes once all new validators have the recovery, run: ${command}`
     const config = isWritten ? await ledgers.configAt(ledgers.tip().seq + 1) : null
     if (config === null) return ifHalted
     const { unl, threshold } = config

@@ -16,6 +16,7 @@ import { NodeError } from '../../base/util/node-error.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import { checkName, type GivenWebhook, IntegrationError, parseHeaders, parseRecords, parseWebhook } from './records.js'
+import { keepRemovedKey } from './removed-key.js'
 import { createToken } from './token-form.js'
 import type { Integration, Webhook } from './types.js'
 
@@ -174,12 +175,14 @@ export class IntegrationStore {
     })
   }
 
-  remove(name: string): Promise<Integration> {
+  remove(name: string): Promise<{ integration: Integration; keptIn: string }> {
     return this.#mutex.run(async () => {
       const before = this.get(name)
       const others = this.#all.filter((each) => each !== before)
+      await this.#requireOwnFile()
+      const keptIn = await keepRemovedKey(this.path, before)
       await this.#save(others, { before })
-      return before
+      return { integration: before, keptIn }
     })
   }
 
@@ -192,7 +195,7 @@ export class IntegrationStore {
     await this.#save(all, { after, ...(before && { before }) })
   }
 
-  async #save(all: Integration[], change: Parameters<IntegrationListener>[0]): Promise<void> {
+  async #requireOwnFile(): Promise<void> {
     if (this.#wasMounted && !(await this.#isMounted()))
       throw new IntegrationError(
         `${dirname(this.path)} has lost its files, so no key is written there: mount its volume, or put hp.cfg back.`
@@ -201,6 +204,10 @@ export class IntegrationStore {
       throw new IntegrationError(
         `${this.path} was not there when the node started, and this would overwrite its keys: restart the node first.`
       )
+  }
+
+  async #save(all: Integration[], change: Parameters<IntegrationListener>[0]): Promise<void> {
+    await this.#requireOwnFile()
     await replaceLinkedFile(this.path, formatRecords(all)).catch((error: unknown) => {
       throw error instanceof NodeError ? new IntegrationError(`${error.message}.`) : error
     })

@@ -198,10 +198,7 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     for (const index of ALL) await lab.shell(restore.replaceAll(/(?<=node|hp-p2p-)0/g, String(index)))
     // No ledger can close now, and the pods must get ready all the same.
     await replacePods('../sandbox')
-    await nodes.waitUntilLevel()
-    await replacePods('../sandbox, ../stopped')
     for (const index of ALL) await nodes.exec(index, 'hp-p2p', 'forget-votes', '/data/node')
-    await replacePods('../sandbox')
     expect(await nodes.waitUntilAllAreWell()).toEqual(identities)
     await nodes.add(1)
   })

@@ -93,16 +93,6 @@ export class Validators {
     )
   }
 
-  /** Waits until all restored nodes abstain, and have the same last ledger. */
-  async waitUntilLevel(): Promise<void> {
-    const look = () => Promise.all(ALL.map((index) => this.waitUntilAbstaining(index)))
-    await waitUntil(
-      'the same ledger on all',
-      async () => new Set((await look()).map(({ lcl }) => lcl)).size === 1,
-      LONG
-    )
-  }
-
   async add(index: number): Promise<void> {
     expect(await this.client(index, '--request', 'add 1')).toBe(String(++this.total))
   }

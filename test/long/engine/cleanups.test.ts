@@ -219,24 +219,36 @@ it('is stopped only by force while it has the only copy of a key', async () => {
   expect(await run('stop', node.dir, '--force')).toContain('has stopped')
 })
 
-it('is stopped with a warning if its hp.cfg is neither deleted nor cut off', async () => {
+it('is not stopped after an edit has dropped the key from hp.cfg', async () => {
   const { node } = await startCounter()
   const path = join(node.dir, 'cfg/hp.cfg')
   fs.writeFileSync(path, fs.readFileSync(path, 'utf8').replace(/"seckey": "\w+"/, '"seckey": ,'))
-  expect(await callCli(['stop', node.dir])).toMatchObject({
-    code: 0,
-    stderr: expect.stringContaining('warning: cfg/hp.cfg')
-  })
+  expect(await callCli(['stop', node.dir])).toMatchObject({ code: 1, stderr: expect.stringContaining('only copy') })
 })
 
-it("warns at a stop with another node's hp.cfg, and then advises the old one first", async () => {
+it('does not give the only validator a new key, unless its directory is a copy', async () => {
+  const { node } = await startCounter()
+  await node.stop()
+  const readKey = () => JSON.parse(fs.readFileSync(join(node.dir, 'cfg/hp.cfg'), 'utf8')).seckey
+  const key = readKey()
+  const refused = await callCli(['rekey', node.dir])
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('is the only validator') })
+  expect([readKey(), fs.existsSync(join(node.dir, 'hist/journal'))]).toEqual([key, true])
+  await run('rekey', node.dir, '--force')
+  expect(readKey()).not.toBe(key)
+  // An observer's key costs the network nothing.
+  await run('rekey', node.dir)
+})
+
+it("is stopped only by force with another node's hp.cfg, and then advises the old one first", async () => {
   const { dir, project, cluster, node } = await startCounter()
   await run('backup', node.dir, join(dir, 'backup'))
   expect(await count(node)).toBe(4)
   await run('new', join(dir, 'other'), '--binary', project)
   const takeConfig = (from: string) => fs.copyFileSync(join(dir, from, 'cfg/hp.cfg'), join(node.dir, 'cfg/hp.cfg'))
   takeConfig('other')
-  const stopped = await callCli(['stop', node.dir])
+  expect(await callCli(['stop', node.dir])).toMatchObject({ code: 1, stderr: expect.stringContaining('only copy') })
+  const stopped = await callCli(['stop', node.dir, '--force'])
   expect(stopped).toMatchObject({ code: 0, stderr: expect.stringContaining('warning: cfg/hp.cfg no longer holds') })
   for (const command of ['run', 'status', 'doctor']) {
     const { stdout, stderr } = await runCli([command, node.dir])
@@ -258,5 +270,6 @@ it('makes no backup without its program, unless the operator asks for that', asy
   expect(fs.existsSync(join(dir, 'backup'))).toBe(false)
   await awaitCondition(node, 'backup-failed')
   await run('backup', node.dir, join(dir, 'backup'), '--allow-missing-program')
-  await run('restore', join(dir, 'backup'), join(dir, 'spare'))
+  const restored = await callCli(['restore', join(dir, 'backup'), join(dir, 'spare')])
+  expect(restored).toMatchObject({ code: 0, stderr: expect.stringMatching(/note: .*program.* missing in the backup/) })
 })

@@ -202,13 +202,13 @@ const WAYS: Record<string, () => Promise<unknown>> = {
     const [founder, copy] = [await found(), newPath()]
     await founder.stop()
     await cp(founder.dir, copy, { recursive: true })
-    await hp('rekey', copy)
+    await hp('rekey', copy, '--force')
     await Promise.all([start(founder.dir), start(copy)])
   },
   'a recovery, and a join after it': async () => {
     const founder = await found()
     await founder.stop()
-    const { publicKey } = JSON.parse(await hp('rekey', founder.dir, '--json'))
+    const { publicKey } = JSON.parse(await hp('rekey', founder.dir, '--force', '--json'))
     const words = ['recover', founder.dir, '--unl', publicKey]
     const plan = await hp(...words, '--json').catch(async () => {
       // A recovery needs the result of the last ledger, which the stop may have cut short.

@@ -56,7 +56,7 @@ async function tryOwnKey(page: Page): Promise<void> {
 
 async function recover({ type, pressCtrlC, path }: Reader): Promise<void> {
   await pressCtrlC(/^hp-p2p run/)
-  await type('hp-p2p rekey ../node')
+  await type('hp-p2p rekey ../node --force')
   const command = `hp-p2p recover ../node --unl ${JSON.parse(readFileSync(path('../node/cfg/hp.cfg'), 'utf8')).pubkey}`
   let plan = (await type(`${command} || true`))()
   // A stop does not wait for an execution that owes no answer, and such ledgers close each second after a deploy.

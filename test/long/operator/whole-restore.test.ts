@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { existsSync, statSync } from 'node:fs'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
@@ -42,6 +43,48 @@ async function restoreNetwork() {
   for (const node of cluster.nodes) await restore(node)
   return { cluster, validators, archive, startValidators }
 }
+
+it("takes three commands on each of four validators, and goes on from an observer's newer backup", async () => {
+  const cluster = await Cluster.create({ nodes: 4, observers: 1, contract: 'counter', config: { restrict: true } })
+  const [validators, archive, { dir }] = [cluster.nodes.slice(0, 4), cluster.node(4), cluster.node(0)]
+  await Promise.all(validators.map((node) => node.start()))
+  await cluster.waitUntilReady()
+  await callJson(['peers', 'admit', dir, archive.publicKey])
+  expect(await (await cluster.connect(0)).ask('add 1\n')).toBe('1\n')
+  for (const node of validators) await backUp(node)
+  await archive.start()
+  await cluster.waitUntilReady()
+  expect(await (await cluster.connect(4)).ask('add 100\n')).toBe('101\n')
+  await backUp(archive)
+  const journal = statSync(contractPaths(dir).journal).ino
+  expect(await callJson(['forget-votes', dir, '--force'])).toMatchObject({ outcome: 'votes' })
+  expect(statSync(contractPaths(dir).journal).ino).toBe(journal)
+  await cluster.stopAll()
+
+  for (const node of cluster.nodes) await restore(node)
+  await Promise.all(validators.slice(0, 3).map((node) => node.start()))
+  const early = await callCli(['forget-votes', dir, '--timeout', '1'])
+  expect(early).toMatchObject({ code: 1, stderr: expect.stringContaining('nothing is changed') })
+  for (const { publicKey } of [cluster.node(3), archive]) expect(early.stderr).toContain(publicKey)
+  await Promise.all([cluster.node(3).start(), archive.start()])
+  const outcomes: string[] = []
+  for (const node of cluster.nodes)
+    outcomes.push((await callJson<{ outcome: string }>(['forget-votes', node.dir])).outcome)
+  // The fourth validator meets a quorum that votes, and so keeps the protection of its abstention.
+  expect(outcomes).toEqual(['votes', 'votes', 'votes', expect.stringMatching(/not-needed|votes/), 'observer'])
+  expect(await (await cluster.connect(0)).ask('add 1\n')).toBe('102\n')
+  for (const node of cluster.nodes) expect(existsSync(contractPaths(node.dir).evidence)).toBe(false)
+})
+
+it('goes on without a lost observer only by force', async () => {
+  const { cluster, archive, startValidators } = await restoreNetwork()
+  const { dir } = cluster.node(0)
+  await startValidators()
+  const waited = await callCli(['forget-votes', dir, '--timeout', '1'])
+  expect(waited).toMatchObject({ code: 1, stderr: expect.stringContaining(`1 observer (${archive.publicKey})`) })
+  expect(await callJson(['forget-votes', dir, '--force'])).toMatchObject({ outcome: 'votes' })
+  expect(await (await cluster.connect(0)).ask('add 1\n')).toBe('2\n')
+})
 
 it("waits for an observer's newer backup, and goes on from it", async () => {
   const { cluster, archive, startValidators } = await restoreNetwork()

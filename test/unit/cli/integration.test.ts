@@ -1,5 +1,5 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { WEBHOOKS_META } from '../../../src/base/model/webhook.js'
 import { contractPaths, createContractDir } from '../../../src/config/index.js'
@@ -31,7 +31,7 @@ it('a stopped node keeps an integration without its token, and lists it without 
     expect(stdout).not.toMatch(/SECRET|whsec_|hpt_|seed|Hash/)
   }
 
-  const renewed = await issue('renew', 'erp', '--topic', 'a,b')
+  const renewed = await issue('renew', 'erp', '--topic', 'a,b', '--drop-waiting')
   const store = await IntegrationStore.open(dir)
   expect([store.findByToken(added.token), renewed.secret === added.secret]).toEqual([undefined, false])
   const headers = { 'x-api-key': 'SECRET', accept: 'text/csv' }
@@ -40,6 +40,17 @@ it('a stopped node keeps an integration without its token, and lists it without 
     webhook: { url: WEBHOOK[1], topics: ['a', 'b'], method: 'PUT', reply: true, headers, secret: renewed.secret }
   })
   expect([(await run('remove', 'erp')).code, (await run('remove', 'erp')).code]).toEqual([0, 1])
+})
+
+it('remove revokes the token, and keeps the key where import finds it', async () => {
+  const { dir, run, issue } = await makeNode()
+  const { token, publicKey } = await issue('add', 'erp', ...WEBHOOK)
+  const { keptIn } = await callJson<{ keptIn: string }>(['integration', 'remove', dir, 'erp'])
+  expect([dirname(keptIn), statSync(keptIn).mode & 0o777]).toEqual([contractPaths(dir).cfg, 0o600])
+  expect(readFileSync(keptIn, 'utf8')).not.toMatch(/SECRET|whsec_/)
+  expect(await run('import', keptIn)).toMatchObject({ code: 0 })
+  expect((await IntegrationStore.open(dir)).findByToken(token)).toBeUndefined()
+  expect(await issue('renew', 'erp')).toMatchObject({ publicKey })
 })
 
 it("renew takes a webhook's headers to no other host", async () => {

@@ -106,13 +106,15 @@ describe('an edit', () => {
     expect([other.values(), a.store.findByToken(issued.token)?.webhook?.secret]).toEqual([[1, 2], issued.secret])
   })
 
-  it('drops waiting events only when told to, and a renewal says how to get them back', async () => {
+  it('drops waiting events only when told to, and says how to get them back', async () => {
     const { a, receiver, close } = await prepare()
     receiver.respond = (response) => response.writeHead(500).end()
     close('a/x 1\nb/x 2\nb/x 3\n')
     await expect(a.edit({ name, webhook: { topics: ['a/*'] } })).rejects.toThrow('drops 2 waiting events')
     for (const webhook of [null, { api: true }]) await expect(a.edit({ name, webhook })).rejects.toThrow('drops 3')
-    const { droppedEvents } = await a.renew({ name, webhook: { topics: ['a/*'] } })
+    await expect(a.renew({ name, webhook: { topics: ['a/*'] } })).rejects.toThrow('drops 2 waiting events')
+    expect(await a.renew({ name })).not.toHaveProperty('droppedEvents')
+    const { droppedEvents } = await a.renew({ name, webhook: { topics: ['a/*'] }, dropWaiting: true })
     expect(droppedEvents).toEqual({ count: 2, from: 1 })
     expect(await a.edit({ name, webhook: null, dropWaiting: true })).toMatchObject({ droppedEvents: { count: 1 } })
   })

@@ -174,6 +174,7 @@ export function createFakeSource(change: Partial<AdminSource> = {}): AdminSource
     unbanPeer: () => ({ publicKey: KEY, wasBanned: true }),
     stateRoot: async (root) => ({ root, ledger: root === HASH ? TIP : null, from: 0, to: TIP }),
     exportLedgers: async ({ path, from = 1, to = TIP }) => ({ path, bytes: 1, digest: HASH, first: from, last: to }),
+    forgetVotes: () => ({ outcome: 'votes', seq: 1, startedAtMs: 0 }),
     stateDiff: async ({ files }) => ({
       peer: KEY,
       compared: files ? 'files' : 'agreed',

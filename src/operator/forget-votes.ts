@@ -1,0 +1,69 @@
+/**
+ * `hp-p2p forget-votes` on a running node. A validator that has lost its votes may give them up only if no ledger can
+ * close otherwise, and no node has a later ledger, which it may have voted on. An operator must check that for a stopped
+ * node. A running one checks it against the nodes that it knows.
+ */
+
+import { formatCount } from '../base/util/format.js'
+import { explainAbstention } from '../consensus/abstention.js'
+import { AdminError } from './admin-api/index.js'
+import type { VotesOutcome } from './admin-api/votes.js'
+import { LOST_VOTES } from './diagnosis/absentees.js'
+import type { NodeView } from './node-view.js'
+
+type View = Pick<NodeView, 'chain' | 'engine' | 'ledgers' | 'network' | 'publicKey' | 'startedAtMs'>
+
+const NAMED_MAX = 8
+
+function nameSome(keys: string[], kind: string): string {
+  return `${formatCount(keys.length, kind)} (${keys.slice(0, NAMED_MAX).join(', ')}${keys.length > NAMED_MAX ? ', …' : ''})`
+}
+
+/** Returns what may still bring later ledgers. */
+function listAwaited({ chain, engine, ledgers, network, publicKey }: View): string[] {
+  const { seq: tip } = ledgers.tip()
+  const { awaitedObservers, isCatchingUp } = engine.status
+  const others = chain.agreed.unl.filter((key) => key !== publicKey).map((key) => network.peer(key))
+  const absent = others.filter(({ isResponsive, seq }) => !isResponsive || seq === null)
+  const isBehind = isCatchingUp || others.some(({ connected, seq }) => connected && seq !== null && seq > tip)
+  return [
+    ...(absent.length > 0
+      ? [
+          nameSome(
+            absent.map((peer) => peer.publicKey),
+            'validator'
+          )
+        ]
+      : []),
+    ...(awaitedObservers.length > 0 ? [nameSome(awaitedObservers, 'observer')] : []),
+    ...(isBehind ? [`the ledgers after ${tip}`] : [])
+  ]
+}
+
+function hasRememberingQuorum({ chain, engine, network, publicKey }: View): boolean {
+  const remembering = chain.agreed.unl.filter((key) => {
+    if (key === publicKey) return false
+    const { isResponsive, nonVotingReasons } = network.peer(key)
+    return isResponsive && nonVotingReasons?.some((reason) => LOST_VOTES.includes(reason)) === false
+  })
+  return remembering.length >= engine.status.quorum
+}
+
+/** @param force goes on without the nodes that are missing */
+export function forgetVotes(node: View, force = false): VotesOutcome {
+  const { engine, ledgers, startedAtMs } = node
+  const place = { seq: ledgers.tip().seq, startedAtMs }
+  if (!engine.status.isValidator) return { outcome: 'observer', ...place }
+  if (!engine.status.isHeldByLostVotes) {
+    const { abstention } = engine.status
+    if (abstention === null) return { outcome: 'votes', ...place }
+    const why = explainAbstention(abstention.cause)
+    throw new AdminError('refused', `this validator abstains because ${why}: \`hp-p2p status\` has the remedy`)
+  }
+  // They may know its old votes, and their ledgers end its abstention safely.
+  if (hasRememberingQuorum(node)) return { outcome: 'not-needed', ...place }
+  const awaited = force ? [] : listAwaited(node)
+  if (awaited.length > 0) return { outcome: 'waits', awaited, ...place }
+  engine.forgetVotes()
+  return { outcome: 'forgets', ...place }
+}
