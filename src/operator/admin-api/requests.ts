@@ -402,7 +402,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     '/v1/votes/forget',
     operation(
-      'One attempt of `hp-p2p forget-votes`. Repeat it while `outcome` is `waits` or `forgets`.',
+      'One attempt of the `forget-votes` command. Repeat it while `outcome` is `waits` or `forgets`.',
       v.strictObject({ force: flag }),
       (source, { force }) => source.forgetVotes(force)
     )

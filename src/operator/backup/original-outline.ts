@@ -18,12 +18,15 @@ async function listFiles(root: string, folder: string, found: [path: string, byt
   for (const entry of (await ifThere(readdir(join(root, folder), { withFileTypes: true }))) ?? []) {
     const path = `${folder}/${entry.name}`
     if (entry.isDirectory()) await listFiles(root, path, found)
-    else found.push([path, (await ifThere(lstat(join(root, path))))?.size ?? 0])
+    else if (entry.isFile()) found.push([path, (await ifThere(lstat(join(root, path))))?.size ?? 0])
   }
   return found
 }
 
-/** Hashes only names and sizes, so that a backup need not read a large program twice. */
+/**
+ * Hashes only names and sizes, so that a backup need not read a large program twice. Links do not count, because a
+ * restore leaves some out.
+ */
 export async function outlineOriginal(dir: string): Promise<Outline> {
   const files = await listFiles(await findOriginalRoot(dir), 'bin').catch((error: unknown) => {
     throw toArchiveError(error, 'bin/ cannot be read')

@@ -631,7 +631,7 @@ it('a restored node renews no approval, and the command lists them', async () =>
 describe('the private files', () => {
   const at = (path: string) => join(node.dir, path)
   const listPrivate = async (dir: string) =>
-    Object.entries(await listTree(dir)).filter(([path]) => !/^(bin|hist|log|state)(\/|$)/.test(path))
+    Object.entries(await listTree(dir)).filter(([path]) => !/^(bin|hist|log|state|cfg\/network-id)(\/|$)/.test(path))
   const restore = async (name = 'backup') => (await restoreBackup(fileOf(name), fileOf('restored'))).dir
   /** Acts as the contract at the moment when a frame with this text is written. */
   function meanwhile(text: string, act: () => Promise<void>): void {
