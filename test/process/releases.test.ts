@@ -484,7 +484,8 @@ describe.each(since(8))('the node with an encrypted backup that release 0.%s has
         env: { ...process.env, ...(await offsiteAt(at('offsite'))) }
       })
       const kept = await readdir(at('backups'))
-      expect(kept).toEqual([expect.not.stringContaining(copy)])
+      // A backup from before 0.11 has no label, and stays.
+      expect(kept).toEqual([...(Number(name) < 11 ? [copy] : []), expect.not.stringContaining(copy)])
       expect(await readdir(at('offsite'))).toEqual(kept)
     })
 })
@@ -526,7 +527,8 @@ describe.each(IS_LONG ? since(9) : [])('the restic repository that release 0.%s 
     const report = await callJson(['restore', join(base, 'fetched/node.hpb'), join(base, 'restored')])
     expect(report).toMatchObject({ publicKey: readReleaseSample(name).vault?.publicKey, isNewKey: false })
     await run(process.execPath, MAIN, 'backup', 'vault/node1', 'backups', '--keep', '1', '--restic')
-    expect(await list()).toMatchObject([{ id: expect.not.stringContaining(id) }])
+    const unlabelled = Number(name) < 11 ? [{ id }] : []
+    expect(await list()).toMatchObject([...unlabelled, { id: expect.not.stringContaining(id) }])
   })
 })
 
