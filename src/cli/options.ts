@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { basename, join } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { NETWORK_ID_RULE } from '../base/model/network-id.js'
+import { BARE_ID_PROVES_NOTHING, bareIdOf, NETWORK_ID_RULE } from '../base/model/network-id.js'
 import { hasLeftRoot } from '../base/system/credentials.js'
 import { findNodeProcess } from '../base/system/directory-lock.js'
 import { asOwnerOf, closedError } from '../base/system/directory-owner.js'
@@ -28,10 +28,17 @@ export interface JsonOption {
   json?: boolean
 }
 
-/** Reads the value of `--network`. */
-export function readNetworkId(text: string): string {
+/** Reads a full or a bare id. */
+export function readAnyNetworkId(text: string): string {
   const id = readPastedId(text)
   if (id === null) throw new InvalidArgumentError(`A${NETWORK_ID_RULE.slice(1)}.`)
+  return id
+}
+
+/** Reads the value of a `--network` that is to prove something. */
+export function readNetworkId(text: string): string {
+  const id = readAnyNetworkId(text)
+  if (id === bareIdOf(id)) throw new InvalidArgumentError(`T${BARE_ID_PROVES_NOTHING.slice(1)}.`)
   return id
 }
 

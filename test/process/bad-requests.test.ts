@@ -50,8 +50,13 @@ describe('a bad request costs only itself', { timeout: 300_000 }, () => {
 
   it('within its batch too, whose resend gets the same answers with receipts', async () => {
     const user = new Signer(createKeyPair())
-    const network = (await cluster.node(0).waitFor('its status', () => true)).networkId as string
-    const head = { networkId: network, expiryMs: Date.now() + 280_000, nonce: randomBytes(16), isRaw: false }
+    const network = (await cluster.node(0).waitFor('its status', () => true)).fullNetworkId as string
+    const head = {
+      networkId: network.slice(0, 64),
+      expiryMs: Date.now() + 280_000,
+      nonce: randomBytes(16),
+      isRaw: false
+    }
     const content = encodeRequestBatch({ ...head, messages: ['add', 'crash', 'add'].map((text) => Buffer.from(text)) })
     const send = async (index: number) => {
       const headers = { 'HP-User': user.publicKey, 'HP-Signature': toHex(user.sign(content)) }

@@ -18,7 +18,7 @@ const cluster = await startCounters(
   'scenes.mjs'
 )
 const node = cluster.node(0)
-const network = (await node.waitFor('its status', () => true)).networkId as string
+const network = (await node.waitFor('its status', () => true)).fullNetworkId as string
 const DEAD_URL = `ws://127.0.0.1:${await findFreePort()}`
 const USERS = [JAVASCRIPT_USER, COMMAND_USER, ...(NEEDS_PYTHON.skip ? [] : [startPythonUser()])]
 

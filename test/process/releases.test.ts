@@ -2,6 +2,7 @@
  * What any release has stored still opens, whole. CI runs the previous release's networks with their own programs, which
  * must keep working. The long tier carries those of every release over to their renewed projects, which must find all data.
  */
+
 import { execFile } from 'node:child_process'
 import { createHmac } from 'node:crypto'
 import { cp, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises'
@@ -17,6 +18,7 @@ import {
   verifyReceipt
 } from '../../src/client/node.js'
 import { unseal } from '../../src/client/seal.js'
+import { parseConfigText, readConfigText } from '../../src/config/index.js'
 import { adminRequest, type LedgerSummary, type NodeStatus } from '../../src/operator/admin-api/index.js'
 import { readBackupStatus } from '../../src/operator/backup/index.js'
 import { fillIn, readPlace, sendRequest, USER } from '../helpers/admin-questions.js'
@@ -610,7 +612,8 @@ describe('the bank that release 0.3 has stored', needsLanguage('python'), () => 
     const base = await makeTempDir()
     await unpackRelease('3', base, 'bank')
     const network = (await readFile(join(base, 'network.id'), 'utf8')).trim()
-    const proven = verifyReceipt(await readFile(join(base, 'receipt.json'), 'utf8'), { network })
+    const validators = parseConfigText((await readConfigText(join(base, 'network/node1'))).text).unl as string[]
+    const proven = verifyReceipt(await readFile(join(base, 'receipt.json'), 'utf8'), { network, validators })
     expect(proven).toMatchObject({ seq: 28, request: 'pay 4 2 30', answer: { payload: 'payment 3' } })
     expect(await callCli(['ledger', 'verify', join(base, 'ledgers.hpl')])).toMatchObject({ code: 0 })
     const node = join(base, 'network', 'node3')

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { verifyReceipt } from '../../src/client/node.js'
+import { checkReceipt } from '../../src/client/receipts/verify.js'
 import { CONFIG_KEYS, type ConfigKey } from '../../src/config/index.js'
 import { listReleases, readReleaseFile, readReleaseSample, readReleaseSurface } from '../helpers/release.js'
 import { REMOVED } from '../helpers/removed-surface.js'
@@ -64,7 +65,10 @@ for (const name of listReleases()) {
   if (receipt === undefined) continue
   it(`a receipt of release 0.${name} still verifies`, () => {
     const { network, request, answer } = receipt
-    const proven = verifyReceipt(readReleaseFile(name, 'receipt.json'), { network })
+    const saved = readReleaseFile(name, 'receipt.json')
+    // The samples have the bare id, as releases before the full id had.
+    const { validators } = checkReceipt(saved, { network })
+    const proven = verifyReceipt(saved, { network, validators })
     expect(proven).toMatchObject({ request, answer: { payload: answer } })
   })
 }

@@ -12,6 +12,9 @@ const NETWORK_ID = /^([0-9a-f]{64})(?:-(\d{1,15})-([1-9]\d{0,4})((?:-[0-9a-f]{24
 export const NETWORK_ID_RULE =
   'a network id has 64 hex digits, and then the validators after dashes: copy the whole word that `hp-p2p status` shows'
 
+export const BARE_ID_PROVES_NOTHING =
+  'the first 64 digits of a network id name no validators, so its founder or any former quorum could forge a proof: use the whole word that `hp-p2p status` shows'
+
 export interface NamedValidators {
   /** They were the validators after this ledger. */
   since: number

@@ -7,7 +7,6 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { toReceiptBytes } from '../../base/codec/receipts/receipt.js'
-import { parseNetworkId } from '../../base/model/network-id.js'
 import { formatCount } from '../../base/util/format.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
 import { decodeSavedText } from '../../base/util/saved-text.js'
@@ -17,7 +16,7 @@ import { CliError, EXIT, lostOutput, usageError } from '../errors.js'
 import { describeFile, readNamedFile } from '../named-file.js'
 import { collectNumberedRecovery } from '../operator/recovery-option.js'
 import type { JsonOption } from '../options.js'
-import { readNetworkId } from '../options.js'
+import { readAnyNetworkId } from '../options.js'
 import { formatFields, formatJson, formatTime, printLine, printValue } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
 import { EXIT_CODES_HELP, exitCodeOf, type Verdict } from '../user/verdicts.js'
@@ -77,7 +76,7 @@ function formatTrust({ restsOn }: Proven): string[] {
   return [`${holder} could have forged this receipt`, ...restsOn]
 }
 
-function formatProven(proven: Proven, network: string, hasValidators: boolean): string {
+function formatProven(proven: Proven, network: string): string {
   const { answer, validators, signers, recovery } = proven
   const headline =
     answer?.kind === 'error'
@@ -97,11 +96,9 @@ function formatProven(proven: Proven, network: string, hasValidators: boolean): 
     ['rests on', formatTrust(proven)]
   ]
   if (recovery !== null) fields.push(['recovery', `${recovery.hash} at ledger ${recovery.seq}`])
-  const notes = [
-    proven.isRaw && 'The request was raw: its answer is all that the contract wrote to this user in that ledger.',
-    !hasValidators &&
-      "This bare id trusts the keys of every quorum that the network ever had. Ask the operators for the full id, which names today's validators: `hp-p2p status` shows it."
-  ].filter((note) => note !== false)
+  const notes = proven.isRaw
+    ? ['The request was raw: its answer is all that the contract wrote to this user in that ledger.']
+    : []
   // Wrapping between words would change the spaces in a user's text.
   return [headline, formatFields(fields, null), ...notes].join('\n')
 }
@@ -146,9 +143,8 @@ async function runVerify(
   const exitCode = exitCodeOf(verdicts)
   // A reader that leaves early, such as `head`, must not turn a refusal into a success.
   if (exitCode !== EXIT.ok) lostOutput.exitCode = exitCode
-  const hasValidators = validators !== undefined || parseNetworkId(network)?.named !== null
   if (json) printValue({ proven: true, receipts: proven.map(toJson) })
-  else printLine(proven.map((one) => formatProven(one, network, hasValidators)).join('\n\n'))
+  else printLine(proven.map((one) => formatProven(one, network)).join('\n\n'))
   const index = verdicts.findIndex((verdict) => verdict !== 'done')
   if (index < 0) return
   const what = verdicts[index] === 'refused' ? 'refused the request' : 'ran the request, but did not answer it'
@@ -187,7 +183,7 @@ export function addVerifyCommand(program: Command): void {
   program
     .command('verify [file]')
     .description('Check a receipt offline, and show what it proves; the file "-" is the standard input.')
-    .option('--network <id>', 'the full id of the network that you trust; required', readNetworkId)
+    .option('--network <id>', 'the full id of the network that you trust; required', readAnyNetworkId)
     .option(
       '--validators <keys>',
       'the validators that you know, separated by commas; enough of them must have signed',

@@ -7,7 +7,7 @@ import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { AnswerHashes, formOf, NO_PAYLOAD } from '../../base/codec/receipts/answer-hashes.js'
 import { toReceiptBytes } from '../../base/codec/receipts/receipt.js'
 import type { AnswerKind, Hash, PublicKey } from '../../base/model/index.js'
-import { NETWORK_ID_RULE, parseNetworkId } from '../../base/model/network-id.js'
+import { BARE_ID_PROVES_NOTHING, NETWORK_ID_RULE, parseNetworkId } from '../../base/model/network-id.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import { ReceiptError } from './error.js'
 import { type ProvenLedger, proveLedger } from './ledgers.js'
@@ -20,8 +20,8 @@ export { ReceiptError, type ReceiptErrorCode } from './error.js'
 /** The options of `verifyReceipt`. */
 export interface VerifyOptions {
   /**
-   * The network's id, from a source that you trust. Anybody can start a network and make receipts in it. The full id
-   * names the validators too. With the bare id, the keys of any former quorum can forge a receipt.
+   * The network's full id, from a source that you trust. Anybody can start a network and make receipts in it. The bare
+   * id names no validators, and so needs `validators`.
    */
   network: string
   /**
@@ -86,6 +86,14 @@ const hashes = /* @__PURE__ */ new AnswerHashes(taggedHash)
  * @throws ReceiptError if the receipt proves nothing, and TypeError for wrong options.
  */
 export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven {
+  const proven = checkReceipt(receipt, options)
+  if (parseNetworkId(options.network)?.named === null && options.validators === undefined)
+    throw new ReceiptError('other_validators', BARE_ID_PROVES_NOTHING)
+  return proven
+}
+
+/** Also takes a bare id, for a client that checks a receipt from a node that it trusts. */
+export function checkReceipt(receipt: unknown, options: VerifyOptions): Proven {
   const trustedId = parseNetworkId(options?.network)
   if (trustedId === null)
     throw new TypeError(`network, the id of the network that you trust, is wrong: ${NETWORK_ID_RULE}`)

@@ -19,7 +19,7 @@ import { HotPocketClientError, isUncertain, withTicket } from '../errors.js'
 import type { KeyPair } from '../keys.js'
 import type { Settings } from '../options.js'
 import { checkNoEffectProof } from '../receipts/no-effect-proof.js'
-import { type VerifyOptions, verifyReceipt } from '../receipts/verify.js'
+import { checkReceipt, type VerifyOptions } from '../receipts/verify.js'
 import { describeBadProof } from '../verified/confirmer.js'
 import { type ProofSettings, proofOptionsOf } from '../verified/proof-options.js'
 import { type Answers, asHearsay, decodeAnswers, type NoAnswers, type Reply, readRefusal } from './outcome.js'
@@ -293,7 +293,7 @@ export class SignedBatch {
     const { recoveries } = this.settings
     try {
       return buildReceipts({ user, content, answers, proof }).map((receipt, index) => {
-        const { recovery } = verifyReceipt(receipt, { ...this.#proofOptions, expect: { user, content, index } })
+        const { recovery } = checkReceipt(receipt, { ...this.#proofOptions, expect: { user, content, index } })
         // The client knew its recoveries before it signed, so only a branch that they gave up can do without them.
         if (recovery === null && recoveries?.length) throw new Error('its ledger was abandoned by a recovery')
         return { answer: answers[index] ?? null, seq: receipt.ledger.seq, receipt }

@@ -47,6 +47,7 @@ async function openServer(faults: string[]): Promise<UserServer> {
       }
     },
     facts: () => ({
+      fullNetworkId: '',
       ledger: { seq: 1, timeMs: NOW_MS },
       wireVersion: 6,
       takesRequests: true,

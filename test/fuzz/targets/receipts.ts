@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { RequestFrames } from '../../../src/base/codec/request-frames.js'
 import { decodeSavedText } from '../../../src/base/util/saved-text.js'
 import { findReceipts } from '../../../src/cli/receipts/saved-receipts.js'
-import { ReceiptError, verifyReceipt } from '../../../src/client/receipts/verify.js'
+import { checkReceipt, ReceiptError } from '../../../src/client/receipts/verify.js'
 import { SIGNERS } from '../../unit/storage/ledger/chain.js'
 import { configOf, PaperNetwork } from '../../unit/users/requests/rig.js'
 import { claim, target } from '../engine/target.js'
@@ -28,9 +28,9 @@ export const receiptTargets = [
     'a receipt is refused, or is one that the network gave',
     async () => {
       const { receipts, options } = await makeReceipts()
-      const honest = receipts.map((receipt) => verifyReceipt(receipt, options))
+      const honest = receipts.map((receipt) => checkReceipt(receipt, options))
       const run = (input: Uint8Array): void => {
-        const proven = verifyReceipt(textOf(input), options)
+        const proven = checkReceipt(textOf(input), options)
         claim(
           honest.some((one) => isDeepStrictEqual(one, proven)),
           'it proves what never happened'

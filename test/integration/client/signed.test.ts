@@ -223,7 +223,7 @@ describe('a client that knows its network', () => {
 
   it('gets receipts, also of errors', async () => {
     const nodes = new PaperNodes()
-    const network = nodes.network.id
+    const network = nodes.network.firstId
     const client = await connect([await nodes.start()], { network })
     const { answer, receipt } = await client.request('a', { receipt: true })
     expect([answer, verifyReceipt(receipt, { network }).request]).toEqual(['A', 'a'])

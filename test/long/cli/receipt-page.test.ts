@@ -36,8 +36,7 @@ it('an auditor checks receipts in a browser that is offline', needs('Chromium', 
 
   const proven = await check(Buffer.from(`\ufeff${answered}`, 'utf16le'), ` “${id}”\n`)
   expect(proven).toMatch(/^Proven: .* gave this answer.*ONE key.*Request\s+add\s+Answer\s+1\s/s)
-  expect(proven).not.toContain('short id')
-  expect(await check(Buffer.from(answered), id.slice(0, 64))).toContain('short id')
+  expect(await check(Buffer.from(answered), id.slice(0, 64))).toMatch(/Not proven.*name no validators/s)
   expect(await check(Buffer.from(refused))).toMatch(/^Proven: .* REFUSED it.*<img src=x>\\u\{202e\}/s)
   const isWhole = "[...document.querySelectorAll('dd')].every((dd) => dd.scrollHeight <= dd.clientHeight + 1)"
   expect(await page.evaluate(isWhole)).toBe(true)

@@ -26,7 +26,7 @@ for (const { dir } of cluster.nodes) {
 }
 await cluster.startAll()
 const [validator, observer] = [cluster.node(0), cluster.node(1)]
-const network = (await validator.waitFor('its status', () => true)).networkId as string
+const network = (await validator.waitFor('its status', () => true)).fullNetworkId as string
 const keyFile = join(cluster.dir, 'user.key')
 
 it('`client` signs, verifies, and writes receipts that `verify` accepts', async () => {
@@ -40,8 +40,8 @@ it('`client` signs, verifies, and writes receipts that `verify` accepts', async 
     stdout: expect.stringMatching(/agreed on its answer.*REFUSED/s)
   })
   expect(await client('--send', 'nonsense')).toMatchObject({ code: 1, stdout: 'error: unknown\n' })
-  const strange = await client('--network', 'ab'.repeat(32), '--send', 'add')
-  expect(strange).toMatchObject({ code: 1, stderr: expect.stringContaining(`of the network ${network}`) })
+  const strange = await client('--network', 'ab'.repeat(32) + network.slice(64), '--send', 'add')
+  expect(strange).toMatchObject({ code: 1, stderr: expect.stringContaining(`of the network ${network.slice(0, 64)}`) })
 }, 300_000)
 
 it.each([-20, 20])(

@@ -13,7 +13,7 @@ const cluster = await startCounters(
   'orders.mjs'
 )
 const [own, other, observer] = [cluster.node(0), cluster.node(1), cluster.node(4)]
-const network = (await own.waitFor('its status', () => true)).networkId as string
+const network = (await own.waitFor('its status', () => true)).fullNetworkId as string
 
 async function connect(urls: string[], trust: string[]): Promise<HotPocketClient> {
   const client = await HotPocketClient.connect(urls, { network, trust, maxDelayMs: 500 })

@@ -157,9 +157,9 @@ describe('a deploy', { timeout: 600_000 }, () => {
 
   it('that was undone needs no going back, is never the previous program, and leaves receipts, replay and the chain sound', async () => {
     const receipt = join(cluster.dir, 'receipt.json')
-    const { networkId } = await adminRequest(first.dir, '/v1/status')
+    const { fullNetworkId } = await adminRequest(first.dir, '/v1/status')
     expect((await callCli(['client', first.userUrl, '--request', 'add', '--receipt', receipt])).code).toBe(0)
-    expect((await callCli(['verify', receipt, '--network', String(networkId)])).code).toBe(0)
+    expect((await callCli(['verify', receipt, '--network', String(fullNetworkId)])).code).toBe(0)
     const before = await listDeployments()
     expect(await deploy('previous', ...WAIT)).toMatchObject({ code: 0, stderr: expect.stringContaining('was undone') })
     expect(await listDeployments()).toEqual(before)

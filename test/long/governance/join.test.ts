@@ -14,7 +14,7 @@ import { findFreePort, HOST } from '../../helpers/ports.js'
 import { waitUntil } from '../../helpers/wait.js'
 
 async function networkOf(node: NodeProcess): Promise<string> {
-  return (await callJson<{ networkId: string }>(['id', node.dir])).networkId
+  return (await callJson<{ fullNetworkId: string }>(['id', node.dir])).fullNetworkId
 }
 
 describe('hp-p2p join', () => {
@@ -71,7 +71,14 @@ describe('hp-p2p join', () => {
     const cluster = await Cluster.start({ nodes: 1, contract: 'counter' })
     const address = await addressOf(cluster.node(0))
     const dir = join(cluster.dir, 'joined')
-    const other = await callCli(['join', dir, address, '--no-start', '--network', '0'.repeat(64)])
+    const other = await callCli([
+      'join',
+      dir,
+      address,
+      '--no-start',
+      '--network',
+      `${'0'.repeat(64)}-0-1-${'0'.repeat(24)}`
+    ])
     expect(other).toMatchObject({ code: 1, stderr: expect.stringMatching(/belongs to network .*, not to 0000/) })
     const nobody = `${HOST}:${await findFreePort()}`
     const none = await runCli(['join', dir, nobody, '--no-start'])
@@ -97,7 +104,7 @@ describe('hp-p2p join', () => {
     await founder.waitFor('its status', () => true)
     const user = await cluster.connect(0)
     // Both ids are from a later ledger than the founder offers.
-    const head = `${await networkOf(founder)}-${(await cluster.newestSeq()) + 30}-1`
+    const head = `${(await networkOf(founder)).slice(0, 64)}-${(await cluster.newestSeq()) + 30}-1`
     const honest = await joinBy(cluster, 'honest', ['--network', `${head}-${founder.publicKey.slice(0, 24)}`])
     const misled = await joinBy(cluster, 'misled', ['--network', `${head}-${'ab'.repeat(12)}`])
     const infoOf = ({ userUrl }: NodeProcess) => fetch(`${userUrl.replace('ws', 'http')}/v1/info`)

@@ -30,8 +30,8 @@ const remove = async ({ publicKey }: NodeProcess) =>
   })
 
 async function joinAsObserver(): Promise<NodeProcess> {
-  const { networkId } = await callJson<{ networkId: string }>(['id', a.dir])
-  const words = { '203.0.113.7:22860': `${HOST}:${a.ports.peerport}`, '<network id>': networkId }
+  const { fullNetworkId } = await callJson<{ fullNetworkId: string }>(['id', a.dir])
+  const words = { '203.0.113.7:22860': `${HOST}:${a.ports.peerport}`, '<network id>': fullNetworkId }
   return await net.join(members, 'hp-p2p join newnode 203.0.113.7:22860 --network <network id>', words)
 }
 

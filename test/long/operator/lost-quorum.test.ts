@@ -56,7 +56,7 @@ it('the survivors of a lost quorum continue the chain, for those who name the re
   await rename(`${newest.dir}.copy`, newest.dir)
 
   const unl = ['--unl', `${newest.publicKey},${behind.publicKey}`]
-  const { recovery, networkId, lastSeq } = await callJson<RecoveryReport>(['recover', newest.dir, ...unl])
+  const { recovery, lastSeq } = await callJson<RecoveryReport>(['recover', newest.dir, ...unl])
   const accept = ['--accept', recovery]
   expect(await callCli(['recover', behind.dir, ...unl, ...accept])).toMatchObject(failsWith('leave out --unl'))
   expect(await callJson(['recover', newest.dir, ...unl, ...accept])).toMatchObject({ recovery, isWritten: true })
@@ -83,7 +83,8 @@ it('the survivors of a lost quorum continue the chain, for those who name the re
 
   const refused = await runCli(['join', join(cluster.dir, 'refused'), await addressOf(newest), '--no-start'])
   expect(refused).toMatchObject(failsWith(`--recovery ${recovery}`))
-  const joined = await joinBy(cluster, 'joined', ['--network', networkId, '--recovery', recovery])
+  const network = (await newest.waitFor('its status', () => true)).fullNetworkId as string
+  const joined = await joinBy(cluster, 'joined', ['--network', network, '--recovery', recovery])
   await joined.start()
   const running = [newest, behind, lost, joined]
   for (const node of running)

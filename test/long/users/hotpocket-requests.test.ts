@@ -21,10 +21,10 @@ it('signed requests run once under the interface hotpocket, and have receipts ac
   const first = cluster.node(0)
   installScriptContract(join(first.dir, 'state'))
   await cluster.startAll()
-  const network = (await first.waitFor('its status', () => true)).networkId as string
+  const network = (await first.waitFor('its status', () => true)).fullNetworkId as string
   const signer = new Signer(createKeyPair())
   const sign = (...messages: string[]) =>
-    signRequests(signer, { networkId: network, expiryMs: Date.now() + 280_000, messages })
+    signRequests(signer, { networkId: network.slice(0, 64), expiryMs: Date.now() + 280_000, messages })
   const post = async (node: NodeProcess, { user, content, batch }: ReturnType<typeof sign>, query = '') => {
     const headers = { 'HP-User': user, 'HP-Signature': toHex(batch.signature) }
     const url = `${node.userUrl.replace('ws', 'http')}/v1/request${query}`
@@ -70,7 +70,8 @@ it('signed requests run once under the interface hotpocket, and have receipts ac
   expect(await receiptsOf(first, early)).toEqual(receipts)
   expect(verifyReceipt(receipts[0], { network, recoveries }).recovery).toBeNull()
 
-  const joined = await joinBy(cluster, 'joined', ['--network', network, '--recovery', recovery])
+  const recovered = (await first.waitFor('its status', () => true)).fullNetworkId as string
+  const joined = await joinBy(cluster, 'joined', ['--network', recovered, '--recovery', recovery])
   await joined.start()
   await joined.waitFor('ledgers', ({ sync }) => sync === 'synced')
   const { answer, receipt } = await ask(joined, COUNT, { recoveries })

@@ -63,10 +63,10 @@ it('HTTP serves a plain contract, then a deployed project with its page, also at
   const ledgers = [...(await Promise.all([first, second].map(ledgerOf))), await ledgerOf(second)]
   expect(ledgers).toEqual(Array(3).fill(String(Number(ledgers[0]))))
 
-  const { network, timeMs } = await jsonOf(call(second, '/v1/info'))
+  const { network, fullNetworkId, timeMs } = await jsonOf(call(second, '/v1/info'))
   const receipt = await jsonOf(post(second, 'add 2', key, '?receipt'))
   expect(receipt).toMatchObject({ request: { text: 'add 2' }, answer: { text: String(before + 2) } })
-  verifyReceipt(receipt, { network })
+  verifyReceipt(receipt, { network: fullNetworkId })
 
   const signer = new Signer(createKeyPair())
   const batch = { networkId: network, expiryMs: timeMs + 240_000, nonce: new Uint8Array(16), isRaw: false }
@@ -74,7 +74,7 @@ it('HTTP serves a plain contract, then a deployed project with its page, also at
   const headers = { 'HP-User': signer.publicKey, 'HP-Signature': toHex(signer.sign(body)) }
   const signed = await jsonOf(call(second, '/v1/request?receipt', { method: 'POST', body, headers }))
   expect(signed.answers).toMatchObject([{ kind: 'json', text: String(before + 3) }, { kind: 'error' }])
-  expect(verifyReceipt(signed.receipts[1], { network }).user).toBe(signer.publicKey)
+  expect(verifyReceipt(signed.receipts[1], { network: fullNetworkId }).user).toBe(signer.publicKey)
   expect((await cluster.statuses())[1]?.http?.answeredByStatus).toMatchObject({ 422: rivals[1]?.ok ? 2 : 3 })
 
   const restartWith = async (keys: object) => {

@@ -17,7 +17,7 @@ const fileOf = (path: string) => new URL(path, import.meta.url).pathname
 
 const cluster = await startCounters({ nodes: 2, observers: 1, config: { roundtime: 1000 } })
 const [first, second, observer] = [cluster.node(0), cluster.node(1), cluster.node(2)]
-const network = (await first.waitFor('its status', () => true)).networkId as string
+const network = (await first.waitFor('its status', () => true)).fullNetworkId as string
 const shell = (...args: string[]) => runCli(['client', observer.userUrl, '--network', network, ...args])
 const askInShell = (ticket: string) => shell('--timeout', '100', '--outcome', ticket)
 

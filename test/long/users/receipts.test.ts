@@ -30,7 +30,8 @@ it('gives each resend the same answers, with receipts that hold across a change 
   }
   await cluster.startAll()
   const [first, second, observer] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess]
-  const network = (await first.waitFor('its status', () => true)).networkId as string
+  const firstId = (await first.waitFor('its status', () => true)).fullNetworkId as string
+  const network = firstId.slice(0, 64)
   const batchOf = (...texts: string[]) => {
     const messages = texts.map((text) => Buffer.from(text))
     return encodeRequestBatch({
@@ -55,7 +56,7 @@ it('gives each resend the same answers, with receipts that hold across a change 
     })
   const prove = (content: Uint8Array, { receipts }: Reply) =>
     receipts.map((receipt, index) =>
-      verifyReceipt(receipt, { network, expect: { user: user.publicKey, content, index } })
+      verifyReceipt(receipt, { network: firstId, expect: { user: user.publicKey, content, index } })
     )
 
   const early = batchOf('add 5', 'two\nlines')
@@ -93,9 +94,10 @@ it('gives each resend the same answers, with receipts that hold across a change 
   await cluster.stopAll()
   const file = join(cluster.dir, 'receipts.json')
   writeFileSync(file, JSON.stringify([...reply.receipts, ...lateReply.receipts]))
-  const verified = await runCli(['verify', file, '--network', network])
+  const verified = await runCli(['verify', file, '--network', firstId])
   expect([verified.code, verified.stdout.match(/^Proven/gm)?.length]).toEqual([3, 3])
-  expect(verified.stdout).toMatch(/rests on +2 keys.*Ask the operators for the full id/s)
+  expect(verified.stdout).toMatch(/rests on +2 keys/)
+  expect((await runCli(['verify', file, '--network', network])).stderr).toContain('name no validators')
   // A stopped node finds the same id in its milestones. It refuses what only the first two validators have signed.
   expect(JSON.parse((await runCli(['id', first.dir, '--json'])).stdout).fullNetworkId).toBe(fullId)
   expect((await runCli(['verify', file, '--network', fullId])).stderr).toMatch(/receipt 1 of 3 .* before their time/)

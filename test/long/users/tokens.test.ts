@@ -53,7 +53,7 @@ it('a token serves a signed-only network across a kill and a restore, and stays 
   const first = await repeat()
   expect(first).toMatchObject([0, { name: 'a.pdf', size: file.length }])
   const receipt = await jsonOf(call('request?receipt', request))
-  verifyReceipt(receipt, { network: (await jsonOf(call('info'))).network })
+  verifyReceipt(receipt, { network: (await jsonOf(call('info'))).fullNetworkId })
   expect(receipt.user).toBe(publicKey)
   expect(file.equals(Buffer.from(await (await call(`read?message=get+${first[1].id}`)).arrayBuffer()))).toBe(true)
   expect((await call('read?message=count', {}, validator)).status).toBe(401)

@@ -20,10 +20,10 @@ export async function connect(): Promise<Connection> {
   const keyPair = await loadOrCreateStoredKey()
   const [given, info] = await Promise.all([
     fetchJson<{ id: string | null; nodes: string[] }>('network.json'),
-    fetchJson<{ network: string; timeMs: number }>('v1/info')
+    fetchJson<{ fullNetworkId: string; timeMs: number }>('v1/info')
   ])
   const loadedMs = performance.now()
-  const network = given.id ?? info.network
+  const network = given.id ?? info.fullNetworkId
   const ownNode = new URL('.', location.href).href.replace(/^http/, 'ws')
   // With the network's id, the client signs every request, and resends it to another node if this one goes down.
   // There it shows only what validators have signed, and the own node tells it who they are now.

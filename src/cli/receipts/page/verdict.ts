@@ -1,6 +1,6 @@
 /** Says in words what a receipt proves, for an auditor who knows nothing of ledgers. */
 
-import { NETWORK_ID_RULE, parseNetworkId } from '../../../base/model/network-id.js'
+import { NETWORK_ID_RULE } from '../../../base/model/network-id.js'
 import { formatCount } from '../../../base/util/format.js'
 import { type Proven, ReceiptError, verifyReceipt } from '../../../client/receipts/verify.js'
 import { readPastedId } from '../../terminal/pasted.js'
@@ -30,27 +30,25 @@ function formatContent(content: string | Uint8Array): string {
   return `${formatCount(content.length, 'byte')} in hex: ${digits.join('')}`
 }
 
-function describeTrust({ signers, validators, restsOn, recovery }: Proven, isBareId: boolean): (string | false)[] {
+function describeTrust({ signers, validators, restsOn, recovery }: Proven): (string | false)[] {
   return [
     signers.length > 0 &&
       `Of the network’s ${formatCount(validators.length, 'validator')} at that time, ${signers.length} signed this.`,
     restsOn.length === 1 && 'The holder of ONE key alone could have forged it.',
     restsOn.length > 1 && `The holders of ${restsOn.length} keys could have forged it together.`,
     recovery !== null &&
-      `It also rests on the recovery at ledger ${recovery.seq}, which you have accepted, and which no quorum has signed.`,
-    isBareId &&
-      'The short id that you gave trusts all validators that the network ever had. Ask the operators for the full id.'
+      `It also rests on the recovery at ledger ${recovery.seq}, which you have accepted, and which no quorum has signed.`
   ]
 }
 
-function describe(proven: Proven, isBareId: boolean): ReceiptVerdict {
+function describe(proven: Proven): ReceiptVerdict {
   const { answer } = proven
   const isRefusal = answer?.kind === 'error'
   const outcome = answer === null ? 'gave no answer' : isRefusal ? 'REFUSED it' : 'gave this answer'
   const time = new Date(proven.timeMs).toISOString().replace(/T(.*)\.\d+Z/, ' at $1 UTC')
   const sentences = [
     `The holder of the key below signed this request, and the network ran it on ${time}.`,
-    ...describeTrust(proven, isBareId),
+    ...describeTrust(proven),
     proven.isRaw &&
       'The answer is all that the application wrote to this user at that time, perhaps also for other requests.',
     'A receipt does not say who holds the key, or what happened later. If you have seen this request’s id before, it is the same request again.'
@@ -84,8 +82,7 @@ export function judge(saved: string, pastedId: string, pastedRecoveries: string)
   if (typeof receipts === 'string') return [notProven(`The file ${receipts}.`)]
   const verdicts: ReceiptVerdict[] = []
   try {
-    for (const receipt of receipts)
-      verdicts.push(describe(verifyReceipt(receipt, { network, recoveries }), parseNetworkId(network)?.named === null))
+    for (const receipt of receipts) verdicts.push(describe(verifyReceipt(receipt, { network, recoveries })))
   } catch (error) {
     if (!(error instanceof ReceiptError)) throw error
     const which = receipts.length === 1 ? 'The receipt' : `Receipt ${verdicts.length + 1} of ${receipts.length}`

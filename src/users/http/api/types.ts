@@ -5,6 +5,7 @@ import type { Requests } from '../../requests/types.js'
 
 /** What may change from ledger to ledger. */
 export interface NetworkFacts {
+  fullNetworkId: string
   ledger: { seq: number; timeMs: number }
   wireVersion: number
   /** False until the network's wire version has signed requests. */

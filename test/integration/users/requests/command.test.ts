@@ -16,19 +16,19 @@ const receipt = await network.receiptOf(ALICE, 'pay 5 €')
 const json = JSON.stringify(receipt)
 const indented = JSON.stringify(receipt, null, 2)
 
-function verify(content: string | Uint8Array, flags = ['--network', network.id]) {
+function verify(content: string | Uint8Array, flags = ['--network', network.firstId]) {
   writeFileSync(join(dir, 'receipt.json'), content)
   return callCli(['verify', join(dir, 'receipt.json'), ...flags])
 }
 
 describe('hp-p2p verify', () => {
   it('shows what is proven', async () => {
-    const { code, stdout } = await verify(json, ['--network', `"${network.id.toUpperCase()}",`])
+    const { code, stdout } = await verify(json, ['--network', `"${network.firstId.toUpperCase()}",`])
     expect(code).toBe(0)
     expect(stdout).toMatch(
       /^Proven: .*\nledger +1, 2023-11-14 22:13:21.000 UTC\n.*\nrequest +"pay 5 €"\nanswer +"PAY 5 €"\nsigned by +3 of 4 validators\n/s
     )
-    const printed = JSON.parse((await verify(json, ['--network', network.id, '--json'])).stdout)
+    const printed = JSON.parse((await verify(json, ['--network', network.firstId, '--json'])).stdout)
     expect(printed).toMatchObject({
       proven: true,
       receipts: [{ user: ALICE, request: { text: 'pay 5 €' }, answer: { kind: 'text', text: 'PAY 5 €' } }]
@@ -39,7 +39,7 @@ describe('hp-p2p verify', () => {
   })
 
   it('fails for a refusal', async () => {
-    const flags = ['--network', network.id, '--fail-on-refusal']
+    const flags = ['--network', network.firstId, '--fail-on-refusal']
     const refusal = JSON.stringify(await network.receiptOf(ALICE, 'no'))
     expect([(await verify(json, flags)).code, (await verify(refusal)).code]).toEqual([0, 1])
     expect(await verify(refusal, flags)).toMatchObject({ code: 1, stdout: expect.stringContaining('REFUSED') })
@@ -106,7 +106,12 @@ describe('hp-p2p verify', () => {
       [dir, 'a folder'],
       [join(dir, 'none'), 'no such file']
     ] as const)
-      expect((await callCli(['verify', path, '--network', network.id])).stderr).toContain(cause)
+      expect((await callCli(['verify', path, '--network', network.firstId])).stderr).toContain(cause)
+  })
+
+  it('refuses the bare id, which a founder alone could satisfy', async () => {
+    const refusal = { code: 1, stdout: '', stderr: expect.stringContaining('the whole word') }
+    expect(await verify(json, ['--network', network.id])).toMatchObject(refusal)
   })
 
   it('takes validators and recoveries', async () => {

@@ -5,7 +5,7 @@ import * as pb from '../../../../src/base/codec/pb/sync.js'
 import { buildReceipts } from '../../../../src/base/codec/receipts/receipt.js'
 import type { Ledger, LedgerInput, UserOutput } from '../../../../src/base/model/index.js'
 import { Emitter } from '../../../../src/base/util/collections/index.js'
-import { verifyReceipt } from '../../../../src/client/receipts/verify.js'
+import { checkReceipt } from '../../../../src/client/receipts/verify.js'
 import type { BatchEvents, BatchOffer, OfferResult } from '../../../../src/engine/api/data.js'
 import { learnSettlement } from '../../../../src/engine/replication/execution/fast-forward.js'
 import { createSignedRequests, type SignedRequestsParts } from '../../../../src/users/requests/service/index.js'
@@ -351,7 +351,7 @@ describe('receipts', () => {
     node.close()
     const receipts = buildReceipts({ ...batch, ...((await outcome) as Required<Answered>) })
     const proven = receipts.map((receipt, index) =>
-      verifyReceipt(receipt, { network: node.network.id, expect: { ...batch, index } })
+      checkReceipt(receipt, { network: node.network.id, expect: { ...batch, index } })
     )
     expect(proven.map(({ answer }) => answer?.payload)).toEqual(['A', 'B'])
     expect(await node.submit(batch, { wantsReceipts: true })).toEqual(await outcome)

@@ -5,7 +5,7 @@ import { encodeConsensusConfig, plainOutputsRootOf } from '../../../../src/base/
 import { blake3Hex, type Signer } from '../../../../src/base/crypto/index.js'
 import type { Receipt, UserOutput } from '../../../../src/base/model/index.js'
 import { ANSWERS_KEY } from '../../../../src/base/model/reserved-keys.js'
-import { ReceiptError, type VerifyOptions, verifyReceipt } from '../../../../src/client/receipts/verify.js'
+import { checkReceipt, ReceiptError, type VerifyOptions } from '../../../../src/client/receipts/verify.js'
 import { IS_LONG } from '../../../helpers/long.js'
 import { input, SIGNERS, USERS } from '../../../unit/storage/ledger/chain.js'
 import { configOf, PaperNetwork, signersOf, utf8 } from '../../../unit/users/requests/rig.js'
@@ -16,7 +16,7 @@ const PROGRAM = blake3Hex(utf8('a program'))
 /** `proven`, or the code of the refusal. */
 function verdictOf(receipt: unknown, options: VerifyOptions): string {
   try {
-    verifyReceipt(receipt, options)
+    checkReceipt(receipt, options)
     return 'proven'
   } catch (error) {
     if (error instanceof ReceiptError) return error.code
@@ -25,7 +25,7 @@ function verdictOf(receipt: unknown, options: VerifyOptions): string {
 }
 
 /** All that a receipt proves. Whose keys the proof rests on depends on its milestones. */
-const factsOf = (receipt: unknown, options: VerifyOptions) => ({ ...verifyReceipt(receipt, options), restsOn: [] })
+const factsOf = (receipt: unknown, options: VerifyOptions) => ({ ...checkReceipt(receipt, options), restsOn: [] })
 
 type Place = (string | number)[]
 const valueAt = (root: unknown, place: Place): unknown =>
@@ -122,7 +122,7 @@ async function play(
 describe('a receipt', () => {
   it('of this format verifies for good', () => {
     const receipt = readFileSync(new URL('../../../fixtures/receipt.json', import.meta.url), 'utf8')
-    const proven = verifyReceipt(receipt, { network: new PaperNetwork().id })
+    const proven = checkReceipt(receipt, { network: new PaperNetwork().id })
     expect(proven).toMatchObject({ request: 'pay 5', answer: { payload: 'PAY 5' } })
   })
 
@@ -131,7 +131,7 @@ describe('a receipt', () => {
     network.close({ config: { ...network.config, program: PROGRAM } })
     network.close({ config: configOf(SIGNERS.slice(1, 5), { program: PROGRAM }) })
     const receipt = await network.receiptOf(ALICE, 'pay 5')
-    expect(verifyReceipt(JSON.stringify(receipt), { network: network.id.toUpperCase() })).toEqual({
+    expect(checkReceipt(JSON.stringify(receipt), { network: network.id.toUpperCase() })).toEqual({
       network: network.id,
       contractId: 'a contract',
       program: PROGRAM,
@@ -147,7 +147,7 @@ describe('a receipt', () => {
       restsOn: expect.any(Array),
       recovery: null
     })
-    expect(() => verifyReceipt(receipt, {} as VerifyOptions)).toThrow(/network, the id/)
+    expect(() => checkReceipt(receipt, {} as VerifyOptions)).toThrow(/network, the id/)
   })
 
   it('stays small: deploys and changes that were undone add no milestone', async () => {
@@ -184,7 +184,7 @@ describe('a receipt', () => {
   })
 
   it('is refused as the bytes of a file, with a remedy', () => {
-    expect(() => verifyReceipt(Buffer.from('{}'), { network: PROGRAM })).toThrow('as text')
+    expect(() => checkReceipt(Buffer.from('{}'), { network: PROGRAM })).toThrow('as text')
   })
 
   it('holds nothing of others, and no hash that confirms a guess about them', async () => {
@@ -345,7 +345,7 @@ describe('a recovery', () => {
     expect(verdicts()).toEqual(['proven', 'recovery', 'recovery', 'proven'])
     expect(verdicts(PROGRAM)).toEqual(['proven', 'recovery', 'recovery', 'proven'])
     expect(verdicts(`${header.seq}:${hash}`)).toEqual(['proven', 'proven', 'proven', 'abandoned'])
-    expect(() => verifyReceipt(receipts[2], { network: network.id })).toThrow(hash)
+    expect(() => checkReceipt(receipts[2], { network: network.id })).toThrow(hash)
   })
 
   it('cannot be left out', async () => {

@@ -65,6 +65,7 @@ export class FakeNode implements ApiNode {
   invitesOneTimeUsers = () => false
   readsFrames = async () => this.hasLibrary
   facts = (): NetworkFacts => ({
+    fullNetworkId: `${this.networkId}-0-1-${this.nodeKey.slice(0, 24)}`,
     ledger: { seq: 6, timeMs: NOW_MS },
     wireVersion: 6,
     takesRequests: true,

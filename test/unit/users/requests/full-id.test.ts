@@ -4,7 +4,7 @@ import type { ConsensusConfig, Receipt } from '../../../../src/base/model/index.
 import { parseNetworkId } from '../../../../src/base/model/network-id.js'
 import { readNetworkId } from '../../../../src/cli/options.js'
 import { hideSecrets } from '../../../../src/cli/terminal/pasted.js'
-import { ReceiptError, verifyReceipt } from '../../../../src/client/receipts/verify.js'
+import { checkReceipt, ReceiptError, verifyReceipt } from '../../../../src/client/receipts/verify.js'
 import { checkNamedValidators } from '../../../../src/governance/join/named-validators.js'
 import { ConfigDates } from '../../../../src/storage/ledger/config-dates.js'
 import { type LedgerStore, LedgerStoreError } from '../../../../src/storage/ledger/index.js'
@@ -39,14 +39,16 @@ function verdictOf(receipt: Receipt, network: string, recoveries: string[] = [])
 const GROWTH = [unlOf(0), unlOf(0, 1), unlOf(0, 1, 2), unlOf(0, 1, 2, 3)] as const
 
 describe('a full id', () => {
-  it("refuses what the founder signs alone, and the bare id names the founder's key", async () => {
+  it('refuses what the founder signs alone, and the bare id proves nothing', async () => {
     const [real, forged] = [through(...GROWTH), through(unlOf(0))]
     const id = await fullIdOf(real)
     const receipt = await forged.receiptOf(ALICE, 'never sent')
     expect(verdictOf(receipt, id)).toBe('other_validators')
-    expect(verifyReceipt(receipt, { network: real.id }).restsOn).toEqual(unlOf(0).unl)
+    expect(verdictOf(receipt, real.id)).toBe('other_validators')
+    expect(() => readNetworkId(real.id)).toThrow('founder')
     const genuine = await real.receiptOf(ALICE, 'pay 5')
-    expect([verdictOf(genuine, id), verdictOf(genuine, real.id)]).toEqual(['rests on 3', 'rests on 1'])
+    expect([verdictOf(genuine, id), verdictOf(genuine, real.id)]).toEqual(['rests on 3', 'other_validators'])
+    expect(verifyReceipt(genuine, { network: real.id, validators: real.config.unl }).restsOn).toHaveLength(3)
     expect(verifyReceipt(genuine, { network: id.toUpperCase() }).network).toBe(real.id)
   })
 
@@ -81,10 +83,8 @@ describe('a full id', () => {
     forged.recover(keysOf(4))
     real.close({ config: { ...real.config, unl: unlOf(3, 4, 5, 6).unl } })
     const [id, receipt] = [await fullIdOf(real), await forged.receiptOf(ALICE, 'never sent')]
-    expect([verdictOf(receipt, real.id, [hash]), verdictOf(receipt, id, [hash])]).toEqual([
-      'rests on 1',
-      'other_validators'
-    ])
+    expect(checkReceipt(receipt, { network: real.id, recoveries: [hash] }).restsOn).toHaveLength(1)
+    expect(verdictOf(receipt, id, [hash])).toBe('other_validators')
     const genuine = await real.receiptOf(ALICE, 'pay 5')
     expect([verdictOf(genuine, id, [hash]), verdictOf(genuine, before, [hash])]).toEqual(['rests on 3', 'rests on 1'])
   })
@@ -95,11 +95,11 @@ describe('a full id', () => {
     expect(verdictOf(await forged.receiptOf(ALICE, 'never sent'), id)).toBe('other_validators')
   })
 
-  it('proves no more when it is cut short, unless only the bare id is left', async () => {
+  it('proves no more when it is cut short', async () => {
     const id = await fullIdOf(through(...GROWTH))
     const receipt = await through(unlOf(0)).receiptOf(ALICE, 'never sent')
     const readable = Array.from(id, (_, index) => id.slice(0, index + 1)).filter(parseNetworkId)
-    expect(readable.map((cut) => verdictOf(receipt, cut))).toEqual(['rests on 1', ...Array(3).fill('other_validators')])
+    expect(readable.map((cut) => verdictOf(receipt, cut))).toEqual(Array(4).fill('other_validators'))
     const founder = SIGNERS[0]!.publicKey.slice(0, 24)
     expect(parseNetworkId(`${id.slice(0, 64)}-3-2-${founder}-${founder}`)).toBeNull()
   })

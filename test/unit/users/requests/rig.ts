@@ -22,6 +22,7 @@ import type {
   Receipt,
   UserOutput
 } from '../../../../src/base/model/index.js'
+import { formatNetworkId, prefixOf } from '../../../../src/base/model/network-id.js'
 import { quorumOf } from '../../../../src/consensus/quorum.js'
 import { RecordedAnswers, recordAnswers, usersOf } from '../../../../src/engine/run/ledger-requests.js'
 import { buildRecovery, encodeLinkRecord } from '../../../../src/storage/ledger/index.js'
@@ -86,6 +87,16 @@ export class PaperNetwork implements ProofLedgers {
     this.id = this.tip.header.networkId
     this.config = config
     this.#configs.set(configHashOf(config), config)
+  }
+
+  /** The full id of the network's first validators. */
+  get firstId(): string {
+    const { unl } = this.genesis.config
+    return formatNetworkId(this.id, {
+      since: 0,
+      needed: Math.floor((unl.length - 1) / 3) + 1,
+      prefixes: unl.map(prefixOf)
+    })
   }
 
   getGenesis = () => this.genesis
