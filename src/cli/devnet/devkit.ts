@@ -15,7 +15,7 @@ import { listFilesBelow } from '../../governance/programs/secret-keys.js'
 import { CliError, usageError } from '../errors.js'
 import { wholeNumber } from '../options.js'
 import { nameOfFile } from '../project/contract-json.js'
-import { refuseNodeKeys } from '../project/node-keys.js'
+import { refuseSecretKeys } from '../project/node-keys.js'
 import { printable } from '../terminal/output.js'
 import type { Contract } from './contract.js'
 import { type Override, translateOverride } from './override.js'
@@ -75,7 +75,7 @@ export async function readDevkitFolder(
   checkScript(folder, binary, binargs)
   const leftOut = [OVERRIDE, DISPARATE].map((name) => join(folder, name))
   const isShared = (place: string) => !leftOut.some((own) => `${place}/`.startsWith(`${own}/`))
-  await refuseNodeKeys((await listFilesBelow(folder)).filter(isShared))
+  await refuseSecretKeys((await listFilesBelow(folder)).filter(isShared))
   return {
     name: nameOfFile(resolve(named)),
     description: folder,

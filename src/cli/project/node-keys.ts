@@ -1,4 +1,4 @@
-/** Keeps the secret keys of nodes out of a program and an initial state, which every peer can fetch, and finds backups there. */
+/** Keeps secret keys, backups and ledger exports out of a program and an initial state, which every peer can fetch. */
 import { lstatSync } from 'node:fs'
 import { SEED_DATA } from '../../adapters/data.js'
 import { isWithin } from '../../base/util/is-within.js'
@@ -20,6 +20,8 @@ import { CliError } from '../errors.js'
 const HEAD_BYTES = 1024
 /** A node reads no larger hp.cfg. */
 const CONFIG_BYTES_MAX = 1024 * 1024
+
+const listPlaces = (places: string[]): string => places.slice(0, 7).join(', ')
 
 /** True for a copy of an hp.cfg with its key, but not for an archive or a bundle that holds one. */
 export async function isPlainConfig(place: string): Promise<boolean> {
@@ -53,14 +55,18 @@ export async function listStrayConfigs(
 }
 
 /**
- * Throws CliError if one of these files holds a node's key. Returns those that hold a user's, which a program may need.
+ * Throws CliError if one of these files holds the key of a node, an integration or a user.
  *
  * @param known the secret keys of the nodes that the command works on
  */
-export async function refuseNodeKeys(places: string[], known?: Uint8Array[]): Promise<string[]> {
+export async function refuseSecretKeys(places: string[], known?: Uint8Array[]): Promise<void> {
   const found = await findSecretKeys(places, known)
   const [first, ...more] = found.filter(({ owner }) => isNodeKey(owner))
-  if (first === undefined) return found.map(({ place }) => place)
+  if (found.length === 0) return
+  if (first === undefined)
+    throw new CliError(
+      `a user's secret key is in ${listPlaces(found.map(({ place }) => place))}. Every peer could fetch that, and sign as the user: keep key files outside the program and its data, and give the program only the public key`
+    )
   if (first.owner === 'integration')
     throw new CliError(
       `${first.place} ${HOLDS_INTEGRATIONS}. Every peer could fetch that, and act as those users: keep copies of integrations.json outside the program and its data`
@@ -68,20 +74,17 @@ export async function refuseNodeKeys(places: string[], known?: Uint8Array[]): Pr
   const others =
     more.length === 0
       ? ''
-      : `, and so ${more.length === 1 ? 'does' : 'do'} ${more
-          .slice(0, 7)
-          .map(({ place }) => place)
-          .join(', ')}`
+      : `, and so ${more.length === 1 ? 'does' : 'do'} ${listPlaces(more.map(({ place }) => place))}`
   throw new CliError(
     `${first.place} ${HOLDS_NODE_KEY}${others}. Every peer could fetch that, and vote as the node: keep backups and copies of hp.cfg outside the program and its data`
   )
 }
 
 /**
- * Lists the backups and ledger exports among these files, ascending. Even without a key, they hold the users' data.
- * Throws CliError for an encrypted backup with a key, because what peers have fetched stays with them for good.
+ * Throws CliError for a backup or a ledger export. Even without a key, it holds the users' data. An encrypted backup
+ * counts if it has a key, because what peers have fetched stays with them for good.
  */
-export async function findArchives(places: string[]): Promise<string[]> {
+export async function refuseArchives(places: string[]): Promise<void> {
   const found: string[] = []
   await forEachFile(places, async (place) => {
     if (!lstatSync(place).isFile()) return
@@ -92,5 +95,8 @@ export async function findArchives(places: string[]): Promise<string[]> {
       )
     if (beginsLikeArchive(head)) found.push(place)
   })
-  return found.sort()
+  if (found.length > 0)
+    throw new CliError(
+      `a backup or an export of ledgers is in ${listPlaces(found.sort())}. Every peer could fetch the users' data in it, and in public/ anybody could: keep it outside the program and its data`
+    )
 }

@@ -48,7 +48,7 @@ import { refuseFetched } from './fetched.js'
 import { findIncluded, withIncludedFile } from './include.js'
 import { type InitialState, listInitialState, placeOf, writeInitialState } from './initial-state.js'
 import { findInitialStateFaults, holdsStoreLibrary } from './initial-state-faults.js'
-import { findArchives, listStrayConfigs, refuseNodeKeys } from './node-keys.js'
+import { listStrayConfigs, refuseArchives, refuseSecretKeys } from './node-keys.js'
 import { adviseOnOldPage, withPage } from './public-folder.js'
 import {
   applyOptions,
@@ -119,13 +119,8 @@ export async function prepareProgram(named: string, options: PrepareOptions): Pr
   const code = manifest.files.filter(({ link }) => link === undefined).map(({ path }) => sourceOf(path))
   const data = initialState === null ? [] : [...initialState.taken].map((path) => placeOf(initialState, path))
   const places = [...new Set(code), ...data]
-  const risky = await refuseNodeKeys(places, options.secretKeys)
-  if (risky.length > 0) notes.push(`every peer can fetch the secret key in ${listSome(risky)}, and sign as its user`)
-  const archives = await findArchives(places)
-  if (archives.length > 0)
-    notes.push(
-      `warning: a backup or an export of ledgers, with all the data that it holds, is in ${listSome(archives)}. Every peer can fetch that, and in public/ anybody can: move it out of the program and its data`
-    )
+  await refuseSecretKeys(places, options.secretKeys)
+  await refuseArchives(places)
   return { ...program, manifest }
 }
 

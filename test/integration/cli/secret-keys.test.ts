@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib'
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { refuseNodeKeys } from '../../../src/cli/project/node-keys.js'
+import { refuseSecretKeys } from '../../../src/cli/project/node-keys.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
 import { contractPaths, createContractDir, keyFieldsOf, loadConfig } from '../../../src/config/index.js'
 import { createGenesis } from '../../../src/engine/peers/genesis.js'
@@ -78,7 +78,7 @@ it("a copy of a node's integrations is recognised, and refused in a program", as
     'node',
     null
   ])
-  await expect(refuseNodeKeys([await fileOf(saved)])).rejects.toThrow('act as those users')
+  await expect(refuseSecretKeys([await fileOf(saved)])).rejects.toThrow('act as those users')
 })
 
 it('a known key is recognised by itself, and what only looks like a key is not', async () => {
@@ -132,12 +132,12 @@ it('`new` refuses it as an argument of the program, and in a folder for HotPocke
     expect((await callCli(['new', join(await makeTempDir(), 'node'), ...words])).stderr).toContain('saved holds a node')
 })
 
-it("a user's key is taken, with a note", async () => {
-  const { notes } = await prepareProgram(await projectOf({ 'bin/bot.json': userKey }), { workDir: await makeTempDir() })
-  expect(notes).toEqual([expect.stringMatching(/secret key in .*bot.json/)])
+it("a user's key is refused", async () => {
+  const preparing = prepareProgram(await projectOf({ 'bin/bot.json': userKey }), { workDir: await makeTempDir() })
+  await expect(preparing).rejects.toThrow(/a user's secret key is in .*bot.json/)
 })
 
-it('a backup without keys is taken with a warning, and its restore says what it lacks', async () => {
+it('a backup without keys is refused too, and its restore says what it lacks', async () => {
   const backup = join(await makeTempDir(), 'backup')
   const { dir, config } = await makeNode()
   const [paths, log] = [contractPaths(dir), pino({ level: 'silent' })]
@@ -152,8 +152,8 @@ it('a backup without keys is taken with a warning, and its restore says what it 
   writeFileSync(join(project, 'public/notes'), readFileSync(backup))
   writeFileSync(join(project, 'bin/packed'), gzipSync(readFileSync(backup)))
   const made = await callCli(['new', join(await makeTempDir(), 'node'), '--binary', project])
-  expect(made.code).toBe(0)
-  expect(made.stderr).toMatch(/^warning: a backup or an export .* \S*bin\/packed, \S*public\/notes\. /m)
+  expect(made.code).toBe(1)
+  expect(made.stderr).toMatch(/^hp-p2p: a backup or an export .* \S*bin\/packed, \S*public\/notes\. /m)
   expect(made.stderr).not.toContain('index.html')
 
   const { stderr } = await callCli(['restore', backup, join(await makeTempDir(), 'restored')])

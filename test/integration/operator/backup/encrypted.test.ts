@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { armor, Decrypter, Encrypter, generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { findArchives } from '../../../../src/cli/project/node-keys.js'
+import { refuseArchives } from '../../../../src/cli/project/node-keys.js'
 import { contractPaths } from '../../../../src/config/index.js'
 import { backUpAndCopy } from '../../../../src/operator/backup/copies.js'
 import { backUp, readBackupStatus, restoreBackup } from '../../../../src/operator/backup/index.js'
@@ -89,8 +89,9 @@ describe('among other files', () => {
     await backUp(node, keyless, { recipients, keys: false })
     const { notes } = await backUp(node, withKeys, { recipients })
     expect(notes).toContain('it lacks a: a backup holds no other backups or exports')
-    expect(await findArchives([sealed, keyless])).toEqual([keyless])
-    await expect(findArchives([withKeys])).rejects.toThrow("is an encrypted backup that holds a node's secret key")
+    await refuseArchives([sealed])
+    await expect(refuseArchives([keyless])).rejects.toThrow(keyless)
+    await expect(refuseArchives([withKeys])).rejects.toThrow("is an encrypted backup that holds a node's secret key")
   })
 })
 
