@@ -208,7 +208,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     ['contract', copied ?? built ?? [binary, ...config.contract.args].join(' ')]
   ])
   printLine(`The network is ${describeKind(config.network.restrict)}.`)
-  if (project !== null && config.consensus.signedOnly)
+  if (whole !== null && config.consensus.signedOnly)
     printLine(
       'The network takes only signed inputs (`unsignedinputs` is off). That cannot change after the first start.'
     )
@@ -286,7 +286,7 @@ export function addDirectoryCommands(program: Command): void {
     .addOption(
       new Option(
         '--unsignedinputs <mode>',
-        'whether users may send unsigned inputs, which a dishonest node can forge; fixed at the first start (default: as in contract.json)'
+        'whether users may send unsigned inputs, which a dishonest node can forge; fixed at the first start (default: as in contract.json; off with an adapter)'
       ).choices(['on', 'off'])
     )
     .addOption(execTimeoutOption())

@@ -1,6 +1,6 @@
 import { printNote } from '../terminal/output.js'
 
-const ONE_TIME_USERS = 'onetimeusers=true'
+export const ONE_TIME_USERS = 'onetimeusers=true'
 
 /**
  * Warns before a program shuts out the callers who cannot sign. A network keeps `unsignedinputs` for good, whereas

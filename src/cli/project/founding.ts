@@ -12,6 +12,8 @@ import { unwrap } from './adapters/wrap.js'
 import { readContractJson } from './contract-json.js'
 import type { Program } from './prepare.js'
 
+/** Without unsigned inputs, users need signed requests from the first ledger on. */
+const SIGNED_ONLY = { unsignedinputs: 'off', wireversion: WIRE.newest }
 const HOOKS = ['onLedger', 'on_ledger', 'OnLedger']
 const SOURCE = /\.([cm]?[jt]sx?|py|go)$/
 /** Dependencies, pages, and the copies of the libraries, which name the hook whether or not it is used. */
@@ -27,14 +29,15 @@ async function mayUseOnLedger(project: string, isBuilt: boolean): Promise<boolea
 
 /** @param project null for an adapted program without one */
 export async function foundingKeysOf(project: string | null, { manifest, sourceOf, notes }: Program): Promise<object> {
-  if (project === null) return { roundtime: QUIET_ROUNDTIME_MS }
+  if (project === null) return { roundtime: QUIET_ROUNDTIME_MS, ...SIGNED_ONLY }
   // Each founder may have the project in a folder of another name.
   const { name, build, unsignedinputs } = await readContractJson(project, undefined, DEFAULT_CONTRACT_ID)
-  // Without unsigned inputs, users need signed requests from the first ledger on.
-  const signing = unsignedinputs === 'off' && { unsignedinputs, wireversion: WIRE.newest }
+  const isAdapted = unwrap(manifest).adapter !== null
+  // one-time-users.ts has the reason for an adapted program's default.
+  const signing = (unsignedinputs === 'off' || (isAdapted && unsignedinputs !== 'on')) && SIGNED_ONLY
   const keys = { contractid: name, roundtime: QUIET_ROUNDTIME_MS, ...signing }
   // An adapter runs nothing in a ledger without requests.
-  if (unwrap(manifest).adapter !== null) return keys
+  if (isAdapted) return keys
   const files = manifest.files.filter(({ link }) => link === undefined).map(({ path }) => sourceOf(path))
   const brisk = (reason: string) => {
     notes.push(

@@ -49,6 +49,7 @@ import { findIncluded, withIncludedFile } from './include.js'
 import { type InitialState, listInitialState, placeOf, writeInitialState } from './initial-state.js'
 import { findInitialStateFaults, holdsStoreLibrary } from './initial-state-faults.js'
 import { listStrayConfigs, refuseArchives, refuseSecretKeys } from './node-keys.js'
+import { withOneTimeUsers } from './one-time-users.js'
 import { adviseOnOldPage, withPage } from './public-folder.js'
 import {
   applyOptions,
@@ -96,6 +97,8 @@ export interface PrepareOptions extends CommandOptions {
   target?: BuildTarget
   /** For a deploy: the secret keys of its nodes, which are then recognised in more forms than a copy of hp.cfg. */
   secretKeys?: Uint8Array[]
+  /** For `new`: the operator's choice, which overrides that of contract.json. */
+  unsignedinputs?: 'on' | 'off' | undefined
   /** For a single file: its command, which the caller has checked. */
   command?: ProgramCommand
   /** Lets the example that contract.json names stand in, if the build's tool is missing. */
@@ -121,7 +124,7 @@ export async function prepareProgram(named: string, options: PrepareOptions): Pr
   const places = [...new Set(code), ...data]
   await refuseSecretKeys(places, options.secretKeys)
   await refuseArchives(places)
-  return { ...program, manifest }
+  return { ...program, manifest: await withOneTimeUsers({ ...program, manifest }, options) }
 }
 
 async function prepareNamed(named: string, options: PrepareOptions): Promise<Program> {

@@ -69,7 +69,7 @@ export function createHttpService(parts: HttpParts): HttpService & LedgerListene
     facts: () => {
       const wireVersion = wireOf(chain.agreed)
       return {
-        fullNetworkId: chain.dates.fullIdOf(parts.networkId),
+        fullNetworkId: chain.dates.fullIdOf(networkId),
         ledger: { seq: ledgers.tip().seq, timeMs: ledgers.tipLink().header.timeMs },
         wireVersion,
         takesRequests: parts.gateway.requestTerms.takesRequests,

@@ -1,0 +1,63 @@
+/** An adapted program trusts the user that its adapter names, so no node may be able to forge one. */
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { prepareProgram } from '../../src/cli/project/prepare.js'
+import { loadConfig } from '../../src/config/index.js'
+import { callJson } from '../helpers/call-cli.js'
+import { runCli } from '../helpers/cli.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { onFreePorts } from '../helpers/node-dir.js'
+import { findSandboxKeys } from '../helpers/sandbox-lack.js'
+import { writeTree } from '../helpers/trees.js'
+
+const ADAPTED = { adapter: 'stdio', binary: '/bin/sh', binargs: ['bin/run'] }
+const ONE_TIME_USERS = 'onetimeusers=true'
+
+const projectOf = async (json: object) =>
+  writeTree(await makeTempDir(), { 'contract.json': JSON.stringify({ ...ADAPTED, ...json }), 'bin/run': 'cat\n' })
+
+async function create(binary: string, ...flags: string[]) {
+  const dir = join(await makeTempDir(), 'node')
+  await callJson(['new', dir, '--binary', binary, ...flags])
+  const { consensus, contract } = await loadConfig(dir)
+  return { dir, facts: [consensus.signedOnly === true, contract.settings?.includes(ONE_TIME_USERS) === true] }
+}
+
+it.each<[object, string[], boolean, boolean]>([
+  [{}, [], true, true],
+  [{ onetimeusers: false }, [], true, false],
+  [{ unsignedinputs: 'off' }, [], true, false],
+  [{ unsignedinputs: 'on' }, [], false, false],
+  [{}, ['--unsignedinputs', 'off'], true, false],
+  [{}, ['--unsignedinputs', 'on'], false, false]
+])('`new` with %j and %j: signed only %s, one-time users %s', async (json, flags, ...facts) => {
+  expect((await create(await projectOf(json), ...flags)).facts).toEqual(facts)
+})
+
+it("an adapted command needs no project for that, and a bare binary keeps the prototype's protocol", async () => {
+  expect((await create('cat', '--adapter', 'stdio')).facts).toEqual([true, true])
+  expect((await create('/bin/cat')).facts).toEqual([false, false])
+})
+
+it.each([true, false])('a deploy keeps one-time users as they are: %s', async (hasThem) => {
+  const replaces = { binary: 'node', args: [], settings: hasThem ? [ONE_TIME_USERS] : [] }
+  const options = { workDir: await makeTempDir(), replaces, target: { network: null, recoveries: [] } }
+  const { manifest } = await prepareProgram(await projectOf({}), options)
+  expect(manifest.settings?.includes(ONE_TIME_USERS)).toBe(hasThem)
+})
+
+it('such a network serves curl and the client, also after a deploy', async () => {
+  const { dir } = await create(await projectOf({}))
+  const node = await onFreePorts(dir, { upnp: 'off', ...(await findSandboxKeys()) })
+  onTestFinished(async () => void (await node.kill()))
+  await node.start()
+  await node.waitFor('its start', ({ sync }) => sync === 'synced')
+  const url = `${node.userUrl.replace('ws', 'http')}/v1`
+  const post = async (body: string) => (await (await fetch(`${url}/request`, { method: 'POST', body })).text()).trim()
+  expect(await (await fetch(`${url}/info`)).json()).toMatchObject({ signedOnly: true })
+  expect(await post('one')).toBe('one')
+  expect((await runCli(['client', node.userUrl, '--send', 'two'])).stdout.trim()).toBe('two')
+  const next = writeTree(await projectOf({}), { 'bin/run': 'tr a-z A-Z\n' })
+  expect(await runCli(['deploy', dir, next])).toMatchObject({ code: 0 })
+  expect(await post('three')).toBe('THREE')
+})
