@@ -41,7 +41,7 @@ import { NATIVE_PLATFORM } from './platform.js'
 
 export { NodeError } from '../base/util/node-error.js'
 export { forgetVotes } from '../engine/replication/stopped.js'
-export { type Joined, type JoinOptions, prepareJoin, probeAccess } from '../governance/join/prepare.js'
+export { type Joined, type JoinOptions, prepareJoin } from '../governance/join/prepare.js'
 export { acceptRecoveries, type RecoveryReport, recover } from '../operator/offline/recover.js'
 
 export interface StartOptions {

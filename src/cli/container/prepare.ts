@@ -23,18 +23,20 @@ import { messageOf } from '../../base/util/thrown.js'
 import { isContractDir, parseConfigText, parseSecretKey, readConfigText, writeConfig } from '../../config/index.js'
 import { WrongValue } from '../../config/specs.js'
 import { CliError } from '../errors.js'
-import { type Closing, keepClosed } from './keep-closed.js'
-import { FileEntry, type Records } from './records.js'
+import type { Records } from './records.js'
 
 export interface NodeKey {
   pair: KeyPair
   isUnused: boolean
 }
 
-export interface Preparation extends Closing {
+export interface Preparation {
+  dir: string
   name: string
   /** The names of the validators that found a network together. Empty for a node that only joins. */
   founders: string[]
+  /** The other founders, as `peers` of hp.cfg names them. Null for a node that joins by an invitation. */
+  siblings: string[] | null
   records: Records
   /** Where the node reads its key. */
   keyFile: string
@@ -46,6 +48,7 @@ export interface Preparation extends Closing {
   join(draft: string, key: NodeKey): Promise<void>
   /** Tells why nothing can happen yet, and resolves when it is time for another try. */
   wait(why: string, key: NodeKey): Promise<void>
+  say(words: string): void
 }
 
 /** Begins a note until its key is stored. A kill could still lose that key, so no network may be founded with it. */
@@ -170,7 +173,6 @@ export async function prepareVolume(plan: Preparation): Promise<void> {
     if (await isContractDir(plan.dir)) await checkKey(plan)
     else if (plan.leavesEmpty) await fetchKey(plan)
     else await create(plan, join(work, 'node'))
-    if (await isContractDir(plan.dir)) await keepClosed(plan, new FileEntry(join(work, 'found-open')))
     await plan.records.unused(plan.name).remove()
   } finally {
     await lock.release()

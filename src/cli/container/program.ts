@@ -69,7 +69,7 @@ async function runPrepare(options: PrepareOptions): Promise<void> {
   const addresses = peers.map(nodeAddress)
   const keyFile = resolve(options.keyFile)
   // `ready` runs every few seconds, and needs none of these.
-  const { foundFrom, joinInvited, joinSiblings, probePeer } = await import('./sources.js')
+  const { foundFrom, joinInvited, joinSiblings } = await import('./sources.js')
   const { prepareVolume } = await import('./prepare.js')
   const records = options.secrets
     ? (await import('./kubernetes.js')).secretRecords(name)
@@ -83,7 +83,6 @@ async function runPrepare(options: PrepareOptions): Promise<void> {
     keyFile,
     leavesEmpty: options.leaveEmpty,
     siblings: invitationFile === undefined ? peers : null,
-    probe: (peer) => probePeer(options.dir, peer),
     found: (draft) => foundFrom(options.project, draft, options),
     join: (draft, key) =>
       invitationFile === undefined

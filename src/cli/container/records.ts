@@ -28,7 +28,7 @@ export interface Records {
   unused(name: string): Entry
 }
 
-export class FileEntry implements Entry {
+class FileEntry implements Entry {
   constructor(readonly place: string) {}
 
   async read(): Promise<string | null> {

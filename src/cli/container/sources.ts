@@ -8,17 +8,13 @@ import type { History } from '../../base/model/history.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
 import { decodeSavedText } from '../../base/util/saved-text.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { readRecoveries } from '../../config/index.js'
 import { saveDefaultName } from '../../config/names.js'
-import type { Access } from '../../governance/join/first-hop.js'
-import { withDeadline } from '../../network/wire/deadline.js'
 import type { JoinOptions } from '../../node/index.js'
 import { addressesOf } from '../commands/join.js'
 import { CliError } from '../errors.js'
 import { findInvitation, networkIdIn } from '../operator/invitation-line.js'
 import { loadNode } from '../operator/node-api.js'
 import type { RecoveryOption } from '../operator/recovery-option.js'
-import { nodeAddress } from '../options.js'
 import { decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { createLogger } from '../terminal/log.js'
 import { printable, printNote } from '../terminal/output.js'
@@ -41,16 +37,6 @@ export async function foundFrom(project: string, draft: string, options: SourceO
   const [code] = await once(child, 'exit')
   if (code !== 0) throw new CliError(`no network was founded from ${project}: fix that, and start this container again`)
   await requireInterpreter(draft)
-}
-
-/** An inviter that is down delays the node's start by this time at most. */
-const PROBE_MS = 20_000
-
-export async function probePeer(dir: string, peer: string): Promise<Access> {
-  const { probeAccess } = await loadNode()
-  const log = createLogger('error', process.stderr)
-  const contact = { address: nodeAddress(peer), recoveries: await readRecoveries(dir), log }
-  return await withDeadline(PROBE_MS, undefined, (signal) => probeAccess({ ...contact, signal }))
 }
 
 type Way = Pick<JoinOptions, 'address' | 'network' | 'invitation'>

@@ -62,7 +62,7 @@ import {
   sendClaim
 } from './claims.js'
 import { FileFetch } from './fetch-files.js'
-import { type Access, askFirstHop, type FirstHop, findAccess } from './first-hop.js'
+import { askFirstHop, type FirstHop, findAccess } from './first-hop.js'
 import { saveInviter } from './guest-lists.js'
 import { checkNamedValidators } from './named-validators.js'
 import { mayStartQuickly } from './quick-start.js'
@@ -226,19 +226,6 @@ async function prepareIn(
 }
 
 type Contact = Pick<JoinOptions, 'address' | 'recoveries' | 'log' | 'signal'>
-
-/** Finds out whether the node at an address is closed, by calling it with a new key. An abort gives 'unknown'. */
-export async function probeAccess(contact: Contact): Promise<Access> {
-  const { address, signal } = contact
-  const keyPair = createKeyPair()
-  try {
-    const hop = await askFirstHop(address, undefined, { keyPair, timeoutMs: INVITATION_TIMEOUT_MS, signal })
-    if (hop.relay === undefined) return 'open'
-    return await withPeer(hop, keyPair, readInvitation(hop.invitation, address), contact, async () => 'open' as const)
-  } catch (error) {
-    return error instanceof NetworkError && error.code === 'refused' ? 'closed' : 'unknown'
-  }
-}
 
 /** Runs `use` once the peer has accepted this node's hello. */
 async function withPeer<T>(

@@ -6,22 +6,17 @@ import { execFile } from 'node:child_process'
 import { cp, mkdir, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { pino } from 'pino'
 import { afterEach, describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { probeAccess } from '../../../src/governance/join/prepare.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { callJson } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
-import { needs } from '../../helpers/needs.js'
 import { onFreePorts } from '../../helpers/node-dir.js'
 import { MAIN, type NodeProcess } from '../../helpers/node-process.js'
-import { buildRelease, hasCommit } from '../../helpers/old-release.js'
 import { findFreePort, HOST } from '../../helpers/ports.js'
 import { writeTree } from '../../helpers/trees.js'
 import { waitUntil } from '../../helpers/wait.js'
 
-const RELEASE_08 = '09bd261a71f847f273dede54547ec7ef757731a8'
 const PATIENT = { timeoutMs: 180_000, everyMs: 500 }
 
 const base = await makeTempDir()
@@ -79,11 +74,10 @@ async function admitNewKey(host: NodeProcess): Promise<{ seckeyfile: string }> {
 }
 
 /** Returns a validator, and its address through the founder's relay. */
-async function foundWithRelay({ isRelayOpen = false } = {}): Promise<{ hidden: NodeProcess; address: string }> {
-  const relay = await found({ relay: 'on', reachability: 'public' }, isRelayOpen ? ['--open'] : [])
+async function foundWithRelay(): Promise<{ hidden: NodeProcess; address: string }> {
+  const relay = await found({ relay: 'on', reachability: 'public' })
   const hidden = await joinBy([await invite(relay)], {
-    reachability: 'private',
-    ...(isRelayOpen && { restrict: true })
+    reachability: 'private'
   })
   await hidden.waitFor('its admission', ({ role }) => role === 'validator', PATIENT.timeoutMs)
   const relayed = async () =>
@@ -231,33 +225,6 @@ describe('a closed network', { timeout: 600_000 }, () => {
   it.each(Object.entries(WAYS))('refuses a stranger at every node after %s', async (_, way) => {
     await way()
     expect(await listOpen()).toEqual([])
-  })
-
-  it('is recognised behind a relay that was left open', async () => {
-    const { address } = await foundWithRelay({ isRelayOpen: true })
-    const { signal } = new AbortController()
-    expect(await probeAccess({ address, signal, log: pino({ level: 'silent' }) })).toBe('closed')
-  })
-
-  it('closes the volumes of 0.8, and keeps its members', needs('git history', hasCommit(RELEASE_08)), async () => {
-    const old = buildRelease(RELEASE_08, newPath())
-    const [first, second] = await foundingContainers()
-    const [founder, joiner] = await Promise.all([first.up(old), second.up(old)])
-    const [ofFounder, ofJoiner] = [await invitedContainer(founder), await invitedContainer(joiner)]
-    await Promise.all([ofFounder.up(old), ofJoiner.up(old)])
-    await ofFounder.loseData(old)
-    expect(await listOpen()).toHaveLength(3)
-
-    const [upgraded, validator] = [await first.up(), await second.up()]
-    const others = [upgraded, ...(await Promise.all([ofFounder.up(), ofJoiner.up()]))]
-    expect(await listOpen()).toEqual([])
-    for (const { publicKey } of others) {
-      const isBack = async () =>
-        (await validator.peers()).some((peer) => peer.connected && peer.publicKey === publicKey)
-      await waitUntil(`the connection of ${publicKey}`, isBack, PATIENT)
-    }
-    const { seq } = await adminRequest(founder.dir, '/v1/status')
-    for (const node of others) await node.waitFor('a new ledger', (status) => status.seq > seq, PATIENT.timeoutMs)
   })
 })
 

@@ -9,7 +9,6 @@ import { type Preparation, prepareVolume } from '../../../../src/cli/container/p
 import { type Entry, fileRecords } from '../../../../src/cli/container/records.js'
 import { CliError } from '../../../../src/cli/errors.js'
 import { createContractDir, loadConfig } from '../../../../src/config/index.js'
-import type { Access } from '../../../../src/governance/join/first-hop.js'
 import { answerProbe, PATIENCE_S } from '../../../../src/operator/admin-api/health.js'
 import { quickDir } from '../../../helpers/quick-dir.js'
 
@@ -68,7 +67,6 @@ class Containers {
       keyFile: this.keyOf(name),
       records: { key: mortal(real.key), unused: (each) => mortal(real.unused(each)) },
       siblings: NAMES.filter((each) => each !== name).map((each) => `${each}:22860`),
-      probe: () => Promise.reject(new Error('a founder asks nobody')),
       found: (draft) => make(draft, true, true),
       join: async (draft, { isUnused }) => {
         if (this.running.size === 0) throw new Error('nobody answers')
@@ -205,36 +203,6 @@ describe('a key as people save it', () => {
     const body = { data: { seckey: bytes.toString('base64') } }
     await prepareVolume({ ...plan, records: secretRecords('a', async () => ({ status: 200, body })) })
     expect(await readFile(plan.keyFile, 'utf8')).toBe(`${hex}\n`)
-  })
-})
-
-describe('a volume that may have been left open', () => {
-  const joined = { history: 'full', peers: ['b:22860'] }
-  const keys = createKeyPair()
-  const moved = { ...joined, peers: ['x:1'] }
-  const [one, other] = [createKeyPair().publicKey, createKeyPair().publicKey]
-
-  it.each<[string, Record<string, unknown>, Access[] | null, boolean, number]>([
-    ['a joined founder is closed', joined, null, true, 0],
-    ['a founder with rewritten peers is closed', { ...moved, unl: [keys.publicKey, one] }, null, true, 0],
-    ["an operator's choice stays", { ...joined, restrict: false }, null, false, 0],
-    ['a first node whose operator has removed the setting stays open', { peers: joined.peers }, null, false, 0],
-    ['a node that has moved in from an open network stays open', { ...moved, unl: [one, other] }, null, false, 2],
-    ['the guest of a closed node is closed', joined, ['closed'], true, 0],
-    ['the guest of a node that does not answer is closed', joined, ['unknown'], true, 0],
-    ['the guest of an open node stays open, also while that is down', joined, ['open', 'unknown'], false, 2],
-    ['the guest of a node that is upgraded later follows it', joined, ['open', 'closed'], true, 1]
-  ])('%s', async (_, extra, answers, isClosed, openNotes) => {
-    const said: string[] = []
-    const plan = { ...(await Containers.make()).planOf(FOUNDER), say: (words: string) => said.push(words) }
-    await createContractDir(plan.dir, { keys, extra: { restrict: undefined, ...extra } })
-    const starts = answers?.map((access) => ({ siblings: null, probe: async () => access })) ?? [{}, {}]
-    for (const start of starts) await prepareVolume({ ...plan, ...start })
-    expect((await loadConfig(plan.dir, { checkFiles: false })).network.restrict).toBe(isClosed)
-    expect(said).toEqual([
-      ...Array(openNotes).fill(expect.stringContaining('HP_P2P_CFG_RESTRICT=true')),
-      ...(isClosed ? [expect.stringContaining('HP_P2P_CFG_RESTRICT=false')] : [])
-    ])
   })
 })
 
