@@ -163,8 +163,8 @@ it('a backup without keys is refused too, and its restore says what it lacks', a
 it("a client's settings and a package's test data are no node's key, but a known key is one there too", async () => {
   const settings = JSON.stringify({ ...JSON.parse(userKey), unl: [config.keys.publicKey] })
   const project = await projectOf({ 'bin/bot.json': settings, 'bin/node_modules/kit/test/node.json': text })
-  const { notes } = await prepareProgram(project, { workDir: await makeTempDir() })
-  expect(notes).toEqual([expect.stringMatching(/secret key in \S*bot.json, and sign/)])
+  const preparing = prepareProgram(project, { workDir: await makeTempDir() })
+  await expect(preparing).rejects.toThrow(/^a user's secret key is in \S*bot.json\. /)
   const deploying = prepareProgram(project, { workDir: await makeTempDir(), secretKeys: [secretKey] })
   await expect(deploying).rejects.toThrow("node.json holds a node's secret key")
 })
