@@ -6,7 +6,10 @@ import { callCli } from '../../helpers/call-cli.js'
 import { type CliResult, runCli } from '../../helpers/cli.js'
 import { startCounters } from '../../helpers/counter-cluster.js'
 
-const cluster = await startCounters({ nodes: 2, config: { exectimeout: 300_000 } }, 'scenes.mjs')
+const cluster = await startCounters(
+  { nodes: 2, config: { binsettings: ['resident=true', 'budget=60000'], exectimeout: 300_000 } },
+  'scenes.mjs'
+)
 const url = cluster.node(0).userUrl
 const network = (await cluster.node(0).waitFor('its id', () => true)).fullNetworkId as string
 let files = 0
@@ -45,9 +48,9 @@ async function codesOf(messages: string[], timeoutS = 100) {
 const everywhere = (code: number) => Object.fromEntries(Object.keys(COMMANDS).map((name) => [name, code]))
 
 const ROWS = [
-  { name: 'done', messages: ['add', 'answer nothing'], code: 0 },
+  { name: 'done', messages: ['add sum', 'answer nothing'], code: 0 },
   { name: 'refused', messages: ['refuse'], code: 1 },
-  { name: 'partly done', messages: ['add', 'refuse'], code: 3 }
+  { name: 'partly done', messages: ['add sum', 'refuse'], code: 3 }
 ]
 
 it.for(ROWS)('gives $code when $name', { timeout: 600_000 }, async ({ messages, code }) => {
@@ -84,7 +87,7 @@ it('keeps an earlier receipt, which does not pass for that of a later request', 
 it('gives 3 when in doubt, as the requests run once the quorum is back', { timeout: 900_000 }, async () => {
   await cluster.node(1).stop()
   expect(await codesOf(['add late'], 2)).toEqual(everywhere(3))
-  expect((await client(2, ['--lines'], ['add', 'add'])).stdout).toMatch(/^(error: in doubt: .*\n){2}$/)
+  expect((await client(2, ['--lines'], ['add sum', 'add sum'])).stdout).toMatch(/^(error: in doubt: .*\n){2}$/)
   await cluster.node(1).start()
   await cluster.waitUntil(
     'a late request',
