@@ -8,6 +8,8 @@ import { startCounters } from '../helpers/counter-cluster.js'
 import { NEEDS_PYTHON } from '../helpers/needs.js'
 
 const SLOW = { timeoutMs: 200_000 }
+/** The observer is cut off. Even a reader who accepts stale data must not go back in time. */
+const STALE = { ...SLOW, onCutOff() {} }
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
 
 const cluster = await startCounters({ nodes: 1, observers: 1 })
@@ -59,16 +61,21 @@ it('no kind of user reads a state older than what it has seen', { ...NEEDS_PYTHO
   await observer.start()
   const movers = [writer, reader, sender, subscriber]
   await cluster.waitUntil('all have moved', () => [...movers, stranger].every(({ url }) => url === observer.userUrl))
-  const readByHttp = () => fetch(`${httpOf(observer.userUrl)}/v1/read?message=get`, { headers })
+  const readByHttp = () => fetch(`${httpOf(observer.userUrl)}/v1/read?message=get&stale`, { headers })
   const readInShell = () =>
-    runCli(['client', observer.userUrl, '--timeout', '100', '--read', 'get', '--after', `${seq}`])
-  const readAll = () => [...movers, quorum].map((client) => client.read('get', SLOW).catch(({ code }) => code))
+    runCli(['client', observer.userUrl, '--timeout', '100', '--read', 'get', '--stale', '--after', `${seq}`])
+  const readAll = () => [...movers, quorum].map((client) => client.read('get', STALE).catch(({ code }) => code))
   const states: unknown[] = []
-  const subscribing = writer.subscribe('total', { ...SLOW, read: 'get', onState: (state) => void states.push(state) })
+  const subscribing = writer.subscribe('total', {
+    ...SLOW,
+    read: 'get',
+    onState: (state) => void states.push(state),
+    onBehind() {}
+  })
   const refusals = Promise.all([Promise.all(readAll()), readByHttp(), readInShell()])
   python.goOn()
   // The reads that wait take no turn from one that the node can serve.
-  expect(await stranger.read('get', SLOW)).toBe(1)
+  expect(await stranger.read('get', STALE)).toBe(1)
   const [codes, response, shell] = await refusals
   expect(codes).toEqual(Array(5).fill('busy'))
   expect([response.status, await response.json()]).toMatchObject([503, { error: 'read_unavailable' }])

@@ -1,7 +1,6 @@
-import { readFileSync } from 'node:fs'
 import type { WebSocketRoute } from 'playwright-core'
 import { expect, it, onTestFinished } from 'vitest'
-import { pidPath } from '../../../src/base/system/directory-lock.js'
+import { readNodePid } from '../../../src/base/system/directory-lock.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
 import { openPage } from '../../helpers/browser.js'
 import { OPTIONS, startReader } from '../../helpers/web-guide.js'
@@ -55,7 +54,7 @@ it("the template's page fails over, shows no false price, returns, and opens in 
   await page.getByRole('heading', { name: 'EUR 100' }).waitFor()
   await page.getByText(new RegExp(`${AWAY}|${STALE}`)).waitFor({ state: 'detached' })
 
-  const pid = Number(readFileSync(pidPath(path('.devnet/node2')), 'utf8'))
+  const pid = (await readNodePid(path('.devnet/node2'))) ?? expect.fail('the second node does not run')
   process.kill(pid, 'SIGSTOP')
   onTestFinished(() => void process.kill(pid, 'SIGCONT'))
   const findCutOff = async () => (await adminRequest(path('.devnet/node1'), '/v1/status')).cutOff
