@@ -18,12 +18,22 @@ import type { Verdict } from './verdicts.js'
 const RETRY_MS = 250
 const NULL = Buffer.from('null')
 
-/** Asks the node whether its contract answers frames. An `hpport` and a node of release 0.12 cannot tell. */
-export async function answersFrames(line: CallLine, timeoutMs: number): Promise<boolean> {
+/**
+ * Asks the node whether its contract answers frames. An `hpport` and a node of release 0.12 cannot tell.
+ *
+ * @param findFailure gives the error with which the connection has ended for good
+ */
+export async function answersFrames(
+  line: CallLine,
+  timeoutMs: number,
+  findFailure: () => Error | null
+): Promise<boolean> {
   let reason = 'the node does not answer'
   const ask = async (ending: Ending): Promise<boolean> => {
     const signal = toAbortSignal(ending)
     for (; !signal.aborted; await pause(RETRY_MS, signal)) {
+      const failure = findFailure()
+      if (failure !== null) throw failure
       const { calls } = line
       if (calls === null) continue
       if (!calls.serves('form')) return false

@@ -150,7 +150,7 @@ export class UserSession {
    */
   async matchAnswers(timeoutMs: number, isAligned: boolean): Promise<boolean> {
     const line = LINES.get(this.client)
-    if (line === undefined || !(await answersFrames(line, timeoutMs))) return false
+    if (line === undefined || !(await answersFrames(line, timeoutMs, () => this.#failure))) return false
     if (isAligned) this.#looseKind = 'notice'
     this.#answers = new LineAnswers((answer) => {
       if (answer.isFiller && !isAligned) return
