@@ -133,12 +133,6 @@ function joinAny(addresses: string[], options: Omit<JoinOptions, 'address'>): Pr
   return tryAddresses(addresses, join, printNote)
 }
 
-/** A bare `--network` must not weaken the check that the line's full id gives. */
-function chooseNetworkId(given: string | undefined, invitation: Invitation | undefined): string | null {
-  if (invitation === undefined) return given ?? null
-  return given === undefined || given === invitation.networkId ? networkIdIn(invitation) : given
-}
-
 function announceWait(key: string, isListed: boolean, { start }: JoinCommandOptions): void {
   const commands = [
     `  hp-p2p unl add <dir> ${key}      to make it a validator`,
@@ -155,7 +149,7 @@ function announceWait(key: string, isListed: boolean, { start }: JoinCommandOpti
 async function runJoin(dir: string, given: string, options: JoinCommandOptions): Promise<void> {
   const invitation = isInvitation(given) ? parseInvitation(given) : undefined
   const addresses = invitation === undefined ? [nodeAddress(given)] : await addressesOf(invitation)
-  const network = chooseNetworkId(options.network, invitation)
+  const network = options.network ?? (invitation === undefined ? null : networkIdIn(invitation))
   const isCandidate = invitation !== undefined && !invitation.isForObserver
   // Any observer may become a validator, so it keeps a validator's history from the start.
   const history = options.history ?? 'full'

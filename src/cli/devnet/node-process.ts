@@ -4,7 +4,6 @@ import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { LOG_FILES, readLastLines } from '../../base/logs/index.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
-import type { Variables } from '../../config/variables.js'
 import { AdminError, adminRequest, type NodeStatus } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { ENDS_WITH_PARENT } from '../start/parent.js'
@@ -40,7 +39,7 @@ export class NodeProcess {
   constructor(
     readonly dir: string,
     runtime = process.execPath,
-    variables: Variables = {}
+    variables: Record<string, string> = {}
   ) {
     this.logPath = join(dir, 'log', LOG_FILES.node)
     this.#log = openNodeLog(dir)

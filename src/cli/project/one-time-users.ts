@@ -3,16 +3,25 @@
  * network takes only signed inputs, and browsers and curl call it as one-time users. That holds unless contract.json or
  * `new` chooses otherwise.
  */
-import type { ContractManifest } from '../../governance/programs/manifest.js'
+import type { ContractManifest, ProgramCommand } from '../../governance/programs/manifest.js'
 import { ONE_TIME_USERS } from '../operator/signed-only.js'
 import { unwrap } from './adapters/wrap.js'
 import { readContractJson } from './contract-json.js'
-import type { PrepareOptions, Program } from './prepare.js'
+
+interface Occasion {
+  /** Set for `new` and `deploy`. */
+  target?: object
+  /** The command in force, for a deploy. */
+  replaces?: ProgramCommand
+  /** The flag of `new`. */
+  unsignedinputs?: string | undefined
+}
 
 /** Adds the setting `onetimeusers` to an adapted program for `new` or `deploy`, if nobody has decided on it. */
 export async function withOneTimeUsers(
-  { manifest, root }: Program,
-  options: PrepareOptions
+  manifest: ContractManifest,
+  root: string | undefined,
+  options: Occasion
 ): Promise<ContractManifest> {
   const { settings = [] } = manifest
   if (options.target === undefined || unwrap(manifest).adapter === null || settings.includes(ONE_TIME_USERS))

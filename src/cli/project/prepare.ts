@@ -124,7 +124,7 @@ export async function prepareProgram(named: string, options: PrepareOptions): Pr
   const places = [...new Set(code), ...data]
   await refuseSecretKeys(places, options.secretKeys)
   await refuseArchives(places)
-  return { ...program, manifest: await withOneTimeUsers({ ...program, manifest }, options) }
+  return { ...program, manifest: await withOneTimeUsers(manifest, program.root, options) }
 }
 
 async function prepareNamed(named: string, options: PrepareOptions): Promise<Program> {

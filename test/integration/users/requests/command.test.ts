@@ -110,7 +110,7 @@ describe('hp-p2p verify', () => {
   })
 
   it('refuses the bare id, which a founder alone could satisfy', async () => {
-    const refusal = { code: 1, stdout: '', stderr: expect.stringContaining('the whole word') }
+    const refusal = { code: 3, stdout: '', stderr: expect.stringContaining('the whole word') }
     expect(await verify(json, ['--network', network.id])).toMatchObject(refusal)
   })
 
