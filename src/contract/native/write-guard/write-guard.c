@@ -2,11 +2,10 @@
  * Runs a command, and reports whether it tries to write to a read-only folder. The exit code does not tell that, because a
  * program may ignore the error. The stdio adapter uses this for reads (src/adapters/stdio/reader.ts). Needs Linux 5.9.
  *
- *   write-guard stop|note|deny|off FOLDER REPORT MEMORY_KIB CPU_SECONDS PROGRAM [ARGUMENT...]
+ *   write-guard stop|note|off FOLDER REPORT MEMORY_KIB CPU_SECONDS PROGRAM [ARGUMENT...]
  *
  * Each attempt appends a byte to the file REPORT. With `stop`, the first one kills the process group, and whatever cannot be
- * judged counts as an attempt too. With `note`, the command runs on. With `deny`, the attempt fails with EROFS and is not
- * reported, which makes a writable folder look read-only.
+ * judged counts as an attempt too. With `note`, the command runs on.
  * If the folder has a record of agreed times, `stop` also holds for a look at a file's time or at that record. The real times
  * are wrong, and the sandbox does not let the guard write to the caller's memory.
  * It also sets the limits that are not 0, and searches PATH. That saves the shell, whose start costs as much as the guard.
@@ -76,7 +75,7 @@ enum verdict { HARMLESS, UNKNOWN, WRITES, SEES_TIME };
 
 static const char *guarded;
 static long report;
-static int stops, denies, watches_times;
+static int stops, watches_times;
 static struct stat guarded_facts;
 static struct seccomp_notif asked;
 static struct seccomp_notif_resp answer;
@@ -218,17 +217,13 @@ static enum verdict judge_call(const struct rule *rule) {
   else if (*name) put_text(put_text(rest, "/"), name);
   if (rule->kind >= TELLS_TIME) return judge_look(path, rule->kind);
   if (rule->kind == MAKES_FOLDER && exists(path, 0)) return HARMLESS;
-  /* These fail by themselves, with another error. */
-  int needs_file = rule->kind == OPENS ? !(flags & O_CREAT) : rule->mask == W_OK;
-  if (denies && (rule->kind == LOCKS || (needs_file && !exists(path, AT_SYMLINK_NOFOLLOW)))) return HARMLESS;
   enum verdict verdict = judge_place(path, rule->kind != CHANGES_NAME);
-  return verdict == WRITES && rule->kind == OPENS && !denies && lend_database(path, flags) ? HARMLESS : verdict;
+  return verdict == WRITES && rule->kind == OPENS && lend_database(path, flags) ? HARMLESS : verdict;
 }
 
 static void act_on(enum verdict verdict) {
   if (verdict == HARMLESS || (verdict == UNKNOWN && !stops)) return;
-  if (denies) answer.flags = 0, answer.error = -EROFS;
-  else if (SYS(write, report, "w", 1) != 1 || stops) SYS(kill, 0, SIGKILL);
+  if (SYS(write, report, "w", 1) != 1 || stops) SYS(kill, 0, SIGKILL);
 }
 
 /* Serves calls until the process `pidfd` ends. Returns 0 if no process has the filter any more. */
@@ -278,7 +273,7 @@ _Noreturn void run(long *stack) {
   set_limit(RLIMIT_DATA, words[3], 1024);
   set_limit(RLIMIT_CPU, words[4], 1);
   if (*words[0] == 'o') execute(words + 5, environment);
-  stops = *words[0] == 's', denies = *words[0] == 'd';
+  stops = *words[0] == 's';
   guarded = words[1];
   static char record[PATH_BYTES + sizeof RECORD];
   put_text(put_text(record, guarded), RECORD);
