@@ -50,7 +50,7 @@ function readValidators({ validators, name, invitationFile }: PrepareOptions): s
   return addresses
 }
 
-/** Returns a further line for the log if that fails, as under the Role of an older release. */
+/** Returns a further line for the log if that fails, as under a Role that may not list pods. */
 async function unblockRollout(name: string, pods: string[]): Promise<string> {
   const { replaceStuckPods } = await import('./stuck-pods.js')
   try {

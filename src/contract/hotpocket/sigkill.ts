@@ -21,7 +21,7 @@ interface Evidence {
  * an arbitrary point. If not, the contract has killed itself, and its results count as under HotPocket.
  */
 export function watchForKills(agreed: ConsensusConfig, isRead: boolean): (exit: Exit, evidence: Evidence) => boolean {
-  // Older releases fail every such run, and all validators must come to one result.
+  // Every such run has failed in ledgers of an earlier wire version, and must fail again.
   if (wireOf(agreed) < WIRE.ownSigkill) return ({ signal }) => signal === 'SIGKILL'
   // A Node.js contract announces that it kills itself through the script of preload.ts, except in a read request.
   // In all other runs we can only rule out the OOM killer, which increments its counter before it kills.

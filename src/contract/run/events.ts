@@ -5,12 +5,12 @@ import { EVENTS_KEY } from '../../base/model/reserved-keys.js'
 import { WIRE, wireOf } from '../../base/model/wire.js'
 import type { Execution } from '../types.js'
 
-/** Older releases offer a contract no way to emit. Until all validators do, none may, or their results would differ. */
+/** Ledgers of an earlier wire version have no events, and must give the same results when they are executed again. */
 export function takesEvents({ config }: Execution, isRead: boolean): boolean {
   return !isRead && config !== undefined && wireOf(config) >= WIRE.events
 }
 
-/** Release 0.4 fails an execution that emits an event for named users, so these wait for a later version likewise. */
+/** The same for events for named users, which came with a later version. */
 export function takesPrivateEvents({ config }: Execution, isRead: boolean): boolean {
   return !isRead && config !== undefined && wireOf(config) >= WIRE.privateEvents
 }

@@ -28,7 +28,7 @@ import { JobMeter } from './job-meter.js'
 import { suspectAmongJobs } from './job-suspect.js'
 import { type LineActivity, SharedPause } from './shared-pause.js'
 
-/** Release 0.4 stops every program's request after this time, and release 0.5 none. All nodes must do the same. */
+/** The default budget. Whether it applies depends on a ledger's wire version, and is the same on all nodes. */
 const DEFAULT_MS = 2000
 /** The runs that an adapter asks to undo may take this many budgets together. */
 const UNDO_BUDGETS = 2

@@ -16,7 +16,7 @@ import { bisect, bytesOf, keyOfLine, merge } from './lines.js'
 import { listIfThere, readIfThere } from './state-files.js'
 
 const FORMAT = 'kv1'
-/** The store has this format from its first bigint or Buffer on. Older libraries would alter those, and so must refuse it. */
+/** The store has this format from its first bigint or Buffer on. A library that would alter those does not know it. */
 const TYPED_FORMAT = 'kv2'
 const BUFFER_BYTES = 65_536
 const LEAF_BYTES = 131_072
