@@ -16,6 +16,7 @@ const PARTS = [
   'ledger',
   'jobs',
   'job_pace',
+  'migrations',
   'execution',
   'interfaces'
 ]

@@ -5,9 +5,9 @@
 // alive and serves many ledgers (node/resident.ts). Any other is started for one ledger or read (node/one-shot.ts).
 import type { Handler, ServeOptions } from './node/api.js'
 import { fs } from './node/builtins.js'
-import { MigrationFailure } from './node/execution.js'
 import { offerToHarness } from './node/harness-hook.js'
 import { parseJson } from './node/json.js'
+import { MigrationFailure } from './node/migration-sums.js'
 import { type FdList, serveOnce } from './node/one-shot.js'
 import { serveResident } from './node/resident.js'
 import { Tree } from './node/tree.js'

@@ -284,6 +284,6 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 18 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 19 tests.*OK/s)
   expect(status).toBe(0)
 })

@@ -1,4 +1,4 @@
-// A migration that has run never runs again. Seeds draw histories of a list of steps, with merges, removals and a
+// A migration is never skipped, and never runs again. Seeds draw histories of a list of steps, with merges, removals and a
 // bundler's renamings, and the real libraries run them. Each step notes its number, so the data tells what has run.
 import fs from 'node:fs'
 import { join } from 'node:path'
@@ -9,6 +9,7 @@ import { findProgramFaults } from '../../src/contract/run/program-faults.js'
 import { ContractDriver } from '../helpers/library-suite.js'
 import { FIRST_SEED, IS_LONG } from '../helpers/long.js'
 import { needsLanguage } from '../helpers/projects.js'
+import { runOrUndo } from '../helpers/undone-ledger.js'
 import { waitUntil } from '../helpers/wait.js'
 import { makeDir } from '../unit/contract/helpers.js'
 
@@ -21,7 +22,7 @@ const KINDS = {
     '(ledger) => upgrade#(ledger)',
     // biome-ignore lint/suspicious/noTemplateCurlyInString: this is the text of a program
     "function (ledger) { /* it's */ note(ledger, Number(`#${DAY}`.replace(/86400['}]?$/, '')), { DAY }) }",
-    'upgrade#.bind(null)',
+    'bound#',
     'upgrade#'
   ],
   python: [
@@ -57,6 +58,8 @@ import './other.mjs'
 import { DAY } from './days.mjs'
 const note = (ledger, n) => ledger.state.set('log', [...ledger.state.get('log', []), n])
 ${NUMBERS.map((n) => `function upgrade${n}(ledger) { note(ledger, Number('${n}')) }`).join('\n')}
+${NUMBERS.map((n) => `const bound${n} = upgrade${n}.bind(null)`).join('\n')}
+const make = (n) => (ledger) => note(ledger, n)
 const [v3, v8] = [upgrade3, upgrade8]
 await serve((_, ledger) => ledger.state.get('log'), { migrations: [STEPS] })
 console.error('end')`
@@ -74,10 +77,6 @@ function openProject(language: Language) {
   fs.mkdirSync(join(dir, 'state'))
   fs.copyFileSync(join(PACKAGE_DIR, 'dist/sdk/contract.js'), join(dir, 'hp-contract.mjs'))
   fs.copyFileSync(join(PACKAGE_DIR, 'dist/sdk/hp_contract.py'), join(dir, 'hp_contract.py'))
-  const readState = () =>
-    fs
-      .readdirSync(join(dir, 'state'), { recursive: true, withFileTypes: true })
-      .map((entry) => [entry.name, entry.isFile() && fs.readFileSync(join(entry.parentPath, entry.name), 'latin1')])
 
   /** Returns the numbers of all steps that have run and the warnings, or the refusal. */
   async function deploy(steps: string[], { taken = [], minify = false, isOneLine }: Build = {}) {
@@ -96,15 +95,15 @@ function openProject(language: Language) {
     }
     const argv = language === 'node' ? [process.execPath, 'contract.mjs'] : ['python3', '-B', 'contract.py']
     const contract = new ContractDriver(dir, argv, false)
-    const before = readState()
-    const [log] = await contract.run([0]).catch(() => [null])
-    await waitUntil('the whole log', () => /end\n$|no step is run.*\n|Error/.test(contract.log))
-    if (log !== null) return { log, warned: findProgramFaults(contract.log, 'f'.repeat(64)).map(({ found }) => found) }
-    expect(readState()).toEqual(before)
-    return { refusal: contract.log.trim() }
+    const answers = await runOrUndo(contract, dir, [0])
+    if (answers === null) return { refusal: contract.log.trim() }
+    await waitUntil('the whole log', () => contract.log.endsWith('end\n'))
+    return { log: answers[0], warned: findProgramFaults(contract.log, 'f'.repeat(64)).map(({ found }) => found) }
   }
   return { dir, deploy }
 }
+
+const acceptingStep = ({ refusal = '' }: { refusal?: string }): string => refusal.split('at the end: ')[1] as string
 
 async function playHistory(language: Language, seed: number): Promise<void> {
   let state = seed * 7919
@@ -134,13 +133,10 @@ async function playHistory(language: Language, seed: number): Promise<void> {
     edits[round === 0 ? 0 : below(edits.length)]?.()
     const scene = `seed ${seed}: ${list} after ${ran}`
     const isInOrder = ran.every((number, at) => list[at] === number)
-    const isMoved = ran.some((number, at) => list[at] !== number && list.includes(number, ran.length))
+    const isSkipping = ran.some((number, at) => at < list.length && list[at] !== number)
     let outcome = await deploy(list)
     const isRefused = outcome.refusal !== undefined
-    // Once `upgrade1` is gone from the list, a new `upgrade12` may be a bundler's name for it.
-    const isInDoubt =
-      !list.includes(1) && list.some((number) => number >= 12) && /may have run/.test(outcome.refusal ?? '')
-    expect(isRefused, `${scene}: ${outcome.refusal}`).toBe(isMoved || isInDoubt)
+    expect(isRefused, `${scene}: ${outcome.refusal}`).toBe(isSkipping)
     if (outcome.refusal !== undefined) {
       const order = /in the order (.*)/.exec(outcome.refusal)?.[1]?.split(', ')
       const places = order?.flatMap((run) => {
@@ -160,7 +156,7 @@ async function playHistory(language: Language, seed: number): Promise<void> {
 for (const language of ['node', 'python'] as const) {
   describe(`a list of migrations in ${language}`, needsLanguage(language), () => {
     it.each(Array.from({ length: IS_LONG ? 100 : 2 }, (_, at) => FIRST_SEED + at))(
-      'runs no step again, and its advice works, in history %i',
+      'skips and repeats no step, and its advice works, in history %i',
       (seed) => playHistory(language, seed)
     )
 
@@ -188,7 +184,57 @@ it('tells apart every kind of step in Python, also within one line', needsLangua
 it('runs a new step in Python after an old one of the same maker was emptied', needsLanguage('python'), async () => {
   const { deploy } = openProject('python')
   await deploy(['make(1)'])
-  expect((await deploy(['lambda _: None', 'make(2)'])).log).toEqual([1, 2])
+  const accept = acceptingStep(await deploy(['lambda _: None', 'make(2)']))
+  expect((await deploy(['lambda _: None', 'make(2)', accept])).log).toEqual([1, 2])
+})
+
+it.each([...KINDS.python.keys()])('skips no step of kind %i in Python', needsLanguage('python'), async (kind) => {
+  const { deploy } = openProject('python')
+  const stepWith = (number: number) => (KINDS.python[kind] as string).replaceAll('#', `${number}`)
+  await deploy([stepWith(1), stepWith(2)])
+  expect((await deploy([stepWith(1), stepWith(3)])).refusal).toMatch(/^migration 2 is not what ran/)
+})
+
+it.each(KINDS.node)('does not skip %s', async (kind) => {
+  const { deploy } = openProject('node')
+  await deploy([kind.replaceAll('#', '2')])
+  expect((await deploy([kind.replaceAll('#', '3')])).refusal).toMatch(/^migration 1 is not what ran/)
+})
+
+it('knows a step in Python by its name if its source is missing', needsLanguage('python'), async () => {
+  const { deploy } = openProject('python')
+  const compiled = (name: string) => `(exec("def ${name}(ledger): note(1, ledger)", globals()), ${name})[1]`
+  const deployNames = (...names: string[]) => deploy([`*[${names.map(compiled)}]`])
+  expect((await deployNames('first', 'second')).log).toEqual([1, 1])
+  expect((await deployNames('first', 'third')).refusal).toMatch(/^migration 2 is not what ran/)
+})
+
+describe('steps that one function has made', () => {
+  it.each([
+    ['node', '...[1, 2].map(make)', ['(ledger) => make(1)(ledger)', '(ledger) => make(2)(ledger)']],
+    ['node', '...[1, 2].map((n) => ((m, l) => note(l, m)).bind(null, n))', ['upgrade1', 'upgrade2']],
+    ['python', '*[make(n) for n in (1, 2)]', ['make(1)', 'make(2)']],
+    ['python', '*[functools.partial(note, n) for n in (1, 2)]', ['make(1)', 'make(2)']]
+  ] as const)(
+    'are refused in %s until they are written out: %s',
+    needsLanguage('python'),
+    async (language, made, written) => {
+      const { deploy } = openProject(language)
+      expect((await deploy([made])).refusal).toMatch(/^migration 1 cannot be told from migration 2/)
+      expect((await deploy([...written])).log).toEqual([1, 2])
+    }
+  )
+
+  it('may have run under an older library', async () => {
+    const { dir, deploy } = openProject('node')
+    fs.writeFileSync(join(dir, 'state/migrations.count'), '2\n')
+    expect((await deploy(['...[1, 2].map(make)', 'upgrade3'])).log).toEqual([3])
+  })
+
+  it('are not two steps that are only written alike', async () => {
+    const step = '(ledger) => upgrade1(ledger)'
+    expect((await openProject('node').deploy([step, step])).log).toEqual([1, 1])
+  })
 })
 
 it('describes steps in Python alike on nodes that differ', needsLanguage('python'), async () => {
@@ -239,10 +285,8 @@ it.each(['(ledger) => upgrade#(ledger)', '(ledger) => v#(ledger)', 'upgrade#.bin
   async (kind) => {
     const { deploy } = openProject('node')
     await deploy([kind.replace('#', '3')])
-    expect(await deploy(['() => {}', kind.replace('#', '8')])).toEqual({
-      log: [3, 8],
-      warned: [expect.stringContaining('migration 1 has changed')]
-    })
+    const steps = ['() => {}', kind.replace('#', '8')]
+    expect(await deploy([...steps, acceptingStep(await deploy(steps))])).toEqual({ log: [3, 8], warned: [] })
   }
 )
 
@@ -278,9 +322,9 @@ describe("a bundler's renaming", () => {
     const { deploy } = openProject('node')
     const call = (number: number) => `(ledger) => upgrade${number}(ledger)`
     await deploy([call(2), call(3)])
-    expect((await deploy([call(2), call(4)])).warned).toEqual([expect.stringContaining('migration 2 has changed')])
+    expect((await deploy([call(2), call(4)])).refusal).toMatch(/^migration 2 is not what ran/)
     expect((await deploy([call(2), call(4), call(3)], { taken })).refusal).toMatch(/order 1, 3, 2$/)
     expect((await deploy([call(2), other, call(32)])).refusal).toMatch(/may have run.*as they were/)
-    expect((await deploy([call(3), call(2), call(4)])).log).toEqual([2, 3, 4])
+    expect((await deploy([call(3), call(2), call(4)])).refusal).toMatch(/^migrations 1, 2 are not what ran/)
   })
 })

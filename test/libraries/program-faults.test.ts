@@ -6,6 +6,7 @@ import { findProgramFaults } from '../../src/contract/run/program-faults.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
 import { needsLanguage } from '../helpers/projects.js'
+import { runOrUndo } from '../helpers/undone-ledger.js'
 import { waitUntil } from '../helpers/wait.js'
 
 const programs = await installLibrarySuite()
@@ -73,29 +74,26 @@ const LANGUAGES = [
   {
     language: 'node' as const,
     command: [process.execPath, 'contract.mjs'],
-    source: (steps: string) => `import { rmSync } from 'node:fs'
-import { serve } from './hp-contract.mjs'
+    source: (steps: string) => `import { serve } from './hp-contract.mjs'
 await serve(() => 1, { migrations: [${steps}] })
 console.error('end')`,
     step: (key: string) => `({ state }) => state.set('${key}', 1)`,
-    reformatted: `\n  ({state}) =>\n    state.set("a", 1,),\n`,
-    accept: "() => rmSync('state/migrations.sums')"
+    reformatted: `\n  ({state}) =>\n    state.set("a", 1,),\n`
   },
   {
     language: 'python' as const,
     command: ['python3', '-B', 'contract.py'],
-    source: (steps: string) => `import os, sys
+    source: (steps: string) => `import sys
 from hp_contract import serve
 serve(lambda request, ledger: 1, migrations=[
     ${steps}])
 print("end", file=sys.stderr)`,
     step: (key: string) => `lambda ledger: ledger.state.set('${key}', 1)`,
-    reformatted: `lambda ledger: ledger.state.set(  # It's the same.\n "a", 1,\n),\n`,
-    accept: 'lambda _: os.remove("state/migrations.sums")'
+    reformatted: `lambda ledger: ledger.state.set(  # It's the same.\n "a", 1,\n),\n`
   }
 ]
 
-for (const { language, command, source, step, reformatted, accept } of LANGUAGES) {
+for (const { language, command, source, step, reformatted } of LANGUAGES) {
   describe(`a migration in ${language}`, needsLanguage(language), () => {
     async function open() {
       const dir = await makeProject()
@@ -104,7 +102,7 @@ for (const { language, command, source, step, reformatted, accept } of LANGUAGES
       const runSource = async (text: string): Promise<string> => {
         writeFileSync(join(dir, command.at(-1) as string), text)
         const contract = new ContractDriver(dir, command, false)
-        await contract.run([])
+        if ((await runOrUndo(contract, dir, [])) === null) return `failed: ${contract.log.trim()}`
         await waitUntil('the whole log', () => contract.log.endsWith('end\n'))
         return faultsIn(contract.log)
           .map(({ found }) => found)
@@ -113,15 +111,31 @@ for (const { language, command, source, step, reformatted, accept } of LANGUAGES
       return { dir, runSource, run: (...steps: string[]) => runSource(source(steps.join(',\n    '))) }
     }
 
-    it('gets a warning while it is edited or missing, also after going back', async () => {
+    it('gets a warning while an earlier program does not list it', async () => {
       const { run } = await open()
       expect(await run(step('a'), step('b'))).toBe('')
-      expect(await run(step('a'))).toContain('migration 2 has run, but')
-      expect(await run()).toContain('migration 1 has run, but')
-      expect(await run(step('a'), step('c'), step('d'))).toContain('migration 2 has changed')
-      expect(await run(step('a'), step('c'), step('d'))).toContain('migration 2 has changed')
-      expect(await run(step('a'), step('b'), step('d'))).toBe('')
-      expect(await run(step('a'), step('c'), step('d'), accept)).toBe('')
+      expect(await run(step('a'))).toMatch(/^migration 2 has run, but/)
+      expect(await run()).toMatch(/^migration 1 has run, but/)
+      expect(await run(step('a'), step('b'), step('c'))).toBe('')
+    })
+
+    it('fails the ledger if another step has taken its place', async () => {
+      const { run } = await open()
+      await run(step('a'), step('b'), step('c'))
+      for (const keys of ['adc', 'ac', 'ad', 'adce'])
+        expect(await run(...[...keys].map(step)), keys).toMatch(/^failed: migration 2 is not what ran in that place/)
+      expect(await run(step('b'), step('a'), step('c'))).toMatch(/^failed: migrations 1, 2 are not/)
+    })
+
+    it('may be edited as the failure advises, and the earlier program still runs', async () => {
+      const { run } = await open()
+      await run(step('a'), step('b'))
+      const accept = (await run(step('a'), step('c'))).split('with this step at the end: ')[1] as string
+      for (let ledger = 0; ledger < 2; ledger++) expect(await run(step('a'), step('c'), accept)).toBe('')
+      expect(await run(step('a'), step('b'))).toMatch(/^migration 3 has run, but/)
+      expect(await run(step('a'), step('d'), accept)).toMatch(/^failed: migration 2 is not/)
+      expect(await run(step('a'), step('d'), accept, accept)).toBe('')
+      expect(await (await open()).run(step('a'), step('d'), accept, accept)).toBe('')
     })
 
     it('is recorded in a state of an older library, and may be reformatted', async () => {
@@ -130,7 +144,7 @@ for (const { language, command, source, step, reformatted, accept } of LANGUAGES
       rmSync(join(dir, 'state/migrations.sums'))
       expect(await run(step('a'))).toBe('')
       expect(await run(reformatted)).toBe('')
-      expect(await run(step('b'))).toContain('migration 1 has changed')
+      expect(await run(step('b'))).toContain('failed: migration 1 is not')
       expect(readFileSync(join(dir, 'state/migrations.count'), 'utf8')).toBe('1\n')
     })
 
@@ -139,7 +153,7 @@ for (const { language, command, source, step, reformatted, accept } of LANGUAGES
       writeFileSync(join(dir, 'state/migrations.count'), '1\n')
       expect(await run('"create table é(a)"')).toBe('')
       expect(readFileSync(join(dir, 'state/migrations.sums'), 'utf8')).toBe('8d8acb822c5711ae\n')
-      expect(await run('"create table é(a, b)"')).toContain('migration 1 has changed')
+      expect(await run('"create table é(a, b)"')).toContain('failed: migration 1 is not')
     })
 
     if (language === 'python') {
@@ -150,7 +164,7 @@ for (const { language, command, source, step, reformatted, accept } of LANGUAGES
             `def step(\n    ledger,\n):\n    a = """\n)"""\n\n# Why.\n    b = ${last}\nc = ${after}\n${source('step')}`
           )
         expect([await withFunction(1, 1), await withFunction(1, 2)]).toEqual(['', ''])
-        expect(await withFunction(2, 1)).toContain('migration 1 has changed')
+        expect(await withFunction(2, 1)).toContain('failed: migration 1 is not')
       })
     }
   })

@@ -15,6 +15,7 @@ const ON_LEDGER = /^(onLedger|on_ledger|OnLedger) is undone: (.{0,300})/m
 const JOB =
   /^job [\w./:-]{1,200} has failed(?:, as have others)?, and is tried again every (?:few seconds|minute|ten minutes)$/m
 const CAUSE = /^the cause: (it [a-z ]{1,60})$/m
+/** The libraries up to release 0.12 go on after an edit. Later ones fail the ledger. */
 const EDITED = /^migration (\d{1,9}) has changed since it ran\b/m
 const UNLISTED = /^migration (\d{1,9}) has run, but this program does not list it\b/m
 const HASH_DIGITS = 16
@@ -61,7 +62,7 @@ export function findProgramFaults(printed: string, ledger: Hash): ProgramFault[]
     faults.push({
       kind: 'migration',
       found: `migration ${unlisted} has run, but this program does not list it`,
-      remedy: 'keep that step in the next program, because another step in its place would be skipped'
+      remedy: 'keep that step in the next program, because no other step can take its place'
     })
   return faults
 }

@@ -5,12 +5,10 @@
 package hp
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"os"
 	"runtime"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -98,7 +96,8 @@ type Options struct {
 	// OnLedger runs after the requests of each execution, even if there were none. If it fails, its changes are undone.
 	OnLedger func(ledger *Ledger) error
 	// Migrations set up or change your data. Each runs once, before the requests of the first ledger whose program lists it.
-	// Add new ones at the end, and never remove one. If a migration fails, the whole ledger fails.
+	// A step is known by its function's name, so it cannot be a function literal. Add new ones at the end, and never remove
+	// or rename one. If a migration fails, the whole ledger fails.
 	Migrations []func(ledger *Ledger) error
 	// Jobs has the functions of the jobs that Ledger.Schedule names. Due jobs run before a ledger's requests. If one fails,
 	// its changes are undone, and it is tried again every minute.
@@ -250,32 +249,6 @@ func newLedger(given facts, users []string, store *tree, party *line, raw bool) 
 		}
 	}
 	return l
-}
-
-// This file says how many migrations have run.
-const migrationsFile = "state/migrations.count"
-
-// migrate returns false in a read that comes before the migrations.
-func (l *Ledger) migrate(migrations []func(*Ledger) error) bool {
-	done := 0
-	if len(migrations) > 0 && isThere(migrationsFile) {
-		text := bytes.Trim(bytes.TrimPrefix(must(os.ReadFile(migrationsFile)), byteOrderMark), " \t\r\n")
-		count, err := strconv.ParseUint(string(text), 10, 31)
-		if done = int(count); err != nil {
-			panic(migrationsFile + " is damaged: it must hold the number of migrations that have run")
-		}
-	}
-	if l.State.readOnly || done >= len(migrations) {
-		return done >= len(migrations)
-	}
-	for ; done < len(migrations); done++ {
-		if failure := l.transact(fmt.Sprint("migration ", done+1), func() { check(migrations[done](l)) }); failure != nil {
-			fmt.Fprintf(os.Stderr, "migration %d failed, and the ledger with it: %v\n", done+1, failure)
-			os.Exit(1)
-		}
-	}
-	check(os.WriteFile(migrationsFile, []byte(fmt.Sprintln(done)), 0o644))
-	return true
 }
 
 // An execution that takes this long logs its stacks, because the node would kill it without any trace.

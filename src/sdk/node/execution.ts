@@ -24,7 +24,7 @@ import { encode, type Message, splitMessages } from './framing.js'
 import { Jobs } from './jobs.js'
 import { ANNOUNCE, Announcements } from './lists/announcements.js'
 import { type BudgetFacts, marks } from './marks.js'
-import { checkMigrations, findMovedMigration } from './migration-sums.js'
+import { checkMigrations, MigrationFailure, prepareMigrations } from './migration-sums.js'
 import { Outputs, SHARE } from './outputs.js'
 import { type Line, Party } from './party.js'
 import { requestOf } from './request.js'
@@ -102,9 +102,6 @@ const DB = {
     return this[TRANSACTION].db
   }
 }
-
-/** A migration has failed, or must not run. Only the message is printed, because the step's own error is already in the log. */
-export class MigrationFailure extends Error {}
 
 /** One ledger or read. */
 export class Execution {
@@ -251,8 +248,7 @@ export class Execution {
     const done = cache.migrations
     if (done >= migrations.length) return true
     if (this.#readOnly) return false
-    const moved = findMovedMigration(migrations, done)
-    if (moved !== null) throw new MigrationFailure(moved)
+    prepareMigrations(migrations, done)
     await this.#transaction.migrate(async () => {
       for (const [index, step] of migrations.entries()) {
         if (index < done) continue

@@ -1,25 +1,33 @@
 /**
- * Keeps a migration that has run from running again, and notices one that was edited or removed.
+ * Keeps a migration from being skipped or repeated.
  *
- * A count decides which steps are new, so a merge that puts a new step before an old one makes the old one look new. The
- * state therefore describes each step that has run: by a checksum of its text, and a function also by a fingerprint, which
- * outlasts a bundler's renaming (step-outline.ts). protocols/key-value.md has the formats.
+ * A count decides which steps are new. So a new step in the place of an old one would be skipped, and an old one that is
+ * pushed to the end would run again. The state therefore describes each step that has run: by a checksum of its text, and
+ * a function also by a fingerprint, which outlasts a bundler's renaming (step-outline.ts). protocols/key-value.md has the
+ * formats.
  *
  * - A step has moved if a new step is most like it, and more so than the one in its place. So a step may be listed twice.
- * - Only a moved step fails the ledger. An edit may be harmless, and gets a warning.
- * - Both files are agreed state, so they depend on nothing but the program's text.
+ * - A moved or edited step fails the ledger. A new step accepts all edits by deleting the checksums.
+ * - What an accepted step was before stays valid in its place, so that an earlier program can be deployed again.
+ * - The files are agreed state, so they depend on nothing but the program's text.
  * - Older libraries keep only the checksums. A fingerprint counts only beside the checksum with which it was written.
  * - A step that ran under a library without checksums gets the one that it has now.
  */
 import type { ServeOptions } from './api.js'
 import { fs, loadBuiltin } from './builtins.js'
 import { readIfThere } from './state-files.js'
+import { haveOneMaker } from './step-maker.js'
 import { listEarlierTexts, outlineStep } from './step-outline.js'
 
 type Steps = NonNullable<ServeOptions['migrations']>
 
+/** A migration has failed, or must not run. Only the message is printed, because the step's own error is already in the log. */
+export class MigrationFailure extends Error {}
+
 const SUMS = 'state/migrations.sums'
 const FINGERPRINTS_FILE = 'state/migrations.fingerprints'
+const EARLIER_FILE = 'state/migrations.earlier'
+const ACCEPTING_STEP = `() => process.getBuiltinModule('fs').rmSync('${SUMS}', { force: true })`
 /** The library for Python writes this for a step whose source it cannot find. It also stands for no fingerprint. */
 const UNKNOWN = '-'
 /** What a formatter may change does not count. */
@@ -65,6 +73,7 @@ class ListedStep {
   static readonly #known = new Map<Steps[number], ListedStep>()
   readonly sum: string
   readonly #source: string | null
+  readonly #isBound: boolean
   #fingerprint: string | undefined
   #earlierSums: string[] | undefined
 
@@ -78,7 +87,8 @@ class ListedStep {
     const text = String(step)
     this.sum = sumOfStepText(text, typeof step === 'string' ? SQL_LAYOUT : CODE_LAYOUT)
     // All bound functions have one text.
-    this.#source = typeof step === 'string' ? null : /\[native code]\s*}$/.test(text) ? step.name : text
+    this.#isBound = typeof step !== 'string' && /\[native code]\s*}$/.test(text)
+    this.#source = typeof step === 'string' ? null : this.#isBound ? step.name : text
   }
 
   get fingerprint(): string {
@@ -106,17 +116,10 @@ class ListedStep {
     return this.#earlierSums.includes(sum) ? 1 : Infinity
   }
 
-  isEditOf(ran: RanStep, listed: ListedStep[]): boolean {
-    if (ran.sum === this.sum || ran.sum === UNKNOWN) return false
-    if (this.distanceTo(ran) === Infinity) return true
-    if (ran.fingerprint === UNKNOWN) return false
-    // An ending that tells two steps apart is the author's, as in `upgrade2` and `upgrade3`. A bundler only adds to it.
-    const now = this.fingerprint.split(',')
-    const alike = listed.map(({ fingerprint }) => fingerprint.split(',')).filter(([text]) => text === now[0])
-    return ran.fingerprint.split(',').some((then, at) => {
-      const ending = now[at] ?? ''
-      return !ending.startsWith(then) && !then.startsWith(ending) && alike.some((other) => other[at] !== ending)
-    })
+  isEditOf(ran: RanStep): boolean {
+    // The checksum of a bound function says nothing.
+    if (ran.sum === UNKNOWN || (ran.sum === this.sum && !this.#isBound)) return false
+    return this.distanceTo(ran) >= DOUBTFUL_DISTANCE
   }
 }
 
@@ -155,9 +158,7 @@ function findOrderOfSteps(ran: RanStep[], listed: ListedStep[]): string | null {
 }
 
 /** Says why the steps after the first `done` must not run, or returns null. */
-export function findMovedMigration(steps: Steps, done: number): string | null {
-  const { ran } = readRanSteps(done)
-  const listed = steps.map(ListedStep.of)
+function findMovedMigration(ran: RanStep[], listed: ListedStep[], done: number): string | null {
   for (const [place, old] of ran.entries()) {
     const inPlace = (listed[place] as ListedStep).distanceTo(old)
     if (inPlace === 0) continue
@@ -176,19 +177,69 @@ export function findMovedMigration(steps: Steps, done: number): string | null {
   return null
 }
 
+/** Says why a new step could be mistaken for another, or returns null. */
+function findLookAlike(steps: Steps, done: number): string | null {
+  for (const [at, step] of steps.entries()) {
+    if (at < done || typeof step === 'string') continue
+    const { fingerprint } = ListedStep.of(step)
+    const other = steps.findIndex(
+      (each) =>
+        each !== step &&
+        typeof each !== 'string' &&
+        ListedStep.of(each).fingerprint === fingerprint &&
+        haveOneMaker(each, step)
+    )
+    if (other < 0) continue
+    const remedy = "list its SQL, or write it out, as in (ledger) => addColumn('note')(ledger)"
+    return `migration ${at + 1} cannot be told from migration ${other + 1}, because one function has made both, so no step is run: ${remedy}`
+  }
+  return null
+}
+
+const readEarlierLines = (): string[] => (readIfThere(EARLIER_FILE) ?? '').split('\n').slice(0, -1)
+
+function readEarlierSteps(place: number): RanStep[] {
+  return readEarlierLines().flatMap((line) => {
+    const [number, sum = '', fingerprint = UNKNOWN] = line.split(' ')
+    return number === `${place + 1}` ? { sum, fingerprint } : []
+  })
+}
+
+/** Call this before the steps after the first `done` run. Throws MigrationFailure if they must not. */
+export function prepareMigrations(steps: Steps, done: number): void {
+  const { ran } = readRanSteps(done)
+  const listed = steps.map(ListedStep.of)
+  const obstacle = findMovedMigration(ran, listed, done) ?? findLookAlike(steps, done)
+  if (obstacle !== null) throw new MigrationFailure(obstacle)
+  // Unless a step accepts these edits, the ledger fails, and the lines go with it.
+  const edited = ran.flatMap((old, at) => (listed[at]?.isEditOf(old) ? `${at + 1} ${old.sum} ${old.fingerprint}` : []))
+  if (edited.length === 0) return
+  fs.writeFileSync(EARLIER_FILE, `${[...new Set([...readEarlierLines(), ...edited])].join('\n')}\n`, 'latin1')
+}
+
+function describeEdits(numbers: number[]): string {
+  const which = numbers.length === 1 ? `migration ${numbers[0]} is` : `migrations ${numbers.join(', ')} are`
+  const remedy = 'list the steps that have run first, as they were, and new ones after them'
+  return `${which} not what ran in that place, and would be skipped: ${remedy}. If an edit is harmless, accept it with this step at the end: ${ACCEPTING_STEP}`
+}
+
 /**
  * Records the steps that are not yet described, and returns the warnings for the log, where the node looks for them.
- * It is called after the migrations, so that a step can delete the checksums to accept the edits before it.
+ * Throws MigrationFailure for an edit. It is called after the migrations, so that a step can accept the edits before it.
  *
  * @param done how many steps had run before this ledger; a program without migrations does not read their count
  */
 export function checkMigrations(steps: Steps, done: number | undefined): string[] {
   const { ran, ...stored } = readRanSteps(done)
   const listed = steps.map(ListedStep.of)
-  const edited = listed.findIndex((step, at) => ran[at] !== undefined && step.isEditOf(ran[at], listed))
-  const warnings = edited < 0 ? [] : [`migration ${edited + 1} has changed since it ran, and is skipped`]
-  if (ran.length > steps.length)
-    warnings.push(`migration ${steps.length + 1} has run, but this program does not list it`)
+  const edited = ran.flatMap((old, at) => {
+    const isEdit = (each: RanStep) => listed[at]?.isEditOf(each) === true
+    return isEdit(old) && readEarlierSteps(at).every(isEdit) ? at + 1 : []
+  })
+  if (edited.length > 0) throw new MigrationFailure(describeEdits(edited))
+  // A shorter list skips nothing. It is that of an earlier program.
+  const warnings =
+    ran.length > steps.length ? [`migration ${steps.length + 1} has run, but this program does not list it`] : []
   for (const [at, step] of listed.entries()) {
     const old = ran[at] ?? { sum: step.sum, fingerprint: UNKNOWN }
     if (old.fingerprint === UNKNOWN && step.distanceTo(old) < Infinity) old.fingerprint = step.fingerprint

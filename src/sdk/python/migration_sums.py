@@ -1,25 +1,31 @@
-"""Keeps a migration that has run from running again, and notices one that was edited or removed.
+"""Keeps a migration from being skipped or repeated.
 
-A count decides which steps are new, so a merge that puts a new step before an old one makes the old one look new. The
-state therefore describes each step that has run: by a checksum of its text, and a function also by a fingerprint, which
-covers its entry in the list, or its SQL file (step_text.py). protocols/key-value.md has the formats.
+A count decides which steps are new. So a new step in the place of an old one would be skipped, and an old one that is
+pushed to the end would run again. The state therefore describes each step that has run: by a checksum of its text, and a
+function also by a fingerprint, which covers its entry in the list, or its SQL file (step_text.py).
+protocols/key-value.md has the formats.
 
 - A step has moved if a new step is more like it than the one in its place. So a step may be listed twice.
-- Only a moved step fails the ledger. An edit may be harmless, and gets a warning.
-- Both files are agreed state, so they depend on nothing but the program's files.
+- A moved or edited step fails the ledger. A new step accepts all edits by deleting the checksums.
+- What an accepted step was before stays valid in its place, so that an earlier program can be deployed again.
+- The files are agreed state, so they depend on nothing but the program's files.
 - Older libraries keep only the checksums. A fingerprint counts only beside the checksum with which it was written.
 - A step that ran under a library without checksums gets the one that it has now.
 """
 
 from __future__ import annotations
 
+import sys
+import types
 from collections.abc import Sequence
 
-from .state_files import _is_there, _read_file
+from .state_files import _count_migrations, _is_there, _read_file
 from .step_text import _find_entries_of_list, _list_captured_strings, _read_sql_files, _text_of_step
 
 _SUMS_FILE = b"state/migrations.sums"
 _FINGERPRINTS_FILE = b"state/migrations.fingerprints"
+_EARLIER_FILE = b"state/migrations.earlier"
+_ACCEPTING_STEP = 'lambda _: __import__("pathlib").Path("state/migrations.sums").unlink(missing_ok=True)'
 _UNKNOWN_SUM = b"-"
 # The fingerprint of a step that has neither entry nor file. It matches nothing, and spares later ledgers the search.
 _NO_ORIGIN = b"?"
@@ -60,6 +66,9 @@ class _StepList:
             # A merge may rename a file, so its content says more than the entry. Versions of Python differ in whether
             # brackets around an entry belong to it.
             origin = sql or entry.translate(None, b"()")
+            # A program without source files, as in a zip file, still has the names of its functions.
+            if not origin and own_sum == _UNKNOWN_SUM and isinstance(step, types.FunctionType) and "<" not in step.__qualname__:
+                origin = f"{step.__module__}.{step.__qualname__}".encode()
             self._described.append((own_sum, _sum_of_text(own_sum + origin) if origin else _NO_ORIGIN))
         return self._described
 
@@ -73,6 +82,31 @@ class _StepList:
             is_same_text = False
         return _SAME_STEP if is_same_step else _SAME_TEXT if is_same_text else _OTHER_STEP
 
+    def is_edit(self, at: int, ran: tuple[bytes, bytes]) -> bool:
+        step = self.steps[at]
+        # Such a step is all in its text, which spares most ledgers the search for fingerprints.
+        is_plain = isinstance(step, str) or (isinstance(step, types.FunctionType) and not (step.__closure__ or step.__defaults__ or step.__kwdefaults__))
+        if ran[0] == self.sums[at] and (ran[1] in (_UNKNOWN_SUM, _NO_ORIGIN) or (is_plain and ran[0] != _UNKNOWN_SUM)):
+            return False
+        return self.distance(at, ran) == _OTHER_STEP
+
+    def find_look_alike(self, at: int) -> int | None:
+        """Returns the place of another step that is described like this one, although it may do something else."""
+        step = self.steps[at]
+        if self.fingerprint_at(at) != _NO_ORIGIN:
+            return None
+        for place, other in enumerate(self.steps):
+            codes = [getattr(getattr(each, "__wrapped__", each), "__code__", None) for each in (step, other)]
+            if other != step and self.describe()[place] == self.describe()[at] and not isinstance(other, str):
+                if self.sums[at] == _UNKNOWN_SUM or codes[0] is codes[1]:
+                    return place
+        return None
+
+    def first(self, count: int) -> _StepList:
+        part = _StepList(self.steps[:count])
+        part._described, part._made = self.describe()[:count], self._made
+        return part
+
 
 # A resident program describes its steps once. A step need not be hashable, so they are kept here under their ids.
 _known_lists: dict[tuple[int, ...], _StepList] = {}
@@ -81,7 +115,9 @@ _known_lists: dict[tuple[int, ...], _StepList] = {}
 def _list_steps(steps: Sequence) -> _StepList:
     key = tuple(map(id, steps))
     if key not in _known_lists:
-        _known_lists[key] = _StepList(steps)
+        # The test harness runs the first steps alone, and that list is written nowhere.
+        whole = next((listed for known, listed in _known_lists.items() if key and known[: len(key)] == key), None)
+        _known_lists[key] = _StepList(steps) if whole is None else whole.first(len(key))
     return _known_lists[key]
 
 
@@ -113,9 +149,6 @@ def _find_order_of_steps(ran: list[tuple[bytes, bytes]], listed: _StepList) -> s
 def _find_moved_migration(steps: Sequence, done: int) -> str | None:
     """Says why the steps after the first `done` must not run, or returns None."""
     ran, listed = _read_ran_steps(done)[0], _list_steps(steps)
-    # A step may change the values that it was made with, so each is described before any runs.
-    for at in range(len(steps)):
-        listed.fingerprint_at(at)
     for place, old in enumerate(ran):
         for at in range(done, len(steps)):
             if listed.distance(at, old) < listed.distance(place, old):
@@ -126,18 +159,48 @@ def _find_moved_migration(steps: Sequence, done: int) -> str | None:
     return None
 
 
+def _read_earlier_lines() -> list[bytes]:
+    return _read_file(_EARLIER_FILE).split(b"\n")[:-1] if _is_there(_EARLIER_FILE) else []
+
+
+def _read_earlier_steps(place: int) -> list[tuple[bytes, bytes]]:
+    lines = (line.split(b" ") for line in _read_earlier_lines())
+    return [(words[1], words[2]) for words in lines if len(words) == 3 and words[0] == b"%d" % (place + 1)]
+
+
+def _prepare_migrations(steps: Sequence) -> None:
+    """Call this before a ledger's new steps run. Exits if one of them could be mistaken for another."""
+    if not steps or (done := _count_migrations()) >= len(steps):
+        return
+    ran, listed = _read_ran_steps(done)[0], _list_steps(steps)
+    # A step may change the values that it was made with, so each is described before any runs.
+    for at in range(len(steps)):
+        listed.fingerprint_at(at)
+    for at in range(done, len(steps)):
+        if (other := listed.find_look_alike(at)) is not None:
+            remedy = "write the whole list out in one place, as in migrations=[add_column('note'), add_column('tag')], or give the step a def of its own"
+            sys.exit(f"migration {at + 1} cannot be told from migration {other + 1}, so no step is run: {remedy}")
+    # Unless a step accepts these edits, the ledger fails, and the lines go with it.
+    if edited := [b"%d %s %s" % (at + 1, *old) for at, old in enumerate(ran) if listed.is_edit(at, old)]:
+        lines = dict.fromkeys(_read_earlier_lines() + edited)
+        with open(_EARLIER_FILE, "wb") as file:
+            file.write(b"".join(line + b"\n" for line in lines))
+
+
 def _check_migrations(steps: Sequence, done: int | None) -> list[str]:
     """Records the steps that are not yet described, and returns the warnings for the log, where the node looks for them.
 
-    It is called after the migrations, so that a step can delete the checksums to accept the edits before it. `done` says
+    It exits for an edit. It is called after the migrations, so that a step can accept the edits before it. `done` says
     how many steps had run before this ledger, if that is known.
     """
     (ran, stored), listed = _read_ran_steps(done), _list_steps(steps)
-    pairs = [(old[0], now) for old, now in zip(ran, listed.sums)]
-    edited = [number for number, pair in enumerate(pairs, 1) if pair[0] != pair[1] and _UNKNOWN_SUM not in pair]
-    warnings = [f"migration {number} has changed since it ran, and is skipped" for number in edited[:1]]
-    if len(ran) > len(steps):
-        warnings.append(f"migration {len(steps) + 1} has run, but this program does not list it")
+    differing = [at for at, old in enumerate(ran[: len(steps)]) if listed.is_edit(at, old)]
+    if edited := [str(at + 1) for at in differing if all(listed.is_edit(at, each) for each in _read_earlier_steps(at))]:
+        which = f"migration {edited[0]} is" if len(edited) == 1 else f"migrations {', '.join(edited)} are"
+        remedy = "list the steps that have run first, as they were, and new ones after them"
+        sys.exit(f"{which} not what ran in that place, and would be skipped: {remedy}. If an edit is harmless, accept it with this step at the end: {_ACCEPTING_STEP}")
+    # A shorter list skips nothing. It is that of an earlier program.
+    warnings = [f"migration {len(steps) + 1} has run, but this program does not list it"] if len(ran) > len(steps) else []
     ran += [(now, _UNKNOWN_SUM) for now in listed.sums[len(ran) :]]
     for at, (now, (old_sum, fingerprint)) in enumerate(zip(listed.sums, ran)):
         if fingerprint == _UNKNOWN_SUM and old_sum in (_UNKNOWN_SUM, now):

@@ -14,7 +14,7 @@ from .jobs import Job
 from .ledger import _CLOCK, Ledger
 from .limits import Refusal
 from .lines import _Channel, _DescriptorLine
-from .migration_sums import _check_migrations
+from .migration_sums import _check_migrations, _prepare_migrations
 from .cache import _Cache
 from .request import Request
 from .tree import _Tree
@@ -40,6 +40,8 @@ def _execute(
 ) -> None:
     """Serves all requests and saves the state."""
     ledger._jobs.functions = dict(jobs or {})
+    if not ledger._read_only:
+        _prepare_migrations(migrations)
     if not ledger._migrate(migrations):
         handle = _refuse_unmigrated
     # A program without migrations does not read their count.

@@ -20,6 +20,8 @@ _loading: list[Path] = []
 
 def _serve(handle: Callable, *, raw: bool = False, on_ledger: Callable | None = None, migrations: Sequence[str | Callable] = (), may_upload: Callable | None = None, jobs: dict | None = None) -> None:
     _served[_loading[-1]] = {"handle": handle, "raw": raw, "on_ledger": on_ledger, "migrations": migrations, "may_upload": may_upload, "jobs": jobs}
+    # The library finds the source of the list by the call stack, and only this call has the contract in it.
+    sys.modules["hp_contract"]._list_steps(migrations).describe()
 
 
 class _Program:

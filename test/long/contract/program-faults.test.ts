@@ -19,11 +19,11 @@ function writeContract(options: string): void {
 const deploy = () => callCli(['deploy', dir, project, '--wait', '200'])
 const SOUND = "migrations: [({ state }) => state.set('tax', 19)]"
 
-it('the dry run, the deploy, status and doctor name a failing onLedger and an edited migration', async () => {
-  const both = /onLedger has thrown an error.*migration 1 has changed/s
+it('the dry run, the deploy, status and doctor name a failing onLedger and a missing migration', async () => {
+  const both = /onLedger has thrown an error.*migration 1 has run, but/s
   writeContract(SOUND)
   expect(await deploy()).toMatchObject({ code: 0, stderr: expect.not.stringMatching(/onLedger|migration/) })
-  writeContract(`${SOUND.replace('tax', 'vat')}, onLedger() { throw new Error('no bell') }`)
+  writeContract("onLedger() { throw new Error('no bell') }")
   const tried = await callCli(['deploy', dir, project, '--dry-run'])
   expect(tried.stderr).toContain('no bell')
   for (const ended of [tried, await deploy()])
@@ -32,6 +32,18 @@ it('the dry run, the deploy, status and doctor name a failing onLedger and an ed
   writeContract(SOUND)
   await deploy()
   expect((await callCli(['status', dir])).stdout).not.toMatch(/onLedger|migration/)
+})
+
+it('a deploy that would skip a migration is rolled back, and says how to accept an edit', async () => {
+  const edited = SOUND.replace('tax', 'vat')
+  writeContract(edited)
+  const refusal = /migration 1 is not what ran in that place.* with this step at the end: (.*\}\))/
+  const tried = await callCli(['deploy', dir, project, '--dry-run'])
+  const ended = await deploy()
+  for (const each of [tried, ended]) expect(each).toMatchObject({ code: 1, stderr: expect.stringMatching(refusal) })
+  // The later tests go on with the first list, so the accepting step runs only on a copy.
+  writeContract(`${edited.slice(0, -1)}, ${refusal.exec(ended.stderr)?.[1]}]`)
+  expect(await callCli(['deploy', dir, project, '--dry-run'])).toMatchObject({ code: 0 })
 })
 
 it('status names a failed job across a crash, and jobs run without a request', async () => {
