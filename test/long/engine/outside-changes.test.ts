@@ -111,7 +111,7 @@ it('says that requests fail while another program keeps writing, and goes on whe
   const { conditions } = await node.waitFor('the report', ({ conditions = [] }) => conditions.some(isReported))
   expect(conditions?.find(isReported)).toMatchObject({
     breaks: expect.arrayContaining(['requests']),
-    cause: expect.stringContaining('"state/app.log"')
+    cause: expect.stringContaining('"state/app.log" was added')
   })
   clearInterval(writer)
   await waiting

@@ -85,6 +85,8 @@ export class OutsideChanges {
     if (added.length > 0) keptIn.push(await this.#moveAside('state-added', added))
     if (edited.length > 0) keptIn.push(await this.#moveAside('state-edited', edited))
     const count = (verb: keyof Tally, file: string): void => {
+      // A script may write one file again and again.
+      if (tally[verb]?.first === file) return
       tally[verb] = { count: (tally[verb]?.count ?? 0) + 1, first: tally[verb]?.first ?? file }
     }
     for (const { rel } of added) count('added', rel)
