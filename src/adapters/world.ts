@@ -6,15 +6,15 @@
  * and a seed, both derived from the ledger and therefore equal on all nodes. protocols/agreed-world.md is the
  * specification.
  *
- * The world has four revisions, and the adapter takes the newest that the network's wire version offers. From the second
- * on, the program's timers follow a logical clock. They run by themselves during a request, a start and a shutdown. At all
+ * The program's timers follow a logical clock. They run by themselves during a request, a start and a shutdown. At all
  * other times they run only when this file lets an exact time pass, so a slow node runs no more of them than a fast one.
  *
- * In the third, no clock goes back. A new adapter knows only the ledger's time, so the program's clocks must never be
+ * No clock goes back. A new adapter knows only the ledger's time, so the program's clocks must never be
  * ahead of the next ledger: `endLedger` waits for real time, and the wall clock is held in a start and before a restart.
  * A server that may have yet to save gets further. The next adapter then takes that time over with the save (`resumeAt`).
  *
- * The fourth has the clocks of the third, and lets a server's files keep their times (http/file-times.ts).
+ * The tracer also has the rules of stored adapters, so this file asks for its own: the third revision, and the fourth if
+ * files keep their times (http/file-times.ts).
  */
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readlinkSync, writeSync } from 'node:fs'
@@ -41,23 +41,16 @@ const ORDERS = {
   keepTimes: 13,
   tellKeptTimes: 14
 }
-/** The revision that brought each rule, as in src/contract/native/tracer/world.h. */
-const REVISION = { first: 1, logicalClock: 2, steadyClocks: 3 } as const
-type Revision = (typeof REVISION)[keyof typeof REVISION]
 /** Only the agreed world has process ids above this. */
 export const PID_BASE = 5_000_000
 const TRACER_LINK = '/memfd:hp-tracer (deleted)'
-/** In the first revision, a request that waits for the wall clock sees it step after this much real time. */
-const PATIENCE_MS = 1000
-/** The same for a server's start, which takes seconds, and whose threads may poll the clock meanwhile. */
-const START_PATIENCE_MS = 10_000
-/** In the third, a thread that spins keeps the timers of other threads waiting for this share of `patienceMs`. */
+/** A thread that spins keeps the timers of other threads waiting for this share of `patienceMs`. */
 const SPIN_SHARE = 1 / 10
 /**
- * By revision. A server's start is dated this long before its first request. That request thus has the same time whether or not a
+ * A server's start is dated this long before its first request. That request thus has the same time whether or not a
  * start was needed.
  */
-const START_LEAD_NS = { 1: 1000n, 2: 2_000_000_000n, 3: 1_000_000n }
+const START_LEAD_NS = 1_000_000n
 const NO_CEILING_NS = 2n ** 63n - 1n
 /**
  * A start's timers run until the adapter notices that the server listens, which takes longer on a slow node. So all nodes
@@ -107,8 +100,8 @@ class TracedWorld {
   #hasGuessed = false
   /** Takes the place of this ledger's time if it is later. */
   #resumedMs = 0
-  /** The rules for clocks that the tracer has granted. Undefined until the first moment. */
-  #revision: Revision | undefined
+  /** False until the first moment. */
+  #isLogical = false
   /** The real time for which the tracer may wait until the timers of one order have done their work. */
   patienceMs = 0
 
@@ -118,7 +111,7 @@ class TracedWorld {
 
   /** True if the program's timers run only when this file lets them. */
   get isLogical(): boolean {
-    return (this.#revision ?? REVISION.first) >= REVISION.logicalClock
+    return this.#isLogical
   }
 
   /** Turns the agreed world off, for the option `world: false`. */
@@ -134,8 +127,8 @@ class TracedWorld {
   beginStart(isRequest: boolean): { prefix: string[]; env: Record<string, string> } {
     if (!this.#begin(true, isRequest)) return { prefix: [], env: {} }
     if (!isRequest) this.#holdWallClock(0n)
-    const preloads = this.isLogical && { LD_PRELOAD: [PRELOAD, process.env.LD_PRELOAD ?? []].flat().join(':') }
-    return { prefix: [this.#tracerPath, 'enter'], env: { ...VARIABLES, ...preloads } }
+    const LD_PRELOAD = [PRELOAD, process.env.LD_PRELOAD ?? []].flat().join(':')
+    return { prefix: [this.#tracerPath, 'enter'], env: { ...VARIABLES, LD_PRELOAD } }
   }
 
   /** Call this once a new server listens. */
@@ -144,7 +137,7 @@ class TracedWorld {
     await Promise.resolve()
     this.#runTimers(ORDERS.passTime, toNs(START_MS))
     this.#holdWallClock(NO_CEILING_NS)
-    if (this.#revision === REVISION.steadyClocks) this.endRequest()
+    this.endRequest()
   }
 
   /** Call this just before a running server gets a request. */
@@ -169,7 +162,7 @@ class TracedWorld {
     const nowMs = ledger.timems + this.#requests - 1
     if (running.farewellMs !== undefined) {
       const nextMs = freeMs === 0 ? running.farewellMs : Math.max(running.farewellMs, nowMs + freeMs + 2)
-      this.#holdWallClock(toNs(nextMs) - START_LEAD_NS[REVISION.steadyClocks] - 1n)
+      this.#holdWallClock(toNs(nextMs) - START_LEAD_NS - 1n)
     }
     this.#runTimers(ORDERS.catchUp, toNs(nowMs + beyondMs))
   }
@@ -179,7 +172,7 @@ class TracedWorld {
    * known, it is 0. Unless the result is null, the caller must let at least that time pass.
    */
   findFirstTimer(limitMs: number): number | null {
-    if (this.#revision !== REVISION.steadyClocks) return 0
+    if (!this.isLogical) return 0
     const calm = toBytes(0n)
     this.#order(ORDERS.tellCalm, calm)
     return calm.readBigInt64LE() > toNs(limitMs) ? null : Number(calm.readBigInt64LE() / toNs(1))
@@ -208,7 +201,7 @@ class TracedWorld {
 
   /** Returns the first time for a request after a server that has just ended, or 0 if the tracer cannot tell. */
   findResumeTime(): number {
-    if (this.#revision !== REVISION.steadyClocks) return 0
+    if (!this.isLogical) return 0
     // The tracer tells only the later of the two clocks. A new program without a lead has both at the wall clock.
     this.#chooseRevision()
     const { status } = spawnSync(this.#tracerPath, ['enter', '/bin/sh', '-c', ':'], { stdio: 'ignore' })
@@ -232,20 +225,19 @@ class TracedWorld {
    */
   async endLedger(): Promise<void> {
     if (this.#ledger() === null || this.#beganMs === null) return
-    const isSteady = this.#revision === REVISION.steadyClocks
-    const dueMs = isSteady ? this.#nextMs() : this.#resumedMs
+    const dueMs = this.isLogical ? this.#nextMs() : this.#resumedMs
     const aheadMs = dueMs - Math.max(this.#facts?.timems ?? 0, this.#reachedMs)
     const endMs = Math.min(this.#beganMs + aheadMs, performance.now() + dueMs - Date.now())
     while (performance.now() < endMs) await delay(Math.ceil(endMs - performance.now()))
     this.#reachedMs = dueMs
-    if (isSteady && this.#hasGuessed) this.#chooseRevision()
+    if (this.isLogical && this.#hasGuessed) this.#chooseRevision()
     this.#hasGuessed = false
   }
 
   /** Asks for the fourth revision, which the next three methods need. Call this once, before the first moment. */
   chooseKeptTimes(): boolean {
     if (this.#ledger() === null) return false
-    return this.#chooseRevision() === REVISION.steadyClocks && this.#isGranted(ORDERS.chooseFourth)
+    return this.#chooseRevision() && this.#isGranted(ORDERS.chooseFourth)
   }
 
   /** Gives `timeNs` to whatever is written from the real time `fromNs` on. */
@@ -274,7 +266,7 @@ class TracedWorld {
   #nextMs(): number {
     const latest = toBytes(0n)
     this.#order(ORDERS.tellLatest, latest)
-    return Number((latest.readBigInt64LE() + START_LEAD_NS[REVISION.steadyClocks]) / toNs(1)) + 1
+    return Number((latest.readBigInt64LE() + START_LEAD_NS) / toNs(1)) + 1
   }
 
   #ledger(): { secret: string; timems: number } | null {
@@ -294,32 +286,26 @@ class TracedWorld {
     if (ledger === null) return false
     const number = isRequest ? this.#requests++ : this.#requests
     // A node that has just started cannot know how far earlier programs have moved the clocks.
-    const forgets =
-      this.#revision === REVISION.steadyClocks
-        ? this.#beganMs === null
-        : this.#revision === REVISION.logicalClock && (!isRequest || number === 0)
-    if (this.#revision === undefined || (isStart && forgets)) this.#revision = this.#chooseRevision()
+    if (!this.isLogical || (isStart && this.#beganMs === null)) this.#isLogical = this.#chooseRevision()
+    if (!this.isLogical) return false
     this.#beganMs ??= performance.now()
     // A ledger's time has no microseconds, but programs use them to seed generators and to make unique names.
     const microseconds = deriveSeed(ledger.secret, `time ${number}`).readUInt32BE() % 1000
-    const leadNs = START_LEAD_NS[this.#revision]
-    const timeNs = toNs(ledger.timems + number) + (isRequest ? BigInt(1000 * microseconds) : -leadNs)
-    const patienceMs = this.isLogical ? SPIN_SHARE * this.patienceMs : isRequest ? PATIENCE_MS : START_PATIENCE_MS
+    const timeNs = toNs(ledger.timems + number) + (isRequest ? BigInt(1000 * microseconds) : -START_LEAD_NS)
+    const patienceMs = SPIN_SHARE * this.patienceMs
     const seed = deriveSeed(ledger.secret, `${isRequest ? 'request' : 'start'} ${number}`)
     this.#order(ORDERS.beginMoment, Buffer.concat([toBytes(timeNs, toNs(patienceMs), BigInt(isStart)), seed]))
     return true
   }
 
-  /** This also makes the tracer forget by how much the clocks are ahead of the ledger. */
-  #chooseRevision(): Revision {
+  /** Asks for the third revision. This also makes the tracer forget by how much the clocks are ahead of the ledger. */
+  #chooseRevision(): boolean {
     this.#reachedMs = 0
-    if (!this.#isGranted(ORDERS.chooseSecond, Buffer.of(Number(hasOwnNetwork())))) return REVISION.first
-    return this.#revision === REVISION.steadyClocks || this.#isGranted(ORDERS.chooseThird)
-      ? REVISION.steadyClocks
-      : REVISION.logicalClock
+    const isSecond = this.#isGranted(ORDERS.chooseSecond, Buffer.of(Number(hasOwnNetwork())))
+    return isSecond && (this.isLogical || this.#isGranted(ORDERS.chooseThird))
   }
 
-  /** A tracer that does not offer a revision answers as that of an older release does, which does not know the order. */
+  /** The tracer refuses a revision that the wire version in force lacks. */
   #isGranted(order: number, bytes?: Buffer): boolean {
     try {
       this.#order(order, bytes)
@@ -332,7 +318,7 @@ class TracedWorld {
 
   /** Keeps waits and reads from taking the wall clock beyond this time, or beyond its present millisecond. */
   #holdWallClock(ceilingNs: bigint): void {
-    if (this.#revision === REVISION.steadyClocks) this.#order(ORDERS.holdWallClock, toBytes(ceilingNs))
+    if (this.isLogical) this.#order(ORDERS.holdWallClock, toBytes(ceilingNs))
   }
 
   /** Blocks until the program is idle again. */

@@ -4,6 +4,7 @@
  */
 
 import type { ConfigNumber, ConsensusConfig } from '../base/model/index.js'
+import { WIRE } from '../base/model/wire.js'
 import { argumentsOf, settingsOf } from '../contract/hotpocket/patch.js'
 import type { ConfigKey } from './keys.js'
 
@@ -27,7 +28,7 @@ export const AGREED_NUMBERS = Object.keys(AGREED_KEYS) as ConfigNumber[]
 export function agreedKeysOf(config: ConsensusConfig): Record<string, unknown> {
   const present = AGREED_NUMBERS.filter((name) => config[name] !== undefined)
   const numbers = Object.fromEntries(present.map((name) => [AGREED_KEYS[name], config[name]]))
-  if (config.wireVersion !== undefined) numbers.wireversion = config.wireVersion
+  numbers.wireversion = config.wireVersion ?? WIRE.oldest
   const unsignedinputs = config.signedOnly ? 'off' : 'on'
   if (config.interface === undefined) return config.signedOnly ? { ...numbers, unsignedinputs } : numbers
   const settings = settingsOf(config)

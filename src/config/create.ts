@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto'
 import { chmod, lstat, mkdir, realpath, rename, stat, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createKeyPair, type KeyPair } from '../base/crypto/index.js'
+import { WIRE } from '../base/model/wire.js'
 import {
   explainLinked,
   isReadOnly,
@@ -85,6 +86,8 @@ function newConfig(options: CreateOptions, keys: KeyPair, isOutside: boolean): R
     ...shown,
     // The key's own default is off, because an hp.cfg without it belongs to an open network.
     restrict: true,
+    // The key is part of the genesis, so a newer default would change the id of every network whose hp.cfg lacks it.
+    wireversion: WIRE.newest,
     ip: '::',
     pubmaxsize: Math.min(NEW_MESSAGE_BYTES, Number(options.extra?.ledgerbytes) || NEW_MESSAGE_BYTES),
     tcpport: options.tcpport ?? 0,

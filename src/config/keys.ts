@@ -130,7 +130,7 @@ const networkKeys = {
     fallback: WIRE.oldest,
     unit: 'a wire version',
     scope: 'network',
-    doc: 'The network’s initial wire protocol version. It increases automatically once all validators speak a newer one.'
+    doc: 'The wire protocol version with which the network was founded. `new` writes the newest. The network raises its own version automatically, so never change this key.'
   }),
   minroundtime: integerKey({
     ...agreed(CONFIG_RANGES.minRoundtimeMs),

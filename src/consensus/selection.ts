@@ -10,7 +10,8 @@
  * whether or not they hold D's proposal.
  *
  * A hearing is a periodic exception, for networks without approval lists: a ledger that waits for slow validators too,
- * because their approvals could complete the quorum for a change of the config. A differing choice costs a round, never
+ * because their approvals could complete the quorum for a change of the config. Without it, one Byzantine validator could
+ * keep a stored network at its old wire version, which serves no users. A differing choice costs a round, never
  * safety. See protocols/consensus.md, "Slow validators".
  */
 
@@ -20,7 +21,7 @@ import { countApprovals } from './approvals.js'
 import type { RoundTimeouts } from './round-timeouts.js'
 import type { SlowValidatorDetector } from './slow-validator-detector.js'
 
-/** Release 0.3 holds its hearings in the ledgers whose seq is a multiple of this. */
+/** Hearings are held in the ledgers whose seq is a multiple of this. */
 const HEARING_EVERY = 8
 
 export interface Selection {

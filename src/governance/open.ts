@@ -31,7 +31,7 @@ export interface Governance extends Membership {
 export async function openMembership({ config, publicKey, ledgers, chain, signal, log }: Stores): Promise<Membership> {
   const joinedId = await JoinedId.open(ledgers, log)
   const approvals = await Approvals.load(ledgers, chain.agreed, log)
-  const wire = new WireUpgrade(chain, publicKey, log, ledgers.tip().seq)
+  const wire = new WireUpgrade(chain, publicKey, log)
   const lists = await GuestLists.open({ self: publicKey, ledgers, chain })
   const guests = new Guests({ lists, chain, isClosed: config.network.restrict, signal, log })
   return { joinedId, approvals, wire, guests }

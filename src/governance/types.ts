@@ -30,6 +30,6 @@ export interface InvitationRequest {
   /** The public half of the invitation's key. The node never learns the secret half. */
   key: PublicKey
   expiresMs: number
-  /** Set on the node that makes the invitation, which then is the host of its holder. Release 0.3 refuses this field. */
+  /** Set on the node that makes the invitation, which then is the host of its holder. */
   admits?: 'validator' | 'observer' | undefined
 }

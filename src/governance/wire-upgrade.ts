@@ -1,13 +1,14 @@
 /**
  * Raises the network's wire version automatically after a rolling update. The wire version is the version of the
  * protocol and of the consensus rules, and is part of the agreed config. Once all validators are connected and support
- * a newer version, this validator approves it in its proposals. The version in force also sets the oldest release that
- * may connect. "Wire versions" in protocols/network.md has the rules.
+ * a newer version, this validator approves it in its proposals. It does not wait for absent validators to approve
+ * `WIRE.oldestPeer`, because one that lacks that version could not connect anyway. The version in force also sets the oldest
+ * release that may connect. "Wire versions" in protocols/network.md has the rules.
  */
 
 import type { Logger } from 'pino'
 import type { ConfigApproval, Ledger, PublicKey } from '../base/model/index.js'
-import { WIRE, wireOf, YOUNG_LEDGERS } from '../base/model/wire.js'
+import { WIRE, wireOf } from '../base/model/wire.js'
 import { abbreviate } from '../base/util/format.js'
 import { NodeError } from '../base/util/node-error.js'
 import type { AgreedChain, Engine, LedgerListener } from '../engine/api/engine.js'
@@ -23,13 +24,10 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
   readonly #log: Logger
   #network: WireNetwork | null = null
   #version: number
-  /** The number of the last closed ledger. */
-  #seq: number
   /** The version that this validator approves, or 0. */
   #approved = 0
 
-  constructor(chain: Pick<AgreedChain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger, seq = 0) {
-    this.#seq = seq
+  constructor(chain: Pick<AgreedChain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger) {
     this.#chain = chain
     this.#self = self
     this.#log = log
@@ -58,27 +56,12 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
     return isPossible ? [{ kind: 'wire', version: common }] : []
   }
 
-  /**
-   * Requests a ledger immediately if an upgrade is approved. A new network with one validator then upgrades at its
-   * start, however long its rounds are.
-   */
+  /** Requests a ledger immediately if an upgrade is approved, so that it takes no idle round. */
   hasten(own: readonly ConfigApproval[], engine: Pick<Engine, 'requestLedger'>): void {
     if (own.some(({ kind }) => kind === 'wire')) engine.requestLedger()
   }
 
-  /** True in a new network that will soon reach `version`, because all its validators are connected and support it. */
-  willReachSoon(version: number): boolean {
-    return this.#seq < YOUNG_LEDGERS && this.#chain.agreed.unl.every((key) => this.#versionOf(key) >= version)
-  }
-
-  /** Like `willReachSoon`, but assumes that the validators that are not connected yet support the version. */
-  mayReachSoon(version: number): boolean {
-    const versions = this.#chain.agreed.unl.map((key) => this.#versionOf(key))
-    return this.#seq < YOUNG_LEDGERS && versions.every((own) => own === 0 || own >= version)
-  }
-
   ledgerClosed({ config, header }: Ledger): void {
-    this.#seq = header.seq
     if (config === null || wireOf(config) === this.#version) return
     this.#version = this.#readVersion()
     this.#log.info(`ledger ${header.seq} moves the network to wire version ${this.#version}`)
@@ -88,12 +71,12 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
   /** Names the validators that keep the network on an old version. Returns null if there are none. */
   describeDelay(approvals: readonly ConfigApproval[]): string | null {
     if (this.#version >= WIRE.newest) return null
-    const next = Math.max(WIRE.oldestPeer, this.#version + 1)
+    const next = this.#version + 1
     const lagging = this.#listValidators(approvals).filter((key) => this.#versionOf(key) < next)
     if (lagging.length === 0) return null
     const names = lagging.map((key) => {
-      const version = this.#versionOf(key)
-      return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
+      const version = this.#network?.peer(key).wireVersion ?? null
+      return `${abbreviate(key)} (${version === null ? 'not connected' : `speaks ${version}`})`
     })
     return `the network stays at wire version ${this.#version}, with the rules of an older release, until all validators speak ${next}: upgrade, start or remove ${names.join(', ')}`
   }
@@ -107,9 +90,9 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
     return [...this.#chain.agreed.unl, ...coming]
   }
 
-  /** Returns the newest wire version that a node supports, or 0 if it is not connected. */
+  /** Returns the newest wire version that a node is known to support. */
   #versionOf(key: PublicKey): number {
-    return key === this.#self ? WIRE.newest : (this.#network?.peer(key).wireVersion ?? 0)
+    return key === this.#self ? WIRE.newest : (this.#network?.peer(key).wireVersion ?? WIRE.oldestPeer)
   }
 
   #readVersion(): number {

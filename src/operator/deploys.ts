@@ -7,7 +7,7 @@
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Hash } from '../base/model/index.js'
-import { WIRE, wireOf } from '../base/model/wire.js'
+import { BEING_UPGRADED, isBeingUpgraded, wireOf } from '../base/model/wire.js'
 import { NodeError } from '../base/util/node-error.js'
 import { shellWord } from '../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../base/util/thrown.js'
@@ -27,7 +27,6 @@ import { checkStoredProgram } from '../governance/deploy/outdated.js'
 import { checkBudget } from '../governance/programs/budget.js'
 import { findDeployedBinary } from '../governance/programs/command.js'
 import { checkReplaceable } from '../governance/programs/folders.js'
-import { describeTooNew } from '../governance/programs/manifest.js'
 import { commandOf, readManifest } from '../governance/programs/published.js'
 import { AdminError, type DeploymentsView, type ProgramView } from './admin-api/index.js'
 import type { NodeView } from './node-view.js'
@@ -36,12 +35,9 @@ const SELF_UPGRADING =
   'a hotpocket contract is part of the agreed state and replaces itself: send it the new version as an input, and let it write the files, and bin_path in patch.cfg'
 
 /** Returns why this network accepts no deploy now, or null. */
-function checkDeployable({ chain, wire, approvals }: NodeView): string | null {
+function checkDeployable({ chain }: NodeView): string | null {
   if (chain.agreed.interface === 'hotpocket') return SELF_UPGRADING
-  if (wireOf(chain.agreed) >= WIRE.programs) return null
-  return (
-    wire.describeDelay(approvals.own) ?? `the validators have yet to agree on wire version ${WIRE.programs}: try again`
-  )
+  return isBeingUpgraded(chain.agreed) ? BEING_UPGRADED : null
 }
 
 export async function viewDeployments(node: NodeView): Promise<DeploymentsView> {
@@ -64,20 +60,17 @@ export function describeProgram(node: NodeView, hash: Hash, signal: AbortSignal,
   return (fetch ? fetcher.program(hash, signal) : fetcher.manifest(hash, signal)).catch(refuse)
 }
 
-/** Fetches a program before its approval, so that its quorum can run it and hand it on. Returns notes for the operator. */
-export async function prepareApproval(node: NodeView, hash: Hash): Promise<string[]> {
+/** Fetches a program before its approval, so that its quorum can run it and hand it on. */
+export async function prepareApproval(node: NodeView, hash: Hash): Promise<void> {
   const refusal = checkDeployable(node)
   if (refusal !== null) throw new AdminError('bad-request', refusal)
   const { programs, config, signal } = node
   await checkBin(config.dir)
   if (hash === ORIGINAL_PROGRAM) {
     await requireOriginal(config.dir)
-    await refuseOutdated(node, hash)
-    return []
+    return await refuseOutdated(node, hash)
   }
   const manifest = await programs.fetcher.program(hash, signal).catch(refuse)
-  const tooNew = describeTooNew(manifest, wireOf(node.chain.agreed))
-  if (tooNew !== null) throw new AdminError('bad-request', tooNew)
   const command = await findDeployedBinary(manifest, commandOf(config).binary)
   try {
     resolveBinary(command.startsWith('state/') ? config.dir : programs.store.rootOf(hash), command, CONTRACT_PATH)
@@ -85,7 +78,6 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<strin
     throw new AdminError('bad-request', `the program starts with ${command}, which this node cannot run: install it`)
   }
   await refuseOutdated(node, hash)
-  return []
 }
 
 async function refuseOutdated({ chain, config }: NodeView, hash: Hash): Promise<void> {

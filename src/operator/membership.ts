@@ -119,7 +119,7 @@ export async function approve(
     if (wanted.kind === 'set' && wanted.name === 'execTimeoutMs') notes.push(...checkExecTimeout(node, wanted.value))
     if (wanted.kind === 'program') {
       await node.programs.markUsed(wanted.hash)
-      notes.push(...(await prepareApproval(node, wanted.hash)))
+      await prepareApproval(node, wanted.hash)
       await node.programs.keepForReturn(node.chain.agreed.program)
       await node.trials.noteApproval()
     }

@@ -10,6 +10,8 @@ import type { ConsensusConfig } from './index.js'
  * so these stay for ever.
  */
 const RULES_OF_HISTORY = {
+  /** Validators announce their results without waiting for the next ledger. */
+  attestations: 3,
   /** Ledgers may hold inputs that their users have signed. */
   signedInputs: 4,
   /** The config may name a deployed program. */
@@ -74,26 +76,13 @@ const RULES_OF_HISTORY = {
   fileTimes: 10
 } as const
 
-/** Rules of service only keep a node from sending what an older one cannot read. No stored ledger depends on them. */
-const RULES_OF_SERVICE = {
-  /** Validators announce their results without waiting for the next ledger. */
-  attestations: 3,
-  /** An invitation names the validators. */
-  fullInvitations: 7,
-  /** A validator passes an adapted server a stand-in for the user's address. */
-  standIns: 8,
-  /** An adapted server's large response is fetched in parts. */
-  responseParts: 8
-} as const
-
 /** The range of wire versions whose rules this release follows, and the version that brought each feature. */
 export const WIRE = {
   oldest: 2,
   newest: 10,
-  /** A peer must support this version, even while an older one is in force. */
+  /** Every peer supports this version. A network below it moves to it at once, and serves its users only then. */
   oldestPeer: 10,
-  ...RULES_OF_HISTORY,
-  ...RULES_OF_SERVICE
+  ...RULES_OF_HISTORY
 } as const
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */
@@ -105,3 +94,8 @@ export function wireOf(config: ConsensusConfig): number {
   const hasNewFields = config.interface !== undefined || config.signedOnly === true
   return Math.max(config.wireVersion ?? 0, hasNewFields ? WIRE.signedInputs : WIRE.oldest)
 }
+
+/** True while a network closes its last ledgers by an older release's rules. They take no signed request and no deploy. */
+export const isBeingUpgraded = (config: ConsensusConfig): boolean => wireOf(config) < WIRE.oldestPeer
+
+export const BEING_UPGRADED = `the network is moving to wire version ${WIRE.oldestPeer}, which needs a quorum of upgraded validators: try again`

@@ -8,7 +8,6 @@ import { readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { type Command, Option } from 'commander'
 import type { History } from '../../base/model/history.js'
-import { WIRE } from '../../base/model/wire.js'
 import { DirectoryError } from '../../base/system/directory-error.js'
 import { withCommandLock } from '../../base/system/directory-lock.js'
 import { makeDurable } from '../../base/util/durable-file.js'
@@ -162,7 +161,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     ...(options.name !== undefined && { name: options.name }),
     ...(options.exectimeout !== undefined && { exectimeout: options.exectimeout }),
     ...(options.history !== undefined && { history: options.history }),
-    ...(options.unsignedinputs && { unsignedinputs: options.unsignedinputs, wireversion: WIRE.newest }),
+    ...(options.unsignedinputs && { unsignedinputs: options.unsignedinputs }),
     ...(options.open && { restrict: false }),
     ...(options.contractid !== undefined && { contractid: options.contractid })
   }

@@ -7,7 +7,6 @@
 import { randomBytes } from 'node:crypto'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { parseNetworkId } from '../../base/model/network-id.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
 import { DAY_MS, durationMs } from '../../base/util/duration.js'
 import { formatCount } from '../../base/util/format.js'
 import { loadConfig, readRecoveries } from '../../config/index.js'
@@ -76,9 +75,7 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   if (networkId === null) throw new CliError('the node is still starting: try again')
   const addresses = chooseAddresses(status, options.address)
   const expiresMs = Date.now() + options.expires
-  // Operators of an older release must be able to read the line, as long as they can be in the network.
-  const { agreed } = await adminRequest(dirs[0] as string, '/v1/config')
-  const validators = (wireOf(agreed) >= WIRE.fullInvitations && parseNetworkId(fullNetworkId)?.named) || undefined
+  const validators = parseNetworkId(fullNetworkId)?.named ?? undefined
   const { history, network } = await loadConfig(dirs[0] as string, { checkFiles: false, needsKey: false })
   const seed = randomBytes(SEED_BYTES)
   const invitation = { networkId, inviter, addresses, seed, expiresMs, validators, isForObserver }

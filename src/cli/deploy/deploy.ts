@@ -11,7 +11,6 @@
 
 import { stat } from 'node:fs/promises'
 import type { Hash } from '../../base/model/index.js'
-import { WIRE } from '../../base/model/wire.js'
 import { hasLeftRoot } from '../../base/system/credentials.js'
 import { refuseNewerFormat } from '../../base/system/directory-lock.js'
 import { asOwnerOf } from '../../base/system/directory-owner.js'
@@ -25,13 +24,7 @@ import { ProgramStore } from '../../governance/deploy/store.js'
 import { checkBudget, raiseByConfigSet } from '../../governance/programs/budget.js'
 import { CLOSING_ADVICE } from '../../governance/programs/exposure.js'
 import { copyFiles } from '../../governance/programs/files.js'
-import {
-  type ContractManifest,
-  describeTooNew,
-  manifestHash,
-  withFilesForLinks,
-  withoutFramesSetting
-} from '../../governance/programs/manifest.js'
+import { manifestHash } from '../../governance/programs/manifest.js'
 import { holdsSeedData } from '../../governance/programs/seed-data.js'
 import {
   AdminError,
@@ -309,25 +302,11 @@ async function prepare(
   const program = { ...built, manifest: added.manifest }
   const { notes, wantsSignedOnly } = program
   for (const note of [...added.notes, ...notes]) printNote(printable(note))
-  const { manifest: whole, sourceOf } = await withoutSpentData(program, to.dir, options.workDir, to.inForce)
-  if (holdsSeedData(whole.files)) printNote(HOLDS_SEED_DATA)
-  const manifest = fitToWire(whole, to.wireVersion)
+  const { manifest, sourceOf } = await withoutSpentData(program, to.dir, options.workDir, to.inForce)
+  if (holdsSeedData(manifest.files)) printNote(HOLDS_SEED_DATA)
   const store = async (dir: string) => {
     await refuseNewerFormat(dir)
     await new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root))
   }
   return { hash: manifestHash(manifest), program: manifest, ownArgs: built.manifest.args, store, wantsSignedOnly }
-}
-
-/**
- * Converts a manifest to the form that the network's wire version allows, so that older releases compute the same hash.
- */
-function fitToWire(given: ContractManifest, wireVersion: number): ContractManifest {
-  const whole = wireVersion < WIRE.declaredFrames ? withoutFramesSetting(given) : given
-  const manifest = wireVersion < WIRE.largePrograms ? withFilesForLinks(whole) : whole
-  const refusal = describeTooNew(manifest, wireVersion)
-  if (refusal !== null) throw new CliError(refusal)
-  if (manifestHash(manifest) !== manifestHash(whole))
-    printNote('links are deployed as copies of their files, because older releases in this network know no links')
-  return manifest
 }

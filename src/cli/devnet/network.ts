@@ -10,7 +10,6 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { createKeyPair } from '../../base/crypto/index.js'
-import { WIRE } from '../../base/model/wire.js'
 import { acquireNodeLock, refuseNewerFormat } from '../../base/system/directory-lock.js'
 import { makeDurable, replaceFile } from '../../base/util/durable-file.js'
 import { makeDirs, removeAll, withTempDir } from '../../base/util/files.js'
@@ -146,7 +145,6 @@ async function createNodes(
         ...addressKeysOf(plan, index, peerIds),
         roundtime: 1000,
         minroundtime: 0,
-        wireversion: WIRE.newest,
         pubmaxcpm: 0,
         pubmaxaddrconns: 10_000,
         reads: 'on',

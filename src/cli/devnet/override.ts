@@ -69,7 +69,6 @@ export function translateOverride(override: Keys): Override {
   }
   if (unused.length > 0) notes.push(`without effect here: ${unused.join(', ')}`)
   // HotPocket's clients give an input ten ledgers, so only HotPocket's pace lets it live as long as they expect.
-  // The wire version lets that pace follow a contract that changes its round time in the very first ledger.
   const pace = { minroundtime: own.roundtime ?? keys.roundtime, wireversion: WIRE.newest }
   return { keys: { ...keys, ...pace, ...own }, notes }
 }

@@ -37,7 +37,7 @@ export interface Invitation {
   /** The secret of the invitation's key. */
   seed: Uint8Array
   expiresMs: number
-  /** With these, the line carries the full id. Release 0.3 cannot read such a line. */
+  /** With these, the line carries the full id. */
   validators?: NamedValidators | undefined
   isForObserver?: boolean
 }

@@ -5,15 +5,13 @@
 import { basename, join } from 'node:path'
 import { findEdition } from '../../base/compat/edition.js'
 import { BRISK_ROUNDTIME_MS, QUIET_ROUNDTIME_MS } from '../../base/model/pace.js'
-import { WIRE } from '../../base/model/wire.js'
 import { findTexts, listFilesBelow } from '../../base/util/file-texts.js'
 import { DEFAULT_CONTRACT_ID } from '../../config/index.js'
 import { unwrap } from './adapters/wrap.js'
 import { readContractJson } from './contract-json.js'
 import type { Program } from './prepare.js'
 
-/** Without unsigned inputs, users need signed requests from the first ledger on. */
-const SIGNED_ONLY = { unsignedinputs: 'off', wireversion: WIRE.newest }
+const SIGNED_ONLY = { unsignedinputs: 'off' }
 const HOOKS = ['onLedger', 'on_ledger', 'OnLedger']
 const SOURCE = /\.([cm]?[jt]sx?|py|go)$/
 /** Dependencies, pages, and the copies of the libraries, which name the hook whether or not it is used. */

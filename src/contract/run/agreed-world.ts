@@ -85,7 +85,7 @@ export class AgreedWorld {
     const cause = isWanted ? await this.#findCause(execution, makeRoom) : null
     const traced = isWanted && cause === null ? { tracing: { worldRevision: revisionOf(execution) } } : {}
     this.needsCoordinatedRestart = needsCoordinatedRestart(execution, this.#options)
-    // Every new network passes through the older wire versions in its first ledgers, with no step by its operators.
+    // A network whose hp.cfg names no `wireversion` leaves the oldest in its first ledgers, with no step by its operators.
     if (cause === 'secret' && execution.seq <= YOUNG_LEDGERS) return traced
     const lack = cause && {
       found: `the adapted program gets no agreed clock and random bytes, because ${LACKS[cause][0]}`,

@@ -15,7 +15,7 @@ export type InputOutcome =
   | { status: 'dropped'; cause: DropCause }
 
 /** The last two apply only to batches: a new wire version has changed their form, or their expiry is too far ahead. */
-export type DropCause = 'stopping' | 'too-large' | 'updated' | 'premature'
+export type DropCause = 'stopping' | 'too-large' | 'premature'
 
 export const STOPPING = 'the node is stopping: send the input to another node'
 

@@ -1,8 +1,7 @@
 /**
  * The manifest of a program: its command, its settings, and every file of bin/ with its hash. The hash of the encoded
  * manifest identifies the program, and is what validators approve in a deploy. Manifests come from peers, so decoding
- * accepts only the canonical form, and no path or link that leaves bin/. The last functions adapt a manifest to
- * networks that still have older releases. protocols/deploy.md has the rules.
+ * accepts only the canonical form, and no path or link that leaves bin/. protocols/deploy.md has the rules.
  */
 
 import { posix } from 'node:path'
@@ -19,9 +18,8 @@ import {
 import * as pb from '../../base/codec/pb/join.js'
 import { taggedHash } from '../../base/crypto/index.js'
 import type { Hash } from '../../base/model/index.js'
-import { WIRE } from '../../base/model/wire.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { keyOfSetting, parseSettings, SETTINGS_MAX, toSettings } from '../../config/index.js'
+import { parseSettings, SETTINGS_MAX, toSettings } from '../../config/index.js'
 
 export const CONTRACT_FILES_MAX = 65_536
 export const CONTRACT_BYTES_MAX = 1024 * 1024 * 1024
@@ -29,8 +27,6 @@ export const MANIFEST_BYTES_MAX = 16 * 1024 * 1024
 /** The most content in one answer to a peer. */
 export const PIECE_BYTES = 512 * 1024
 export const PATH_BYTES_MAX = 1024
-/** What releases before wire version 6 can read. */
-const OLD_LIMITS = { files: 4096, manifestBytes: 2 * 1024 * 1024 }
 const ARGS_MAX = 256
 const MANIFEST_DOMAIN = 'hp-p2p/contract/1'
 const NAME = 'contract manifest'
@@ -170,45 +166,4 @@ export function checkPath(path: string): void {
 /** The relative target with which a link is written to a disk. */
 export function targetOf(path: string, link: string): string {
   return posix.relative(posix.dirname(`/${path}`), `/${link}`) || '.'
-}
-
-/** Says what keeps a release before wire version 6 from reading a manifest, or returns null. */
-function describeNewFeature(manifest: ContractManifest): string | null {
-  const { files, settings } = manifest
-  const link = files.find((file) => file.link !== undefined)
-  if (link !== undefined) return `the link ${link.path}`
-  if (settings !== undefined) return `the setting ${settings[0]}`
-  if (files.length > OLD_LIMITS.files) return `more than ${OLD_LIMITS.files} files`
-  return encodeManifest(manifest).length > OLD_LIMITS.manifestBytes ? 'a list of files of more than 2 MiB' : null
-}
-
-/** The settings that release 0.3 refuses, with the wire version that each needs. Its nodes would stop executing. */
-const LATER_SETTINGS = new Map<string, number>([
-  ['budget', WIRE.retries],
-  ['frames', WIRE.declaredFrames]
-])
-
-/** Says why a network at this wire version cannot take a program yet, or returns null. */
-export function describeTooNew(manifest: ContractManifest, wireVersion: number): string | null {
-  const setting = manifest.settings?.find((each) => LATER_SETTINGS.has(keyOfSetting(each)))
-  const needed = LATER_SETTINGS.get(keyOfSetting(setting ?? '')) ?? WIRE.largePrograms
-  if (wireVersion >= needed) return null
-  const feature = setting === undefined ? describeNewFeature(manifest) : `the setting ${setting}`
-  if (feature === null) return null
-  return `the program has ${feature}, which older releases cannot take, and the network is at wire version ${wireVersion}: upgrade all validators, so that it moves to ${needed}`
-}
-
-/**
- * Removes the setting `frames`, which release 0.3 refuses. Without it, each node detects the program's framing itself.
- */
-export function withoutFramesSetting({ settings: all = [], ...rest }: ContractManifest): ContractManifest {
-  const settings = all.filter((setting) => keyOfSetting(setting) !== 'frames')
-  return { ...rest, ...(settings.length > 0 && { settings }) }
-}
-
-/** Describes each link to a file as a copy of that file, as releases before wire version 6 do. */
-export function withFilesForLinks(manifest: ContractManifest): ContractManifest {
-  const known = new Map(manifest.files.map((file) => [file.path, file]))
-  const files = manifest.files.map((file) => ({ ...(known.get(file.link ?? '') ?? file), path: file.path }))
-  return { ...manifest, files }
 }

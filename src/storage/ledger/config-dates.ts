@@ -1,16 +1,14 @@
 /**
  * Records when certain config changes happened: the last change of the validator set or threshold, each validator's
- * removal, and the wire upgrade that introduced idempotent batches.
+ * removal, and the last deploy.
  *
  * The dates are rebuilt at startup from the milestones, which are the ledgers that changed the config. No node prunes
  * those, so all nodes arrive at the same dates.
  */
 
 import { networkIdOf } from '../../base/codec/index.js'
-import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
 import type { ConsensusConfig, Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
 import { formatNetworkId, prefixOf } from '../../base/model/network-id.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import { LedgerStoreError } from './errors.js'
 import { decodeLinkRecord } from './link-record.js'
@@ -32,7 +30,6 @@ export class ConfigDates {
   lastDeploy: { seq: number; timeMs: number } | null = null
   #config: ConsensusConfig
   #validatorsSince = 0
-  #idempotentAfterMs = 0
   readonly #removedAt = new Map<PublicKey, number>()
 
   /** @param first the config of the genesis */
@@ -59,7 +56,7 @@ export class ConfigDates {
   }
 
   /** Records a ledger that changes the config. Call this in ledger order. */
-  note({ seq, timeMs, taken }: Pick<LedgerHeader, 'seq' | 'timeMs' | 'taken'>, config: ConsensusConfig): void {
+  note({ seq, timeMs }: Pick<LedgerHeader, 'seq' | 'timeMs'>, config: ConsensusConfig): void {
     this.changes += 1
     if (config.program !== this.#config.program) this.lastDeploy = { seq, timeMs }
     if (quorumRuleOf(config) !== quorumRuleOf(this.#config)) {
@@ -67,18 +64,7 @@ export class ConfigDates {
       this.validatorChanges = config.recoveredAt === this.#config.recoveredAt ? this.validatorChanges + 1 : 1
     }
     for (const key of this.#config.unl) if (!config.unl.includes(key)) this.#removedAt.set(key, seq)
-    const bringsIdempotentBatches =
-      wireOf(this.#config) < WIRE.idempotentBatches && wireOf(config) >= WIRE.idempotentBatches
-    if (bringsIdempotentBatches && taken !== undefined) this.#idempotentAfterMs = timeMs + REQUEST_BATCH.lifeMs
     this.#config = config
-  }
-
-  /**
-   * An unsigned HTTP request that expires after this time becomes an idempotent batch. One that expires earlier may
-   * already have run as the plain batch that older releases make of it, so a retry must produce that same batch.
-   */
-  get idempotentAfterMs(): number {
-    return wireOf(this.#config) < WIRE.idempotentBatches ? Number.POSITIVE_INFINITY : this.#idempotentAfterMs
   }
 
   /** The last ledger that changed who can close a ledger, or 0. */

@@ -55,7 +55,6 @@ async function openServer(faults: string[]): Promise<UserServer> {
       inputBytes: LIMITS.messageBytes
     }),
     expiryOf: async () => NOW_MS + 1,
-    idempotentAfterMs: () => 0,
     invitesOneTimeUsers: () => false,
     readsFrames: async () => true,
     answerOfRead,

@@ -7,7 +7,6 @@ import { splitWords } from '../../../src/cli/project/adapters/choice.js'
 import { parseContractJson } from '../../../src/cli/project/contract-json.js'
 import { type PrepareOptions, prepareProgram } from '../../../src/cli/project/prepare.js'
 import { loadConfig } from '../../../src/config/index.js'
-import { describeTooNew } from '../../../src/governance/programs/manifest.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { type Tree, writeTree } from '../../helpers/trees.js'
@@ -19,7 +18,7 @@ const prepare = async (named: string, options: Partial<PrepareOptions>) =>
   (await prepareProgram(named, { workDir: await makeTempDir(), ...options })).manifest
 
 describe('a program with an adapter', () => {
-  it('holds the adapter, and needs the wire version that has settings', async () => {
+  it('holds the adapter and its settings', async () => {
     const manifest = await prepare('cat', { adapter: 'stdio', binargs: `-u 'two words'` })
     expect(manifest).toMatchObject({
       binary: 'node',
@@ -27,7 +26,6 @@ describe('a program with an adapter', () => {
       settings: ['adapter=stdio', 'resident=true'],
       files: [{ path: ADAPTER }]
     })
-    expect(describeTooNew(manifest, 5)).toContain('upgrade all validators')
   })
 
   it.each([

@@ -7,7 +7,7 @@ import { loadLibc } from '../../../src/base/system/libc.js'
 import { listDescendants, readUsage } from '../../../src/contract/process/process-tree.js'
 import { IS_LONG } from '../../helpers/long.js'
 import { needsLanguage } from '../../helpers/projects.js'
-import { NEEDS_TRACER, START_MS, secretOf, useAdapter, WIRE_7, WIRE_8 } from '../../unit/adapters/world-helpers.js'
+import { atWire, NEEDS_TRACER, START_MS, secretOf, useAdapter } from '../../unit/adapters/world-helpers.js'
 import { build, type TestOptions, until } from '../../unit/contract/helpers.js'
 
 const { EPERM, EACCES } = constants.errno
@@ -51,37 +51,6 @@ seen = dict(ms=time.time_ns() // 10**6, local=time.ctime(), bytes=os.urandom(8).
         .update(Buffer.alloc(100))
         .toString('hex')
     expect(await probe().run([script])).toEqual([[streamOf(0), streamOf(1)]])
-  })
-
-  it('ends its waits for the clock, which never goes back, in the first revision', async () => {
-    const since = 'seen = round(1000 * (time.time() - start))'
-    const { run } = probe()
-    const [slept, timed, spun, polled] = await run(
-      [
-        `start = time.monotonic(); time.sleep(0.05); seen = time.monotonic() - start`,
-        // This waits for a deadline on the wall clock, which is years before the machine's.
-        `start = time.monotonic(); lock = ctypes.create_string_buffer(64); libc.sem_init(lock, 0, 0)
-libc.sem_timedwait(lock, (ctypes.c_long * 2)(*divmod(time.time_ns() + 5 * 10**7, 10**9))); seen = time.monotonic() - start`,
-        `start = time.time()\nwhile time.time() < start + 0.05: pass\n${since}`,
-        `start = time.time()\nwhile time.time() < start + 0.2: time.sleep(0.01)\n${since}`
-      ],
-      WIRE_7
-    )
-    expect([slept > 0.049, timed > 0.049, spun >= 100, polled >= 1000]).toEqual([true, true, true, true])
-    expect([spun % 100, polled % 1000]).toEqual([0, 0])
-    const [next] = await run(['seen = time.time_ns() // 10**6'], WIRE_7)
-    expect(next).toBeGreaterThan(START_MS + spun + polled)
-  })
-
-  it('sees no more time pass than has passed, however many threads wait, in the first revision', async () => {
-    const script = `
-start, real = time.time(), time.monotonic()
-threads = [threading.Thread(target=lambda: [time.time(), time.sleep(1.05), time.time()]) for _ in range(50)]
-for act in 'start', 'join': [getattr(thread, act)() for thread in threads]
-seen = [time.time() - start, time.monotonic() - real]`
-    const [[agreed, real]] = await probe().run([script], WIRE_7)
-    expect(agreed).toBeGreaterThan(0.99)
-    expect(agreed).toBeLessThanOrEqual(real)
   })
 
   it('can signal, wait for and look at its processes by their agreed ids', async () => {
@@ -138,34 +107,24 @@ seen.append(libc.setgid(os.getgid()))`
     expect(other.key).not.toBe(one.key)
     expect({ ...other, key: one.key }).toEqual(one)
   })
-
-  it('sees a changed file with the time of its request, and time pass while it polls, in the first revision', async () => {
-    const [first, second, polled] = await server().run(['POST /', 'POST /', 'POST /poll'], WIRE_7)
-    expect([first.changed, second.changed].map(Math.floor)).toEqual([first.now, second.now])
-    expect((polled.now - second.now) % 1000).toBe(1)
-    expect(polled.now).toBeGreaterThan(second.now + 1000)
-  })
 })
 
-describe('the logical clock of the later revisions', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
-  it('begins with the first ledger of wire version 8, and gives each start other process ids', async () => {
+describe('the logical clock', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
+  it('dates a changed file with its request, passes while a server polls, and gives each start other process ids', async () => {
     const { run } = server()
-    const [old] = await run(['POST /'], WIRE_7)
-    expect(await run(['POST /served', 'POST /served'], WIRE_7)).toEqual([{ served: 1 }, { served: 2 }])
-    const [served, first, second, polled] = await run(['POST /served', 'POST /', 'POST /', 'POST /poll'], WIRE_8)
-    expect([served, old.pid, polled.now - second.now]).toEqual([{ served: 1 }, 5_000_001, 201])
+    const [first, second, polled] = await run(['POST /', 'POST /', 'POST /poll'])
     expect([first.changed, second.changed].map(Math.floor)).toEqual([first.now, second.now])
-    const [restarted] = await run(['POST /'], { ...WIRE_8, continues: false })
-    expect(new Set([old.pid, first.pid, restarted.pid]).size).toBe(3)
+    expect(polled.now).toBeGreaterThan(second.now + 200)
+    const [restarted] = await run(['POST /'], { continues: false })
+    expect(restarted.pid).not.toBe(first.pid)
   })
 
-  it('keeps the rules of the second revision until wire version 9, as nodes of release 0.5 have no others', async () => {
-    const script = `
-began = time.monotonic_ns()
-for _ in range(1500): time.monotonic()
-seen = [began // 10**9, time.monotonic_ns() - began > 10**7]`
-    const { run } = probe()
-    expect([await run([script], WIRE_8), await run([script])]).toEqual([[[1000, true]], [[1_601_201, false]]])
+  it('is left out while the wire version has only the rules of stored adapters', async () => {
+    const beforeMs = Date.now()
+    for (const wireVersion of [7, 8])
+      expect((await probe().run(['seen = 1000 * time.time()'], atWire(wireVersion)))[0]).toBeGreaterThanOrEqual(
+        beforeMs
+      )
   })
 
   it('finds the frequency of the TSC from wire version 10 on, which Abseil would measure by sleeping', async () => {
@@ -173,7 +132,7 @@ seen = [began // 10**9, time.monotonic_ns() - began > 10**7]`
 try: seen = open('/sys/devices/system/cpu/cpu0/tsc_freq_khz').read()
 except OSError: seen = 'missing'`
     const { run } = probe()
-    const runAt = (wireVersion: number) => run([script], { config: { ...WIRE_8.config, wireVersion } })
+    const runAt = (wireVersion: number) => run([script], atWire(wireVersion))
     expect(await runAt(9)).not.toEqual(['1000000\n'])
     expect(await runAt(10)).toEqual(['1000000\n'])
   })
@@ -220,28 +179,22 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
     expect(await probe().run([script])).toEqual([[-1, 70, 30]])
   })
 
-  it.for([
-    ['second', WIRE_8],
-    ['third', {}]
-  ] as const)(
-    "runs a server's timers by the ledgers' time, and before a restart, in the %s revision",
-    async ([, wire]) => {
-      const { runner, run } = adapt('http', ['node', 'bin/server.cjs'], [fixture('server.cjs')], {}, [
-        'timeout=60',
-        'linger=0'
-      ])
-      const file = join(runner.dir, 'state/later')
-      const savedMs = () => existsSync(file) && Number(readFileSync(file, 'utf8')) - START_MS
-      await run(['POST /later'], wire)
-      await run(['POST /'], wire)
-      expect(savedMs()).toBe(false)
-      await run(['POST /later'], wire)
-      expect(savedMs()).toBe(1999)
-      await run([], { ...wire, renews: true, timeMs: START_MS + 4000 })
-      // This server has written late, so even the third revision lets its wall clock pass the coming ledger.
-      expect(savedMs()).toBe(7000)
-    }
-  )
+  it("runs a server's timers by the ledgers' time, and before a restart", async () => {
+    const { runner, run } = adapt('http', ['node', 'bin/server.cjs'], [fixture('server.cjs')], {}, [
+      'timeout=60',
+      'linger=0'
+    ])
+    const file = join(runner.dir, 'state/later')
+    const savedMs = () => existsSync(file) && Number(readFileSync(file, 'utf8')) - START_MS
+    await run(['POST /later'])
+    await run(['POST /'])
+    expect(savedMs()).toBe(false)
+    await run(['POST /later'])
+    expect(savedMs()).toBe(1999)
+    await run([], { renews: true, timeMs: START_MS + 4000 })
+    // This server has written late, so its wall clock may pass the coming ledger.
+    expect(savedMs()).toBe(7000)
+  })
 
   it('runs no timer while the adapter is held up before it sends a request', async () => {
     const words = ['node', 'bin/server.cjs']
@@ -410,7 +363,7 @@ describe('without the agreed world', { ...NEEDS_TRACER, timeout: 300_000 }, () =
     }
   )
 
-  it('a new network, which raises its wire version by itself, is not told to upgrade', async () => {
+  it('a young network, which raises its wire version by itself, is not told to upgrade', async () => {
     const { runner, run } = probe({})
     await run(['seen = 1'], { secret: undefined, seq: 1 })
     expect(runner.worldLack).toBeNull()

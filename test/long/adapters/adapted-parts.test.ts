@@ -28,12 +28,7 @@ const OTHER = Buffer.concat([Buffer.of(~(FILE[0] as number)), FILE.subarray(1)])
 type Kind = 'ranges' | 'length' | 'chunks'
 
 /** @param fileAt the content and its tag or date at the server's request with this number */
-async function open(
-  kind: Kind,
-  fileAt = (_: number): [Buffer, string | Date] => [FILE, 'a'],
-  wireVersion = 8,
-  takesFiles = false
-) {
+async function open(kind: Kind, fileAt = (_: number): [Buffer, string | Date] => [FILE, 'a'], takesFiles = false) {
   const folder = await makeTempDir()
   const spool = join(folder, 'reader-1/spool')
   const spooled = new SpooledResponses({ folder, spareBytes: () => Number(takesFiles) })
@@ -61,7 +56,7 @@ async function open(
     expect(typeof result === 'string' || measureOutput(result) <= roomForAnswer()).toBe(true)
     return [typeof result === 'string' ? ownResponse(502, result) : result]
   }
-  const node = { facts: () => ({ wireVersion }), answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
+  const node = { answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
   const fallbacks: HttpFallback[] = [
     createAdapterFallback({
       ...adapterParts({ reads: ['/file'] }),
@@ -135,7 +130,7 @@ describe('a response that is larger than a message', () => {
     'is asked for once by a POST at a server with %s, if the node has room for a file',
     async (kind) => {
       for (const file of [FILE, Buffer.alloc(4_000_000, '\n')]) {
-        const { download, asked, spool } = await open(kind, () => [file, 'a'], 8, true)
+        const { download, asked, spool } = await open(kind, () => [file, 'a'], true)
         expect([(await download({ method: 'POST' })).body.equals(file), asked.length, readdirSync(spool)]).toEqual([
           true,
           1,
@@ -151,10 +146,5 @@ describe('a response that is larger than a message', () => {
     writeFileSync(join(folder, 'private'), 'text')
     symlinkSync(join(folder, 'private'), join(folder, '1/spool', name))
     expect(await new SpooledResponses({ folder, spareBytes: () => 1 }).use(`~${name}`, '', async () => {})).toBe(false)
-  })
-
-  it('is refused before wire version 8', async () => {
-    const { download } = await open('length', undefined, 7)
-    expect((await download()).status).toBe(502)
   })
 })

@@ -1,29 +1,51 @@
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { HotPocketClient } from '../../../src/client/node.js'
+import { callCli, callJson } from '../../helpers/call-cli.js'
 import { Cluster } from '../../helpers/cluster.js'
+import { MAIN } from '../../helpers/node-process.js'
+import { buildRelease, hasCommit, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
+import { lacking, wireAt } from '../../helpers/rolling-update.js'
 import { waitUntil } from '../../helpers/wait.js'
 
-it('a new node answers the requests that come before the ledger which raises its wire version', async () => {
-  // The shortest round keeps that ledger away for a while.
-  const config = { wireversion: undefined, minroundtime: 2000, roundtime: 600_000 }
-  const node = (await Cluster.create({ nodes: 1, contract: 'echo.sh', config })).node(0)
-  await node.start()
-  await node.waitFor('an answer', () => true)
-  const url = `${node.userUrl.replace('ws', 'http')}/v1/request?raw`
-  const headers = { 'Idempotency-Key': `${Math.floor(Date.now() / 1000)}-0123456789abcdef` }
-  const post = () => fetch(url, { method: 'POST', headers, body: 'by HTTP\n' })
-  const posting = post()
-  const client = await HotPocketClient.connect(node.userUrl, { sign: true })
-  const answer = await client.requestRaw('signed\n').finally(() => client.close())
-  expect(answer.text).toContain('signed')
-  const response = await posting
-  expect([response.status, await response.text()]).toEqual([200, expect.stringContaining('by HTTP')])
-  // The first attempt came before the network had sole batches, and its repetition must not run as well.
-  expect((await post()).headers.get('HP-Ledger')).toBe(response.headers.get('HP-Ledger'))
+it('a network that begins with the oldest rules leaves them without an absent validator, while its clients retry', async () => {
+  const config = { wireversion: undefined, roundtime: 600_000 }
+  const cluster = await Cluster.create({ nodes: 4, contract: 'echo.sh', config })
+  const [first, second, third] = [cluster.node(0), cluster.node(1), cluster.node(2)]
+  await first.start()
+  await first.waitFor('an answer', () => true)
+  const url = `${first.userUrl.replace('ws', 'http')}/v1/request?raw`
+  const post = () => fetch(url, { method: 'POST', body: 'by HTTP\n' })
+  const refused = await post()
+  expect([refused.status, await refused.text()]).toEqual([503, expect.stringContaining('moving to wire version')])
+  const client = await HotPocketClient.connect(first.userUrl, { sign: true })
+  const answer = client.requestRaw('signed\n', { timeoutMs: 200_000 }).finally(() => client.close())
+  await Promise.all([second.start(), third.start()])
+  expect((await answer).text).toContain('signed')
+  expect([await wireAt(first), await (await post()).text()]).toEqual([WIRE.newest, expect.stringContaining('by HTTP')])
 }, 300_000)
 
+it.for([
+  ['the previous release joins a new network', WIRE.newest],
+  ['this release joins a network whose hp.cfg has no wire version', undefined]
+] as const)('%s, and gets its id', { timeout: 300_000 }, async ([, wireversion], { skip }) => {
+  const { commit } = PREVIOUS_RELEASE
+  skip(!hasCommit(commit), lacking(commit))
+  const cluster = await Cluster.start({ nodes: 1, contract: 'echo.sh', config: { wireversion } })
+  const [founder, dir] = [cluster.node(0).dir, join(cluster.dir, 'joined')]
+  const main = wireversion === undefined ? MAIN : buildRelease(commit, join(cluster.dir, 'release'))
+  const run = async (...words: string[]) => (await promisify(execFile)(process.execPath, [main, ...words])).stdout
+  await run('join', dir, (await callCli(['invite', founder, '--observer'])).stdout.trim(), '--no-start')
+  const { networkId } = await callJson<{ networkId: string }>(['id', founder])
+  expect(networkId).toMatch(/^[0-9a-f]{64}$/)
+  expect(JSON.parse(await run('id', dir, '--json'))).toMatchObject({ networkId })
+})
+
 it('a new network of five answers without a second ledger', async () => {
-  const cluster = await Cluster.start({ nodes: 5, contract: 'counter', config: { wireversion: undefined } })
+  const cluster = await Cluster.start({ nodes: 5, contract: 'counter' })
   const { client } = await cluster.connect(0)
   // Each request follows the last answer. If that answer took a second ledger, no two requests could be in adjacent ledgers.
   let lastSeq = Number.NEGATIVE_INFINITY

@@ -13,7 +13,7 @@ import { findFreePort, HOST } from '../../helpers/ports.js'
 
 const WORDS = 'the inputs took effect, but the nodes did not agree on the outputs'
 
-// The network begins at the oldest wire, like one from `hp-p2p new`, and must reach the rule by itself.
+// The network begins at the oldest wire, and must reach the rule by itself.
 const config = { interface: 'hotpocket', binary: '/usr/bin/node', binargs: ['index.cjs'], wireversion: WIRE.oldest }
 const cluster = await Cluster.create({ nodes: 2, observers: 1, contract: 'echo.sh', config })
 const [first, second, observer] = [cluster.node(0), cluster.node(1), cluster.node(2)]

@@ -10,11 +10,11 @@ import { NodeProcess } from '../../helpers/node-process.js'
 
 const WAIT = ['--wait', '120']
 
-// The network begins as `new` makes it: with one validator, and without a wire version.
+// The network begins as `new` makes it: with one validator.
 const cluster = await Cluster.start({
   nodes: 1,
   contract: 'release.sh',
-  config: { wireversion: undefined, reads: 'on', readtimeout: 60_000 }
+  config: { reads: 'on', readtimeout: 60_000 }
 })
 const first = cluster.node(0)
 const original = readFileSync(join(first.dir, 'bin', 'release.sh'), 'utf8')

@@ -8,8 +8,8 @@ import type { NodeProcess } from '../../helpers/node-process.js'
 import { Rehearsal } from '../../helpers/rehearsal.js'
 import { PATIENCE_MS } from '../../helpers/wait.js'
 
-// The network begins as `new` makes it: with one validator, and without a wire version.
-const cluster = await Cluster.start({ nodes: 1, contract: 'obedient.sh', config: { wireversion: undefined } })
+// The network begins as `new` makes it: with one validator.
+const cluster = await Cluster.start({ nodes: 1, contract: 'obedient.sh' })
 const net = new Rehearsal(cluster)
 const first = (): NodeProcess => net.running[0] as NodeProcess
 

@@ -88,7 +88,7 @@ export const BATCH_MUTANTS: WholeMutant[] = [
   ),
   mutant(
     'they are taken before all validators can read them',
-    [INTAKE, 'if (!isSupported())', 'if (false)'],
+    [INTAKE, 'if (isBeingUpgraded())', 'if (false)'],
     ['wire'],
     { ...SENDING, firstWire: 5 }
   )

@@ -1,12 +1,13 @@
 import { encodeRequestBatch, openBatch, REQUEST_BATCH } from '../../../src/base/codec/index.js'
 import type { Signer } from '../../../src/base/crypto/index.js'
 import type { Hash } from '../../../src/base/model/index.js'
-import { WIRE, wireOf } from '../../../src/base/model/wire.js'
+import { wireOf } from '../../../src/base/model/wire.js'
 import type { BatchInput } from '../../../src/consensus/request-batches.js'
 import type { BatchStatus, OfferResult } from '../../../src/engine/api/data.js'
 import type { Random } from '../random.js'
 import { BatchOutcomes } from './batch-outcomes.js'
 import { keyPairOf, SimSigner } from './quick-keys.js'
+import { OLDER_WIRE } from './rollout-profile.js'
 import type { SimUser } from './sim-users.js'
 import type { Stage } from './stage.js'
 import { LEDGERS_PATH, type WholeNode } from './whole-node.js'
@@ -144,7 +145,7 @@ export class BatchUsers {
   }
 
   #probe(): void {
-    if (wireOf(this.#stage.checks.config) < WIRE.requestBatches) return
+    if (wireOf(this.#stage.checks.config) < OLDER_WIRE) return
     for (const node of this.#mustTake) {
       if (this.#probes.get(node) === null) continue
       const input = this.#probes.get(node) ?? this.#signAt(node, REQUEST_BATCH.lifeMs - 4 * SKEW_MS_MAX)

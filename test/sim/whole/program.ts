@@ -17,6 +17,7 @@ import { applyReplacements, type Replacement } from '../replacements.js'
 import { makeDebuggable } from './debuggable.js'
 import { TrackedAbortSignal } from './joined-signals.js'
 import { PACKAGES } from './packages.js'
+import { OLDER_WIRE } from './rollout-profile.js'
 import { runningProcess, runningWire } from './running.js'
 import { STAND_INS, watchExecutor, watchPool } from './stand-ins.js'
 import { GLOBALS, requireSystemModule } from './surroundings.js'
@@ -63,12 +64,15 @@ const SMALL_LIMITS = [
   lowerable('storage/state/tree/changes.ts', 'INLINE_BYTES_MAX', '8 * 1024 * 1024', 100)
 ]
 
-/** An older release is simulated by these sources with a lower newest version. */
-const OLDER_RELEASES: Replacement = {
-  file: 'base/model/wire.ts',
-  from: `newest: ${WIRE.newest},`,
-  to: `get newest() { return runningWire() ?? ${WIRE.newest} },`
-}
+/** An older release is simulated by these sources with a lower newest version, which all peers then accept. */
+const OLDER_RELEASES: Replacement[] = [
+  {
+    file: 'base/model/wire.ts',
+    from: `newest: ${WIRE.newest},`,
+    to: `get newest() { return runningWire() ?? ${WIRE.newest} },`
+  },
+  { file: 'base/model/wire.ts', from: `oldestPeer: ${WIRE.oldestPeer},`, to: `oldestPeer: ${OLDER_WIRE},` }
+]
 
 /** limits.ts counts the collections of all parts. A hook for that in src would let any layer reach into the engine. */
 const COUNTED_PARTS: Replacement = {
@@ -89,7 +93,7 @@ export function loadProgram(faults: readonly Replacement[] = []): Promise<Progra
 }
 
 async function createProgram(faults: readonly Replacement[]): Promise<Program> {
-  const code = await compile(applyReplacements('src', [...faults, ...SMALL_LIMITS, OLDER_RELEASES, COUNTED_PARTS]))
+  const code = await compile(applyReplacements('src', [...faults, ...SMALL_LIMITS, ...OLDER_RELEASES, COUNTED_PARTS]))
   const limitSetters: ((isSmall: boolean) => void)[] = []
   const module = { exports: {} as Exports }
   const hooks = { limitSetters, runningWire, drawFraction }

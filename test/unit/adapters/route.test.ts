@@ -16,8 +16,12 @@ import { NOW_MS, startHttp } from '../users/http/helpers.js'
 
 const networkId = 'a'.repeat(64)
 const signer = new Signer(createKeyPair())
-const facts = () => ({ wireVersion: 7 })
-const NODE = { networkId, facts, now: () => 0, answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
+const NODE = {
+  networkId,
+  facts: () => ({}),
+  now: () => 0,
+  answerOfRead: (payload) => ({ kind: 'text', payload })
+} as ApiNode
 
 interface Call {
   headers?: Record<string, string>
@@ -107,24 +111,21 @@ describe('the route to the http adapter', () => {
       expect((await call(`${method} /a`, { body })).given).toEqual([`request ${method} /a HTTP/1.1\n\n<a/>\n`])
   })
 
-  it('tells the scheme that a listed proxy names, unless a repetition at a node of 0.3 would then run again', async () => {
+  it('tells the scheme that a listed proxy names', async () => {
     const headers = { Host: 'localhost', 'X-Forwarded-Proto': 'https', Cookie: `a=${'b'.repeat(20_000)}` }
-    const isTold = async (proxies: string[], idempotentAfterMs: number) => {
+    const isTold = async (proxies: string[]) => {
       const { node, ask } = await startAdapted({ proxies })
-      node.idempotentAfterMs = () => idempotentAfterMs
       await ask('/a', { body: 'x', headers })
       const message = Buffer.from(node.submitted[0]?.content ?? [])
       expect(message.includes(headers.Cookie)).toBe(true)
       return message.includes('x-forwarded-proto: https\n')
     }
-    expect(await isTold(['127.0.0.1'], 0)).toBe(true)
-    expect(await isTold(['192.0.2.1'], 0)).toBe(false)
-    expect(await isTold(['127.0.0.1'], Number.POSITIVE_INFINITY)).toBe(false)
+    expect(await isTold(['127.0.0.1'])).toBe(true)
+    expect(await isTold(['192.0.2.1'])).toBe(false)
   })
 
   it('names each caller by a stand-in, which does not make a repetition another request', async () => {
     const { node, ask } = await startAdapted({ proxies: ['127.0.0.1'] })
-    node.idempotentAfterMs = () => 0
     const key = `${NOW_MS / 1000}-${'k'.repeat(16)}`
     for (const address of ['203.0.113.5', '203.0.113.9'])
       await ask('/a', {

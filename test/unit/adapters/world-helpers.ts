@@ -13,10 +13,7 @@ import { keyOf, makeDir, makeExecution, makeRunner, type TestOptions } from '../
 export const NEEDS_TRACER = skipFor(findTracingLack() ?? (HAS_PYTHON ? null : 'needs python3'))
 /** The ledgers of a test are a second apart from here, and no restart of all nodes lies between them. */
 export const START_MS = 1_600_000_200_123
-/** Lets a ledger run in the first revision of the agreed world, as release 0.4 runs it. */
-export const WIRE_7 = { config: { wireVersion: 7, unl: [] } as unknown as ConsensusConfig }
-/** The same for the second revision, and release 0.5. */
-export const WIRE_8 = { config: { wireVersion: 8, unl: [] } as unknown as ConsensusConfig }
+export const atWire = (wireVersion: number) => ({ config: { wireVersion, unl: [] } as unknown as ConsensusConfig })
 export const secretOf = (seq: number): string => keyOf(0x5ec000 + seq)
 
 /** Returns a function that makes a node's runner with the real adapter around `words`. `files` are put into bin/. */

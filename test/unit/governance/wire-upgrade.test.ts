@@ -19,11 +19,15 @@ function createUpgrade(versions: Record<string, number>, more: Partial<Consensus
   return { wire, dropOutdated }
 }
 
-it('waits for every validator, also an absent or one whose addition is approved, and drops old observers first', () => {
+it('approves the version of all possible peers without an absent validator', () => {
+  const { wire } = createUpgrade({})
+  expect(wire.approvals([])).toEqual([{ kind: 'wire', version: WIRE.oldestPeer }])
+  expect(wire.describeDelay([])).toBeNull()
+})
+
+it('waits for a validator whose addition is approved, and drops old observers first', () => {
   const versions: Record<string, number> = { observer: 2 }
   const { wire, dropOutdated } = createUpgrade(versions)
-  expect(wire.approvals([])).toEqual([])
-  expect(wire.describeDelay([])).toMatch(/ann… \(not connected\)/)
   versions.ann = WIRE.newest
   expect(wire.approvals([{ kind: 'add-validator', key: 'observer' }])).toEqual([])
   expect(wire.oldestFor('observer')).toBe(WIRE.oldest)
@@ -39,10 +43,10 @@ it('moves from an old version to the newest that all validators speak', () => {
   expect(createUpgrade({ ann: 6 }, { wireVersion: 6 }).wire.approvals([])).toEqual([])
 })
 
-it('names the absent validator that keeps a network at version 5', () => {
+it('names the validator that keeps a network at version 5', () => {
   const describe = (versions: Record<string, number>) =>
     createUpgrade(versions, { wireVersion: 5 }).wire.describeDelay([])
-  expect(describe({})).toMatch(/version 5, .* speak 10: .*ann… \(not connected\)$/)
+  expect(describe({ ann: 5 })).toMatch(/version 5, .* speak 6: .*ann… \(speaks 5\)$/)
   expect(describe({ ann: 10 })).toBeNull()
 })
 

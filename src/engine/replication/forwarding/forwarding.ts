@@ -10,7 +10,8 @@ import type { Logger } from 'pino'
 import { CodecError, PROPOSAL_LIMITS } from '../../../base/codec/index.js'
 import type { Signer } from '../../../base/crypto/index.js'
 import type { Hash, ProposalUser, PublicKey } from '../../../base/model/index.js'
-import { WIRE, wireOf } from '../../../base/model/wire.js'
+import { wireOf } from '../../../base/model/wire.js'
+import { wireOfInput } from '../../../base/model/wire-needs.js'
 import { listenersPerValidator } from '../../../consensus/close-ledger.js'
 import { readRequest } from '../../../network/fetch/read-request.js'
 import { groupOf, type Network, type PeerInfo, RequestError } from '../../../network/index.js'
@@ -74,9 +75,7 @@ export class Forwarding {
       knownFrom,
       inputBytes,
       proposes: () => this.#proposes,
-      refusesSigned: () => wireOf(chain.agreed) < WIRE.signedInputs,
-      refusesBatches: () => wireOf(chain.agreed) < WIRE.requestBatches,
-      refusesIdempotent: () => wireOf(chain.agreed) < WIRE.idempotentBatches,
+      isTooNew: (input) => wireOfInput(input) > wireOf(chain.agreed),
       refusesUnsigned: () => chain.agreed.signedOnly === true,
       fetch: (observer, hash, bytes) => this.#fetch(observer, hash, bytes),
       sourceOf: (observer) => this.#sourceOf(observer),

@@ -9,8 +9,9 @@
 
 import type { Logger } from 'pino'
 import { CodecError, LIMITS, PROPOSAL_LIMITS, partHashOf } from '../../../base/codec/index.js'
-import type { Hash, Ledger, ProposalInput, PublicKey } from '../../../base/model/index.js'
+import type { Hash, Input, Ledger, ProposalInput, PublicKey } from '../../../base/model/index.js'
 import { isBatch, isSigned, isUnsigned } from '../../../base/model/inputs/index.js'
+import { BEING_UPGRADED } from '../../../base/model/wire.js'
 import type { LedgerTip } from '../../../consensus/close-ledger.js'
 import { knowsLiveBatches } from '../../../consensus/dedup-log.js'
 import { isPremature, isStale } from '../../../consensus/nonces.js'
@@ -53,12 +54,8 @@ export interface InboxOptions {
   limits?: Partial<InboxLimits>
   /** True while this node is a validator whose proposals reach the ledgers. */
   proposes: () => boolean
-  /** True while the wire version in force has no signed inputs. */
-  refusesSigned?: () => boolean
-  /** True while the wire version in force has no batches of requests. */
-  refusesBatches?: () => boolean
-  /** True while the wire version in force has no idempotent batches. */
-  refusesIdempotent?: () => boolean
+  /** True if the wire version in force has no such input. */
+  isTooNew?: (input: Input) => boolean
   /** True if ledgers take only signed inputs. */
   refusesUnsigned?: () => boolean
   tip: () => LedgerTip
@@ -317,14 +314,10 @@ export class ForwardInbox {
    * expires.
    */
   #reasonToRefuseInputs({ inputs }: Forward): string | null {
-    const { tip, knownFrom, refusesSigned, refusesBatches, refusesIdempotent, refusesUnsigned } = this.#options
-    if (refusesSigned?.() && inputs.some(isSigned)) return 'signed inputs must wait until all validators are updated'
-    if (inputs.some(isBatch)) {
-      if (refusesBatches?.()) return 'signed requests must wait until all validators are updated'
-      if (refusesIdempotent?.() && inputs.some((input) => isBatch(input) && input.batch.claim !== undefined))
-        return 'requests with an Idempotency-Key must wait until all validators are updated'
-      if (!knowsLiveBatches(tip())) return 'this validator does not know yet which signed requests were taken'
-    }
+    const { tip, knownFrom, isTooNew, refusesUnsigned } = this.#options
+    if (isTooNew && inputs.some(isTooNew)) return BEING_UPGRADED
+    if (inputs.some(isBatch) && !knowsLiveBatches(tip()))
+      return 'this validator does not know yet which signed requests were taken'
     if (refusesUnsigned?.() && inputs.some(isUnsigned)) return 'this network takes only signed inputs'
     if (inputs.some((input) => isSigned(input) && input.signed.maxSeq < knownFrom)) {
       return 'a ledger that is damaged or missing here may have its signed inputs'

@@ -17,6 +17,7 @@ import type { Logger } from 'pino'
 import { CodecError, openBatch, REQUEST_BATCH } from '../../../base/codec/index.js'
 import type { Hash, Input, Ledger } from '../../../base/model/index.js'
 import { isBatch } from '../../../base/model/inputs/index.js'
+import { BEING_UPGRADED } from '../../../base/model/wire.js'
 import { Emitter } from '../../../base/util/collections/index.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { OriginShares } from '../../../base/util/rates/origin-shares.js'
@@ -30,10 +31,8 @@ import type { PendingInputs } from '../../mempool/pending-inputs.js'
 
 /** A batch that expires too late for this many ledgers is dropped: this node's clock is then ahead of the network's. */
 const PREMATURE_LEDGERS = 16
-const UPDATED = 'the network was updated while the request waited'
 
 const OVERLOADED = 'the network is overloaded, and the request was not run: send it again in a few seconds'
-const NOT_UPDATED = 'signed requests must wait until all validators are updated and connected'
 
 /** Batches leave a quarter of the node's queue to other inputs. */
 const QUEUE_SHARE = 0.75
@@ -44,13 +43,7 @@ export interface BatchIntakeOptions {
   pending: PendingInputs
   /** The last ledger at the start. */
   tip: { seq: number; timeMs: number }
-  /** Whether the wire version in force has batches. */
-  isSupported: () => boolean
-  /**
-   * One-time batches that expire after this time must be idempotent. Infinite while the wire version has no idempotent
-   * batches.
-   */
-  idempotentAfterMs: () => number
+  isBeingUpgraded: () => boolean
   /** The largest input that this node takes. */
   inputBytes: () => number
   onQueued: () => void
@@ -66,7 +59,6 @@ export interface BatchPartners {
 
 interface Waiting {
   origin: string
-  isOneTime: boolean
   /** The last ledger when it came. */
   sinceSeq: number
   charge: Charge
@@ -131,7 +123,7 @@ export class BatchIntake {
     const known = this.statusOf(id, batch.expiryMs)
     const isOver = known.status === 'taken' || batch.expiryMs <= this.#last.timeMs
     const isNew = !isOver && !this.#waiting.has(id)
-    const refusal = isNew ? this.#checkAdmission(input, origin, isOneTime) : null
+    const refusal = isNew ? this.#checkAdmission(input, origin) : null
     if (refusal !== null) return refusal
     if (!this.#partners.proofs.isAuthentic(input, isVerified)) {
       return refuse('bad_signature', `the signature does not match the user ${user} and these bytes`)
@@ -164,14 +156,11 @@ export class BatchIntake {
     )
   }
 
-  #checkAdmission(input: BatchInput, origin: string, isOneTime: boolean): OfferResult | null {
-    const { networkId, pending, isSupported, inputBytes } = this.#options
+  #checkAdmission(input: BatchInput, origin: string): OfferResult | null {
+    const { networkId, pending, isBeingUpgraded, inputBytes } = this.#options
     const { taken, timeMs } = this.#partners.driver.tip
     const { length } = input.content
-    if (!isSupported()) return refuse('not_updated', NOT_UPDATED)
-    if (input.batch.claim !== undefined && this.#options.idempotentAfterMs() === Number.POSITIVE_INFINITY)
-      return refuse('not_updated', 'requests with an Idempotency-Key must wait until all validators are updated')
-    if (isOneTime && this.#mustBeIdempotent(input)) return refuse('not_updated', UPDATED)
+    if (isBeingUpgraded()) return refuse('catching_up', BEING_UPGRADED)
     if (pending.isClosed) return refuse('stopping', 'the node is stopping: send the batch to another node')
     if (length > inputBytes()) return refuse('too_large', `a batch may have at most ${inputBytes()} bytes`)
     // While the first ledger after a halt is being stored, the log has already forgotten what has expired by its time.
@@ -189,14 +178,6 @@ export class BatchIntake {
       : refuse('busy', 'too many requests from this address wait at this node: wait for answers')
   }
 
-  /**
-   * True for a plain one-time batch whose request nodes now turn into an idempotent batch. Ledgers would include both
-   * forms.
-   */
-  #mustBeIdempotent({ batch }: Input<'batch'>): boolean {
-    return batch.claim === undefined && batch.expiryMs > this.#options.idempotentAfterMs()
-  }
-
   #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferResult | null {
     const { kind, user, id, content, batch } = input
     const pending = { kind, user, ordinal: 0, id, content, batch, account: isOneTime ? origin : user }
@@ -208,7 +189,7 @@ export class BatchIntake {
       this.#shedder.release(charge)
       return refuse('busy', added.reason)
     }
-    this.#waiting.set(loggedIdOf(input), { origin, isOneTime, sinceSeq: this.#last.seq, charge })
+    this.#waiting.set(loggedIdOf(input), { origin, sinceSeq: this.#last.seq, charge })
     this.#batches.add(origin, 1)
     this.#bytes.add(origin, content.length)
     this.#options.onQueued()
@@ -224,7 +205,6 @@ export class BatchIntake {
     // The queue matches batches by their own id, so it would miss another batch with the same deduplication key.
     if (this.#justTaken.has(id)) return { status: 'taken' }
     if (expiryMs <= timeMs) return { status: 'expired', cause: 'life' }
-    if (waiting.isOneTime && this.#mustBeIdempotent(input)) return { status: 'dropped', cause: 'updated' }
     const isPremature = expiryMs > timeMs + REQUEST_BATCH.lifeMs && seq >= waiting.sinceSeq + PREMATURE_LEDGERS
     return isPremature ? { status: 'dropped', cause: 'premature' } : null
   }
@@ -248,8 +228,6 @@ export class BatchIntake {
         return STOPPING
       case 'too-large':
         return 'the batch is larger than this node takes now'
-      case 'updated':
-        return UPDATED
       case 'premature':
         return `the batch expires more than ${REQUEST_BATCH.lifeMs} ms after the ledgers' time, ${this.#last.timeMs}`
     }

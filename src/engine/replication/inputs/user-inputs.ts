@@ -10,7 +10,7 @@ import type { Logger } from 'pino'
 import { PROPOSAL_LIMITS } from '../../../base/codec/index.js'
 import type { Hash, Input, Ledger, LedgerInput, ProposalUser } from '../../../base/model/index.js'
 import { carriedIn, waitingIn, workOf } from '../../../base/model/retry.js'
-import { WIRE, wireOf } from '../../../base/model/wire.js'
+import { isBeingUpgraded, WIRE, wireOf } from '../../../base/model/wire.js'
 import type { NodeConfig } from '../../../config/index.js'
 import type { Clock, ConnectedUsers } from '../../api/data.js'
 import type { UserLayer } from '../../api/engine.js'
@@ -78,8 +78,7 @@ export class UserInputs {
       tip: options.tip,
       log: options.log,
       pending: this.pending,
-      isSupported: () => wireOf(options.chain.agreed) >= WIRE.requestBatches,
-      idempotentAfterMs: () => options.chain.dates.idempotentAfterMs,
+      isBeingUpgraded: () => isBeingUpgraded(options.chain.agreed),
       inputBytes: () => this.inputBytes,
       onQueued: () => this.#sink?.offer()
     })

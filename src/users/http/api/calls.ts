@@ -23,14 +23,7 @@ import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { acceptsStale, afterOf } from './after.js'
 import { type Credentials, checkSignature, isLink } from './credentials.js'
-import {
-  createRetryKey,
-  idempotentSignerOf,
-  type RetryKey,
-  type SignedBatch,
-  signIdempotent,
-  signOnce
-} from './one-time.js'
+import { createRetryKey, idempotentSignerOf, type RetryKey, type SignedBatch, signIdempotent } from './one-time.js'
 import { errorOfOutcome, errorOfRead } from './outcomes.js'
 import type { ApiNode } from './types.js'
 
@@ -49,11 +42,6 @@ export interface RequestOptions {
   key?: RetryKey
   /** The request fingerprint: what a retry must share with the first attempt, if their messages may differ. */
   fingerprint?: Uint8Array
-  /**
-   * The message as release 0.3 encodes it. A batch that is not idempotent needs this form, because only identical bytes
-   * are then deduplicated.
-   */
-  olderMessage?: () => Uint8Array
   /** Set if the caller cannot repeat the request with the node's key. It says what to do instead. */
   remedy?: string
   /** Whose rate the request counts for, in place of the caller's address. */
@@ -61,7 +49,7 @@ export interface RequestOptions {
 }
 
 export type AnsweredBatch = Answered & SignedBatch
-type SubmitOnce = (expiryMs: number, isIdempotent: boolean, signer?: Signer) => Promise<AnsweredBatch>
+type SubmitOnce = (expiryMs: number, signer?: Signer) => Promise<AnsweredBatch>
 
 const hasCode = (error: unknown, code: string): boolean => error instanceof HttpError && error.code === code
 
@@ -107,23 +95,13 @@ export class HttpCalls {
         this.requestAs(exchange, integration, request, remedy)
       )
     }
-    const submit: SubmitOnce = (expiryMs, isIdempotent, signer) => {
-      const alike =
-        isIdempotent || fingerprint === undefined
-          ? ''
-          : ', and with the same Host, headers and bytes, or it is a new request'
-      const repeat =
-        remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"${alike}`
-      const dated = { text: key.text, expiryMs, isLine: key.isLine }
-      const batch = isIdempotent
-        ? signIdempotent(networkId, dated, { message, isRaw, fingerprint }, signer)
-        : signOnce(networkId, dated, { message: options.olderMessage?.() ?? message, isRaw })
+    const repeat = remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"`
+    const submit: SubmitOnce = (expiryMs, signer) => {
+      const batch = signIdempotent(networkId, { ...key, expiryMs }, { message, isRaw, fingerprint }, signer)
       return this.#submit(exchange, batch, wantsReceipts, repeat)
     }
     return await exchange.shares.withPlace(options.account ?? exchange.address, 1, () =>
-      key.expiryMs === null
-        ? this.#submitUndated(idempotentSignerOf(key), submit)
-        : this.#submitDated(key.expiryMs, submit)
+      key.expiryMs === null ? this.#submitUndated(idempotentSignerOf(key), submit) : submit(key.expiryMs)
     )
   }
 
@@ -142,15 +120,6 @@ export class HttpCalls {
     })
   }
 
-  #submitDated(expiryMs: number, submit: SubmitOnce): Promise<AnsweredBatch> {
-    const mustBeIdempotent = (): boolean => expiryMs > this.#node.idempotentAfterMs()
-    return submit(expiryMs, mustBeIdempotent()).catch((error: unknown) => {
-      // A new network holds a request until its wire version has risen. The request then needs the other form.
-      if (hasCode(error, 'not_updated') && mustBeIdempotent()) return submit(expiryMs, true)
-      throw error
-    })
-  }
-
   /**
    * Submits a request whose key is a UUID, and so has no expiry of its own. The expiry that the node chooses may be
    * only a moment away. Once it has passed and no ledger has the batch, a retry with the next expiry is safe.
@@ -158,7 +127,7 @@ export class HttpCalls {
   async #submitUndated(signer: Signer, submit: SubmitOnce): Promise<AnsweredBatch> {
     for (let count = 0; count < EXPIRIES_TRIED; count++) {
       try {
-        return await submit(await this.#node.expiryOf(signer.publicKey), true, signer)
+        return await submit(await this.#node.expiryOf(signer.publicKey), signer)
       } catch (error) {
         if (!hasCode(error, 'expired')) throw error
       }

@@ -59,10 +59,6 @@ export interface OneTimeRequest {
 const sha256 = (text: string, bytes?: Uint8Array): Buffer =>
   Buffer.from(hash('sha256', bytes === undefined ? text : Buffer.concat([Buffer.from(text), bytes])), 'hex')
 
-function sign(signer: Signer, content: Uint8Array): SignedBatch {
-  return { user: signer.publicKey, content, signature: signer.sign(content), isOneTime: true }
-}
-
 const idempotentNameOf = (key: RetryKey): string => key.text.replace(/\.line$/, '')
 
 export const idempotentSignerOf = (key: RetryKey): Signer =>
@@ -87,15 +83,5 @@ export function signIdempotent(
   )
   const { expiryMs } = key
   const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isIdempotent: true, messages: [message] })
-  return sign(signer, content)
-}
-
-/**
- * Signs the batch as release 0.3 does, for networks without idempotent batches. Its user depends on the content too, so
- * only identical retries are deduplicated.
- */
-export function signOnce(networkId: Hash, key: DatedKey, { message, isRaw }: OneTimeRequest): SignedBatch {
-  const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
-  const content = encodeRequestBatch({ networkId, expiryMs: key.expiryMs, nonce, isRaw, messages: [message] })
-  return sign(new Signer(sha256(`hp-p2p/one-time/1 ${key.text} `, content)), content)
+  return { user: signer.publicKey, content, signature: signer.sign(content), isOneTime: true }
 }

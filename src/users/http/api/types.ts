@@ -8,7 +8,6 @@ export interface NetworkFacts {
   fullNetworkId: string
   ledger: { seq: number; timeMs: number }
   wireVersion: number
-  /** False until the network's wire version has signed requests. */
   takesRequests: boolean
   signedOnly: boolean
   /** The largest batch that this node takes. */
@@ -30,8 +29,6 @@ export interface ApiNode {
   readsFrames(): Promise<boolean>
   /** Finds the answer in a read's output. */
   answerOfRead(output: Uint8Array): { kind: string; payload: Uint8Array }
-  /** An unsigned request that expires after this time becomes an idempotent batch. Infinite before wire version 7. */
-  idempotentAfterMs(): number
   /** The expiry for the one-time user of a key that has no time. Rejects with an HttpError. */
   expiryOf(user: PublicKey): Promise<number>
   /** The likely time of the next ledger, from which expiries count, ms. */

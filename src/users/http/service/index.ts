@@ -11,7 +11,7 @@ import type { Header } from '../../../adapters/http/message.js'
 import { answerOfRead } from '../../../base/codec/frames.js'
 import type { Signer } from '../../../base/crypto/index.js'
 import type { Hash } from '../../../base/model/index.js'
-import { WIRE, wireOf } from '../../../base/model/wire.js'
+import { wireOf } from '../../../base/model/wire.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
 import type { AgreedChain, LedgerListener } from '../../../engine/api/engine.js'
 import type { Programs } from '../../../governance/deploy/programs.js'
@@ -80,7 +80,6 @@ export function createHttpService(parts: HttpParts): HttpService & LedgerListene
     invitesOneTimeUsers: () => parts.programs.settingsOr(config.contract.settings).includes('onetimeusers=true'),
     readsFrames: () => program.readsFrames(),
     answerOfRead,
-    idempotentAfterMs: () => chain.dates.idempotentAfterMs,
     expiryOf: (user) => undatedKeys.expiryOf(user),
     now: () => engine.status.nextLedgerTimeMs,
     ownNow: () => Math.max(ledgers.tipLink().header.timeMs + 1, Date.now())
@@ -102,7 +101,7 @@ export function createHttpService(parts: HttpParts): HttpService & LedgerListene
   // An address always gets the same header, whose signature is too costly to make for each page.
   const standIns = new BoundedMap<string, Header>(STAND_INS_MAX)
   const nameCaller = (address: string) => {
-    const mayVouch = wireOf(chain.agreed) >= WIRE.standIns && chain.agreed.unl.includes(parts.signer.publicKey)
+    const mayVouch = chain.agreed.unl.includes(parts.signer.publicKey)
     return mayVouch ? [standIns.touch(address, () => vouchFor(parts.signer, address))] : []
   }
   const adapter = createAdapterFallback({

@@ -1,8 +1,7 @@
 /**
  * Assembles the service that takes a batch of signed requests from a client and resolves with its outcome. A submission
- * passes through five layers, each of which wraps the next:
+ * passes through four layers, each of which wraps the next:
  * - `VerifyAhead` has the signatures of a crowd verified on another thread.
- * - `YoungNetwork` holds it while a new network does not support batches yet.
  * - `NoEffectProofs` adds validators' signatures to the outcome "not executed".
  * - `Outcomes` searches the stored ledgers if the batch is too old for the deduplication log.
  * - `RequestService` queues the batch, waits for its ledger and its answers, and adds receipts.
@@ -23,12 +22,11 @@ import { OldBatches, type SearchedLedgers } from './old-batches.js'
 import { Outcomes } from './outcomes.js'
 import { RequestService } from './request-service.js'
 import { VerifyAhead } from './verify-ahead.js'
-import { YoungNetwork, type YoungNetworkOptions } from './young-network.js'
 
 export type SignedRequestsParts = LedgerResultsOptions &
   NextLedgerOptions &
-  Omit<NoEffectProofsOptions, 'outcomes' | 'proofs'> &
-  Omit<YoungNetworkOptions, 'requests'> & {
+  Omit<NoEffectProofsOptions, 'outcomes' | 'proofs'> & {
+    signal: AbortSignal
     engine: Engine
     ledgers: SearchedLedgers
     gateway: { recentRequests: RecentCalls }
@@ -53,12 +51,11 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
   const service = new RequestService({ ...parts, results, proofs, nextLedger })
   const outcomes = new Outcomes(service, parts.engine, new OldBatches(parts))
   const requests = new NoEffectProofs({ ...parts, outcomes, proofs })
-  const young = new YoungNetwork({ ...parts, requests })
   const thread = new VerifierThread((error) =>
     parts.log.warn(`signatures are verified on the main thread: ${messageOf(error)}`)
   )
   parts.signal.addEventListener('abort', () => thread.stop())
-  const verified = new VerifyAhead(young, thread)
+  const verified = new VerifyAhead(requests, thread)
   const recent = parts.gateway.recentRequests
   return {
     requests: {
@@ -82,7 +79,6 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
     ledgerClosed: (ledger: Ledger) => {
       nextLedger.ledgerClosed(ledger)
       service.ledgerClosed()
-      young.ledgerClosed()
     }
   }
 }

@@ -2,7 +2,6 @@
 
 import type { Logger } from 'pino'
 import type { Hash } from '../../../base/model/index.js'
-import { WIRE, wireOf } from '../../../base/model/wire.js'
 import { isServiceProxied, ownServiceName } from '../../../base/util/own-service.js'
 import type { NodeConfig } from '../../../config/index.js'
 import { DEFAULT_USER_LIMITS } from '../../../config/user-limits.js'
@@ -29,7 +28,6 @@ export interface GatewayOptions {
   config: NodeConfig
   networkId: Hash
   chain: Pick<AgreedChain, 'agreed'>
-  wire: { willReachSoon(version: number): boolean }
   engine: Engine
   programs: { readonly refusal: string | null }
   createUserServer(options: UserServerOptions): UserServer
@@ -57,7 +55,7 @@ export class Gateway {
   }
 
   get requestTerms(): RequestTerms {
-    const { networkId, chain, config, wire, engine } = this.#options
+    const { networkId, chain, config, engine } = this.#options
     const {
       messageBytes = DEFAULT_USER_LIMITS.messageBytes,
       messagesPerMinute = DEFAULT_USER_LIMITS.messagesPerMinute
@@ -65,9 +63,8 @@ export class Gateway {
     return {
       networkId,
       timeMs: engine.status.nextLedgerTimeMs,
-      // A client keeps these terms for its whole connection. A new network therefore says yes in advance, and holds the
-      // requests until its wire version supports them.
-      takesRequests: wireOf(chain.agreed) >= WIRE.requestBatches || wire.willReachSoon(WIRE.requestBatches),
+      // A client that is told otherwise sends unsigned inputs.
+      takesRequests: true,
       signedOnly: chain.agreed.signedOnly === true,
       inputBytes: engine.status.inputBytes,
       messageBytes,

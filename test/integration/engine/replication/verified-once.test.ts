@@ -24,7 +24,7 @@ function makeValidator() {
   const pool = new ProposalPool({ ...shared, signer: makeSigner(), fetch: async () => [] })
   const pending = new PendingInputs()
   const tip = { seq: 0, timeMs: NOW_MS, taken: dedupLogAt(undefined) }
-  const options = { pending, tip, isSupported: () => true, idempotentAfterMs: () => 0, onQueued: () => {} }
+  const options = { pending, tip, isBeingUpgraded: () => false, onQueued: () => {} }
   const intake = new BatchIntake({ ...shared, ...options })
   intake.connect({ driver: { tip }, proofs: pool.proofs })
   const { signal } = new AbortController()

@@ -1,6 +1,7 @@
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
+import { WIRE } from '../../../../src/base/model/wire.js'
 import { contractPaths } from '../../../../src/config/index.js'
 import { ORIGINAL_PROGRAM } from '../../../../src/consensus/approvals.js'
 import { ProgramStore } from '../../../../src/governance/deploy/store.js'
@@ -34,8 +35,7 @@ async function createValidator() {
   }
   const node = {
     config: { dir, contract: { binary: '/bin/sh' } },
-    chain: { agreed: { wireVersion: 4, execTimeoutMs: 30_000 } },
-    network: { peers: () => [] },
+    chain: { agreed: { wireVersion: WIRE.newest, execTimeoutMs: 30_000 } },
     programs
   } as unknown as NodeView
   return { dir, store, node }
@@ -51,6 +51,12 @@ it.each([
   chmodSync(join(dir, name), mode)
   const approval = prepareApproval(node, hash).finally(() => chmodSync(join(dir, name), 0o755))
   await expect(approval).rejects.toThrow(`cannot replace its bin/ (EACCES: ${join(dir, name)})`)
+})
+
+it('approves no program until the network has left an older release’s rules', async () => {
+  const { node } = await createValidator()
+  node.chain.agreed.wireVersion = WIRE.oldestPeer - 1
+  await expect(prepareApproval(node, hash)).rejects.toThrow(/moving to wire version 10.*try again/)
 })
 
 it('does not approve going back to an original that is gone', async () => {

@@ -44,8 +44,7 @@ describe('shares', () => {
       networkId: node.networkId,
       pending,
       tip: { seq: 0, timeMs: NOW_MS },
-      isSupported: () => true,
-      idempotentAfterMs: () => 0,
+      isBeingUpgraded: () => false,
       inputBytes: () => 65_536,
       onQueued: () => {},
       log: pino({ level: 'silent' })

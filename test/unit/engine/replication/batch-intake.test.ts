@@ -29,7 +29,6 @@ class Entrance {
   tip = makeTip(10)
   isUpdated = true
   correctionMs = 0
-  idempotentAfterMs = 0
   readonly told: string[] = []
   readonly pending = new PendingInputs()
   readonly proofs = new UserProofs(NETWORK)
@@ -38,8 +37,7 @@ class Entrance {
     networkId: NETWORK,
     pending: this.pending,
     tip: this.tip,
-    isSupported: () => this.isUpdated,
-    idempotentAfterMs: () => this.idempotentAfterMs,
+    isBeingUpgraded: () => !this.isUpdated,
     inputBytes: () => 200,
     onQueued: () => {},
     log
@@ -48,8 +46,7 @@ class Entrance {
     book: new ForwardBook(NETWORK, this.proofs),
     log,
     proposes: () => true,
-    refusesBatches: () => !this.isUpdated,
-    refusesIdempotent: () => this.idempotentAfterMs === Number.POSITIVE_INFINITY,
+    isTooNew: () => !this.isUpdated,
     refusesUnsigned: () => true,
     tip: () => this.tip,
     knownFrom: 0,
@@ -135,7 +132,7 @@ describe('the intake', () => {
     node.pending.dropUnselected()
     expect([node.told, node.offer(sign())]).toMatchObject([['dropped'], { code: 'stopping' }])
     node.isUpdated = false
-    expect(node.offer(sign())).toMatchObject({ code: 'not_updated' })
+    expect(node.offer(sign())).toMatchObject({ code: 'catching_up', reason: expect.stringContaining('wire version') })
   })
 
   it('says "expired" by the time of a ledger, and never by its clock', () => {
@@ -241,23 +238,5 @@ describe('an idempotent batch', () => {
     node.close(NOW, rival)
     expect([node.told, node.pending.size]).toEqual([['taken'], 0])
     expect(node.offer(own)).toMatchObject({ status: 'taken', id: rival.batch.claim, idempotent: { id: own.id } })
-  })
-
-  it('is refused, also from an observer, before wire version 7', async () => {
-    const node = new Entrance()
-    expect(await node.forward(own)).not.toBe('refused')
-    node.idempotentAfterMs = Number.POSITIVE_INFINITY
-    expect([node.offer(own), await node.forward(rival)]).toMatchObject([{ code: 'not_updated' }, 'refused'])
-  })
-
-  it('replaces the one-time batch of a node that learns of the update late', () => {
-    const node = new Entrance()
-    node.idempotentAfterMs = Number.POSITIVE_INFINITY
-    const [early, late, signed] = [1000, 1001, 1002].map((lifeMs) => sign({ expiryMs: NOW + lifeMs }))
-    for (const input of [early!, late!, signed!]) node.offer(input, input !== signed)
-    node.idempotentAfterMs = NOW + 1000
-    node.close(NOW)
-    expect([early, late, signed].map((input) => node.pending.has(input!.id))).toEqual([true, false, true])
-    expect(node.offer(late!, true)).toMatchObject({ code: 'not_updated' })
   })
 })

@@ -99,14 +99,14 @@ describe('a validator', () => {
   const makePool = (signer = makeSigner()) =>
     new ProposalPool({ networkId: NETWORK, signer, log, inputBytes: () => 1000, fetch: async () => [] })
 
-  function makeInbox(knownFrom = 0, refusesSigned = () => false) {
+  function makeInbox(knownFrom = 0, isTooNew = () => false) {
     const chain = { tip: makeTip(10) }
     const unused = { fetch: () => Promise.reject(), sourceOf: String, onInputs() {}, onBadForward() {} }
     const rules = { proposes: () => true, tip: () => chain.tip, knownFrom, inputBytes: () => 1000 }
     const inbox = new ForwardInbox({
       book: makePool().forwardBook,
       log,
-      refusesSigned,
+      isTooNew,
       refusesUnsigned: () => true,
       ...rules,
       ...unused

@@ -6,21 +6,13 @@ import { createContractDir, loadConfig } from '../../../../src/config/index.js'
 import { FileFetch } from '../../../../src/governance/join/fetch-files.js'
 import { serveJoining } from '../../../../src/governance/join/join-services.js'
 import { holds } from '../../../../src/governance/programs/files.js'
-import {
-  type ContractManifest,
-  describeTooNew,
-  linkEntry,
-  PIECE_BYTES
-} from '../../../../src/governance/programs/manifest.js'
+import { PIECE_BYTES } from '../../../../src/governance/programs/manifest.js'
 import type { Network, RequestHandler } from '../../../../src/network/index.js'
-import { prepareApproval } from '../../../../src/operator/deploys.js'
-import type { NodeView } from '../../../../src/operator/node-view.js'
 import type { LedgerStore } from '../../../../src/storage/ledger/index.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
 import { pnpmTree, type Tree, writeTree } from '../../../helpers/trees.js'
 
 const { signal } = new AbortController()
-const [OLD, NEW] = [5, 6]
 
 /** Connects a joining node to a founder whose node directory has the tree. */
 async function connect(tree: Tree) {
@@ -57,36 +49,5 @@ describe('a joining node', () => {
     const { asked, fetchAll } = await connect(tree)
     expect((await fetchAll()).files).toHaveLength(307)
     expect(asked).toHaveLength(1 + 2 + 3)
-  })
-})
-
-describe('a network with older releases', () => {
-  const file = (path: string) => ({ path, bytes: 0, executable: false, hash: '01'.repeat(32) })
-  const filesOf = (count: number, name = '') => Array.from({ length: count }, (_, index) => file(`bin/${name}${index}`))
-  const plain: ContractManifest = { binary: 'sh', args: [], files: filesOf(4096) }
-
-  it.each<[string, Partial<ContractManifest>]>([
-    ['more than 4096 files', { files: filesOf(4097) }],
-    ['a list of files of more than 2 MiB', { files: filesOf(3000, 'long/'.repeat(150)) }],
-    ['the link bin/l', { files: [file('bin/a'), linkEntry('bin/l', 'bin/a')] }],
-    ['the setting sandboxnetwork=host', { settings: ['sandboxnetwork=host'] }]
-  ])('approves no program with %s', async (words, change) => {
-    const manifest = { ...plain, ...change }
-    expect([describeTooNew(plain, OLD), describeTooNew(manifest, NEW)]).toEqual([null, null])
-    const programs = { fetcher: { program: async () => manifest }, settingsOr: () => [] }
-    const node = {
-      config: { dir: await makeTempDir(), contract: {} },
-      network: { peers: () => [] },
-      chain: { agreed: { wireVersion: OLD } },
-      programs
-    }
-    await expect(prepareApproval(node as unknown as NodeView, '01'.repeat(32))).rejects.toThrow(words)
-  })
-
-  it.each(['budget=500', 'frames=true'])('takes the setting %s only once release 0.3 has left', (setting) => {
-    const manifest = { ...plain, settings: ['adapter=stdio', setting] }
-    for (const version of [OLD, NEW])
-      expect(describeTooNew(manifest, version)).toMatch(new RegExp(`the setting ${setting}, .* moves to 7$`))
-    expect(describeTooNew(manifest, 7)).toBeNull()
   })
 })

@@ -62,15 +62,6 @@ describe('an unsigned request', () => {
     expect(faultOf(await ask('/v1/request', withKey(key)))).toBe('503 busy refused')
   })
 
-  it('is the batch of release 0.3 while a node of that release may have made it', async () => {
-    const { ask, node } = await startHttp()
-    node.idempotentAfterMs = () => NOW_MS + 120_000
-    for (const seconds of [NOW_MS / 1000, NOW_MS / 1000 + 1])
-      await ask('/v1/request', withKey(`${seconds}-0123456789abcdef`))
-    expect(node.submitted.map(({ content }) => decodeRequestBatch(content).isIdempotent)).toEqual([undefined, true])
-    expect(node.submitted[0]?.user).toBe('22ceee0a1e0fd217567fc8e2636e66bcc5c64a80e65b0d5aafec000f78fb6ff6')
-  })
-
   it('is a line for a contract without a library, and keeps its form across a deploy', async () => {
     const { ask, node } = await startHttp()
     const framedKey = (await ask('/v1/request', ADD)).headers['idempotency-key']

@@ -2,7 +2,6 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parseContractJson } from '../../../../src/cli/project/contract-json.js'
 import { toSettings } from '../../../../src/config/index.js'
-import { withoutFramesSetting } from '../../../../src/governance/programs/manifest.js'
 import { ProgramInForce, type ProgramParts } from '../../../../src/users/http/service/program-in-force.js'
 import { ReadError } from '../../../../src/users/index.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
@@ -32,13 +31,6 @@ describe('the form of an unsigned request', () => {
     const settings = toSettings(parseContractJson(JSON.stringify({ binary: 'cat', frames }), 'contract.json'))
     const program = await createProgram(settings, frames ? '' : LIBRARY, [])
     expect(await program.readsFrames()).toBe(frames)
-  })
-
-  it('is declared to no node of release 0.3', () => {
-    const manifest = { binary: 'cat', args: [], files: [] }
-    expect(withoutFramesSetting({ ...manifest, settings: ['frames=true'] })).toEqual(manifest)
-    const { settings } = withoutFramesSetting({ ...manifest, settings: ['frames=false', 'resident=true'] })
-    expect(settings).toEqual(['resident=true'])
   })
 
   it("follows the program's answer to one read, whatever its files hold", async () => {

@@ -42,7 +42,6 @@ export class FakeNode implements ApiNode {
   changedFacts: Partial<NetworkFacts> = {}
   answerOfRead = answerOfRead
   now = () => NOW_MS
-  idempotentAfterMs = () => 0
   expiryOf = async (_user: string) => NOW_MS + 1
   decide = async ({ content }: Submission): Promise<Outcome> => {
     const answers = decodeRequestBatch(content).messages.map((payload) => ({ kind: 'text' as const, payload }))

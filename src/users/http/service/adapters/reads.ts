@@ -22,7 +22,6 @@ import {
 } from '../../../../adapters/http/message.js'
 import { describeWrites, readMarks, WROTE, withoutNewIds } from '../../../../adapters/http/read-verdict.js'
 import type { RequestAnswer } from '../../../../base/model/index.js'
-import { WIRE } from '../../../../base/model/wire.js'
 import { readAnswerOf } from '../../api/answers.js'
 import { checkSignature, chooseTime, encodeSignedRead, parseReadExpiry } from '../../api/credentials.js'
 import { createRetryKey, parseRetryKey } from '../../api/one-time.js'
@@ -62,9 +61,8 @@ export async function read(parts: AdapterParts, call: Call, body: Buffer): Promi
   }
   const given = toRequest(call, method, body)
   if (findRetryKey(exchange)?.text.endsWith(KEY_END)) return await finishRead(parts, call, given, REPEATED)
-  const takesParts = node.facts().wireVersion >= WIRE.responseParts
   const readPart = async (cursor: string, own = route): Promise<RequestAnswer | null> => {
-    const message = toMessage(given, takesParts ? [...own, [PART, cursor]] : own)
+    const message = toMessage(given, [...own, [PART, cursor]])
     // The library takes one line end off a read.
     const input = Buffer.concat([message, Buffer.from('\n')])
     for (let count = 1; ; count++) {

@@ -29,8 +29,7 @@ export async function request(
   const { answers } = await calls.request(exchange, message, {
     ...options,
     ...(key && { key }),
-    fingerprint: fingerprintOfRequest(readMessage(message)),
-    olderMessage: () => toMessage(given, [])
+    fingerprint: fingerprintOfRequest(readMessage(message))
   })
   return answers[0] ?? null
 }

@@ -61,8 +61,6 @@ export function readSmallBody({ node }: AdapterParts, call: Call): Promise<Buffe
   const { exchange, options, credentials, route } = call
   const mustBeWhole = credentials !== null || (unpacks(call) && exchange.header('content-encoding') !== undefined)
   if (options.maxbody === undefined || mustBeWhole || !hasBody(exchange.request)) return bodyOf(call)
-  // Without idempotent batches, each step would have another user.
-  if (node.idempotentAfterMs() > node.now()) return bodyOf(call)
   const head = toMessage(toRequest(call, exchange.method, NOTHING), route)
   const room = node.facts().inputBytes - REQUEST_BATCH.headBytes - head.length - OWN_HEADER_BYTES
   return exchange.bodyUpTo(Math.max(1, Math.min(room, exchange.limits.messageBytes)))
