@@ -7,7 +7,7 @@ import type { ConsensusConfig } from './index.js'
 
 /**
  * Rules of history decide what a ledger holds and how it runs. Stored ledgers must replay by the rules of their time,
- * so these stay for ever.
+ * so these stay for ever. protocols/old-ledgers.md describes them.
  */
 const RULES_OF_HISTORY = {
   /** Validators announce their results without waiting for the next ledger. */
