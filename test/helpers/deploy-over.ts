@@ -24,7 +24,7 @@ export async function deployOver(old: Program, now: Program, network: Partial<Ne
     [ADAPTER_FILE]: adapter,
     'state/.keep': ''
   })
-  const to = { wireVersion: 10, lacksWorld: false, ...network, dir }
+  const to = { lacksWorld: false, ...network, dir }
   const { manifest, notes } = await addDeployOptions(manifestOf(now), manifestOf(old), to)
   return { options: (adaptedOf(manifest) as AdaptedCommand).options, notes }
 }

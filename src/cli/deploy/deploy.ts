@@ -121,7 +121,7 @@ export async function listDeployments(dir: string, options: JsonOption): Promise
 /** Approves a program on the nodes in `dirs`. `named` is a path, a hash, `previous` or `original`. */
 export async function deploy(dirs: string[], named: string, options: DeployOptions): Promise<void> {
   const dir = dirs[0] as string
-  const { deployments, refusal, wireVersion, lacksWorld } = await adminRequest(dir, '/v1/programs')
+  const { deployments, refusal, lacksWorld } = await adminRequest(dir, '/v1/programs')
   if (refusal !== null) throw new CliError(refusal)
   const inForce = (deployments.at(-1) as Deployment).hash
   const current = await describeProgram(dir, inForce).catch((error: unknown) => {
@@ -134,7 +134,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       'a hash covers the command too: --binary, --binargs and --adapter apply only with a file or folder'
     )
   const secretKeys = known === null ? await readSecretKeys(dirs) : []
-  const destination = { dir, inForce: { hash: inForce, files: current.files }, wireVersion, lacksWorld }
+  const destination = { dir, inForce: { hash: inForce, files: current.files }, lacksWorld }
   const { hash, trial } = await untilSignal((signal) =>
     inWorkFolder('deploy', async (workDir) => {
       const target =

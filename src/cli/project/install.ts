@@ -43,7 +43,7 @@ async function chooseManifest({ manifest }: Program, dir: string, { hash }: Depl
     hash === ORIGINAL_PROGRAM
       ? manifest
       : await adminPost(dir, '/v1/programs/describe', { hash }, { timeoutMs: LONG_TASK_TIMEOUT_MS })
-  const { begins } = await beginTimes(now, adaptedOf(current), { dir, wireVersion: WIRE.newest, lacksWorld })
+  const { begins } = await beginTimes(now, adaptedOf(current), { dir, lacksWorld })
   if (!begins) return manifest
   return { ...manifest, args: [ADAPTER_FILE, ...toArguments({ ...now, options: { ...now.options, times: true } })] }
 }

@@ -5,7 +5,7 @@
  * together, they would exceed the execution's limit, or expire at the node. So they wait here, unsigned and in order.
  *
  * The node says how many of this user's requests fit into one batch. It knows only what earlier requests have cost, so
- * the window also opens in steps, like TCP's slow start. A node of release 0.4 says nothing, and gets no window.
+ * the window also opens in steps, like TCP's slow start. A node that says nothing gets no window.
  */
 import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
 import type { Terms } from './terms.js'

@@ -25,7 +25,7 @@ export class Terms {
   readonly signedOnly: boolean
   readonly batchBytes: number
   readonly batchMessages: number
-  /** How many requests the node last advised to sign together. It is null for a node of release 0.4 or older. */
+  /** How many requests the node last advised to sign together. It is null if the node gave no advice. */
   fits: number | null = null
   #heard = { nodeMs: 0, wallMs: 0, steadyMs: 0 }
 
@@ -86,6 +86,6 @@ export function checkNetwork(offer: Notice, network: string, url: string): void 
 }
 
 export function cannotSign(url: string): HotPocketClientError {
-  const message = `${url} takes no signed requests: use the pubport of a node of release 0.3 or later, in a network whose validators are all updated`
+  const message = `${url} takes no signed requests: use the pubport of a current node, in a network whose validators are all updated`
   return new HotPocketClientError('unsupported', message, { url })
 }

@@ -43,7 +43,7 @@ it('gets times for its files from the first deploy at which all validators have 
         const view = await adminRequest(dirs[0]!, '/v1/programs')
         return view.lacksWorld === lacksWorld
       })
-      const { code, stderr } = await callCli(['deploy', ...dirs, project, '--wait', '300'])
+      const { code, stderr } = await callCli(['deploy', ...dirs, project, '--accept-defaults', '--wait', '300'])
       expect([code, stderr.includes('lacks the agreed world')], stderr).toEqual([0, lacksWorld])
     }
     async function put(path: string) {

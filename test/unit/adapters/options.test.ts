@@ -73,10 +73,8 @@ describe('a deploy', () => {
       expect(await deployOver(plain, plain)).toEqual(timed)
       expect(await deployOver(begun, plain, { dir, lacksWorld: true })).toEqual(timed)
       expect(await deployOver(plain, plain, { dir })).toEqual({ options: {}, notes: [] })
-      await expect(deployOver(plain, begun, { wireVersion: 9 })).rejects.toThrow('upgrade them first')
       const notes = [expect.stringContaining('keep no modification times')]
-      for (const obstacle of [{ wireVersion: 9 }, { lacksWorld: true }])
-        expect(await deployOver(plain, plain, obstacle)).toEqual({ options: {}, notes })
+      expect(await deployOver(plain, plain, { lacksWorld: true })).toEqual({ options: {}, notes })
       for (const options of [{ times: false }, { world: false }])
         expect(await deployOver(begun, { name, options })).toEqual({ options, notes: [] })
     }

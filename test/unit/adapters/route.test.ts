@@ -78,7 +78,9 @@ const signed = (bytes: Uint8Array) => ({ 'hp-user': signer.publicKey, 'hp-signat
 
 describe('the route to the http adapter', () => {
   it('makes GET and HEAD reads, and keeps addresses and its own key out of the ledger', async () => {
-    expect((await call('HEAD /a')).given).toEqual(['read of nobody GET /a HTTP/1.1\nhp-method: HEAD\n\n\n'])
+    expect((await call('HEAD /a')).given).toEqual([
+      'read of nobody GET /a HTTP/1.1\nhp-method: HEAD\nhp-part: first\n\n\n'
+    ])
     const headers = { host: 'h', 'x-forwarded-for': '1.2.3.4', 'idempotency-key': `1700000000-${'k'.repeat(16)}` }
     expect((await call('PUT /a', { headers, body: Buffer.from('x') })).given).toEqual([
       'request PUT /a HTTP/1.1\nhost: h\n\nx'
@@ -106,7 +108,9 @@ describe('the route to the http adapter', () => {
   it('passes every method, and makes the safe ones reads with their bodies', async () => {
     const body = Buffer.from('<a/>\n')
     for (const method of ['PROPFIND', 'REPORT', 'SEARCH', 'QUERY'])
-      expect((await call(`${method} /a`, { body })).given).toEqual([`read of nobody ${method} /a HTTP/1.1\n\n<a/>\n\n`])
+      expect((await call(`${method} /a`, { body })).given).toEqual([
+        `read of nobody ${method} /a HTTP/1.1\nhp-part: first\n\n<a/>\n\n`
+      ])
     for (const method of ['MKCALENDAR', 'PROPPATCH', 'MOVE', 'LOCK'])
       expect((await call(`${method} /a`, { body })).given).toEqual([`request ${method} /a HTTP/1.1\n\n<a/>\n`])
   })
@@ -177,7 +181,9 @@ describe('the route to the http adapter', () => {
     expect((await call('POST /a', { headers: signed(body), body })).given).toEqual(['signed '])
     await expect(call('POST /b', { headers: signed(body), body })).rejects.toMatchObject({ status: 400 })
     const headers = { ...signed(encodeSignedRead(networkId, 1, Buffer.from('GET /a'))), 'hp-expiry': '1' }
-    expect((await call('GET /a', { headers })).given).toEqual([`read of ${signer.publicKey} GET /a HTTP/1.1\n\n\n`])
+    expect((await call('GET /a', { headers })).given).toEqual([
+      `read of ${signer.publicKey} GET /a HTTP/1.1\nhp-part: first\n\n\n`
+    ])
     await expect(call('GET /b', { headers })).rejects.toMatchObject({ status: 401 })
   })
 
@@ -223,7 +229,9 @@ describe('a POST to a path of `reads`', () => {
     (await call(line, { body, ...more })).given.map((each) => each.split(' ')[0])
 
   it('is a read, unlike other paths and methods', async () => {
-    expect((await call('POST /graphql', { body })).given).toEqual(['read of nobody POST /graphql HTTP/1.1\n\nquery\n'])
+    expect((await call('POST /graphql', { body })).given).toEqual([
+      'read of nobody POST /graphql HTTP/1.1\nhp-part: first\n\nquery\n'
+    ])
     expect([await waysOf('POST /other'), await waysOf('PUT /graphql')]).toEqual([['request'], ['request']])
   })
 

@@ -1,9 +1,6 @@
 /**
  * The events of one execution: a line `<topic> <JSON>` for each. A private event, which only the named users may get,
  * has `~<key>,<key> ` in front. See protocols/events.md.
- *
- * The tilde makes release 0.4 fail closed. It takes such a line for malformed, and if it ever read one from a store, no
- * pattern would match it, not even `*`.
  */
 import { isUtf8 } from 'node:buffer'
 import type { PublicKey } from '../../model/index.js'

@@ -7,15 +7,12 @@
 import { join } from 'node:path'
 import { type AdaptedCommand, wantsTimes } from '../../../adapters/options.js'
 import { TIMES_FILE } from '../../../base/model/times-file.js'
-import { WIRE } from '../../../base/model/wire.js'
 import { statOrNull } from '../../../base/util/files.js'
-import { CliError } from '../../errors.js'
 
 /** What a deploy knows of the network, from the node that it asks. */
 export interface Network {
   /** That node's bin/ holds the program in force. */
   dir: string
-  wireVersion: number
   /** True if a validator lacks the agreed world, or is not connected to tell. */
   lacksWorld: boolean
 }
@@ -24,22 +21,17 @@ export interface Network {
 export async function beginTimes(
   now: AdaptedCommand,
   old: AdaptedCommand | null,
-  { dir, wireVersion, lacksWorld }: Network
+  { dir, lacksWorld }: Network
 ): Promise<{ begins: boolean; notes: string[] }> {
-  if (now.options.times === true && wireVersion < WIRE.fileTimes)
-    throw new CliError('"times": true needs release 0.9 on all validators: upgrade them first')
   if (wantsTimes(now.options) !== undefined) return { begins: false, notes: [] }
   // An operator who deploys the same project after the quorum must get the same hash.
   if (old?.options.times !== true) {
     if ((await statOrNull(join(dir, 'state', TIMES_FILE))) !== null) return { begins: false, notes: [] }
-    const keepsNone = "the program's files keep no modification times"
-    if (wireVersion < WIRE.fileTimes)
-      return { begins: false, notes: [`${keepsNone}: upgrade all validators, and deploy again`] }
     if (lacksWorld)
       return {
         begins: false,
         notes: [
-          `${keepsNone}, because a validator is not connected or lacks the agreed world: once all have it, deploy again`
+          "the program's files keep no modification times, because a validator is not connected or lacks the agreed world: once all have it, deploy again"
         ]
       }
   }
