@@ -134,16 +134,18 @@ function joinAny(addresses: string[], options: Omit<JoinOptions, 'address'>): Pr
 }
 
 function announceWait(key: string, isListed: boolean, { start }: JoinCommandOptions): void {
-  const commands = [
+  const lines = [
+    `The network is closed. This node waits to be admitted, with the key ${key}`,
+    'Send that key to the operator of a validator, who runs one of these:',
     `  hp-p2p unl add <dir> ${key}      to make it a validator`,
-    `  hp-p2p peers admit <dir> ${key}  to make it an observer`
+    `  hp-p2p peers admit <dir> ${key}  to make it an observer`,
+    ...(isListed
+      ? []
+      : ['That node does not list who waits. On release 0.12, `peers admit` must come before `unl add`.']),
+    ...(start ? [] : ['It becomes a validator only once it runs.']),
+    'If you stop this command, repeat it with the same directory, and the node keeps its key.'
   ]
-  printLine(`The network is closed. This node waits to be admitted, with the key ${key}`)
-  printLine(`Send that key to the operator of a validator, who runs one of these:\n${commands.join('\n')}`)
-  if (!isListed)
-    printNote('That node does not list who waits. On release 0.12, `peers admit` must come before `unl add`.')
-  if (!start) printNote('It becomes a validator only once it runs.')
-  printNote('If you stop this command, repeat it with the same directory, and the node keeps its key.')
+  printLine(lines.join('\n'))
 }
 
 async function runJoin(dir: string, given: string, options: JoinCommandOptions): Promise<void> {

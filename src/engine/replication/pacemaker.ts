@@ -94,12 +94,19 @@ export class Pacemaker implements LedgerListener {
     const invited = this.#options.invited()
     const describeAll = (areValidators: boolean): string[] =>
       peers
-        .filter(({ inUnl, publicKey }) => (inUnl || invited.includes(publicKey)) === areValidators)
+        .filter(({ inUnl, publicKey }) => (areValidators ? inUnl : !inUnl && !invited.includes(publicKey)))
         .map(describe)
         .sort()
+    // A future validator needs ledgers to show its results. More of them would only keep a slow one behind.
+    const candidates = peers
+      .filter(({ publicKey }) => invited.includes(publicKey))
+      .map(
+        ({ publicKey, nonVotingReasons }) => `${publicKey} ${nonVotingReasons?.filter((each) => each !== 'backlog')}`
+      )
+      .sort()
     const before = this.#seen
     this.#seen = {
-      validators: JSON.stringify([approvals.own, describeAll(true)]),
+      validators: JSON.stringify([approvals.own, describeAll(true), candidates]),
       observers: describeAll(false).join()
     }
     if (this.#seen.validators !== before.validators) return true

@@ -120,6 +120,22 @@ describe('an approval by the command line', () => {
     expect(err).toMatch(/^hp-p2p: this node is an observer: only the approvals of validators count[^\n]+\n$/)
   })
 
+  it('names several new validators in one request, with or without the directory', async () => {
+    const asked: string[][] = []
+    const dir = await startNode('a', {
+      addValidators: async ({ keys }) => {
+        asked.push(keys)
+        return keys.map(() => ({ outcome: 'pending', change: null, notes: [] }))
+      }
+    })
+    const keys = [OTHER, '12'.repeat(32)]
+    const { code, out } = await callCli(['unl', 'add', dir, ...keys, OTHER, '--json'])
+    expect([code, JSON.parse(out)]).toMatchObject([0, { inForce: false, validators: keys.map((key) => ({ key })) }])
+    expect((await finishCli(startCli(['unl', 'add', ...keys], { HP_P2P_DIR: dir }))).code).toBe(0)
+    expect((await callCli(['unl', 'add', dir, OTHER, 'mistyped', HASH])).code).toBe(2)
+    expect(asked).toEqual([keys, keys])
+  })
+
   it('tells what force has overridden', async () => {
     const dir = await startNode('a', answering({ notes: ['the network would halt'] }))
     const { code, err } = await callCli([...SET, dir, 'roundtime', '500', '--force'])

@@ -178,6 +178,15 @@ const WAYS: Record<string, () => Promise<unknown>> = {
     await joinBy([await invite(hidden, '--observer', '--address', address)])
     await joinBy([address], await admitNewKey(hidden))
   },
+  'a knock at a relay': async () => {
+    const { hidden, address } = await foundWithRelay()
+    const admit = async () => {
+      const find = async () =>
+        (await nodes[0]?.peers())?.find(({ waitingSinceMs }) => waitingSinceMs)?.publicKey ?? undefined
+      await hp('peers', 'admit', hidden.dir, await waitUntil('the knock', find, PATIENT))
+    }
+    await Promise.all([joinBy([address]), admit()])
+  },
   'containers that found together': async () => Promise.all((await foundingContainers()).map((each) => each.up())),
   "the founding container's emptied volume": async () => {
     const [first, second] = await foundingContainers()

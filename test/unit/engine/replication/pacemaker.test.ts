@@ -99,6 +99,8 @@ it('does not let observers keep the network busy', () => {
   expect(ledgers.slice(16)).toEqual(Array(14).fill(0))
   peers[2] = peer('candidate', false)
   expect(minute(), 'they cannot use up the ledgers that a future validator needs').toBeGreaterThan(0)
+  peers[2] = { ...peer('candidate', false), nonVotingReasons: ['backlog'], seq: 1 }
+  expect(minute(), 'ledgers would only add to its backlog').toBe(0)
 })
 
 it('has the effects of idle ledgers agreed, unless every ledger has some', () => {
