@@ -61,7 +61,8 @@ export async function startNetwork(
   const unl = configs.slice(0, count - observers).map(({ pubkey }) => pubkey)
   for (const [index, nodeDir] of network.nodeDirs.entries()) {
     const own = typeof settings === 'function' ? settings(index) : settings
-    await writeConfig(nodeDir, { ...configs[index], ...(observers > 0 && { unl }), ...own })
+    // The benchmarks bring observers, subscribers and hostile peers that nobody has invited.
+    await writeConfig(nodeDir, { ...configs[index], restrict: false, ...(observers > 0 && { unl }), ...own })
   }
   const nodes = network.nodeDirs.map((nodeDir) => new NodeProcess(nodeDir))
   const stop = async (): Promise<void> => {

@@ -56,7 +56,7 @@ export async function createDevnet(
   const detours = await detoursOf(site, configs, () =>
     dirs.map((_, node) => (nodes[node]?.isAlive ? nodes[node].pid : null))
   )
-  const roles = site.observers ? { unl: await readUnl(dirs.slice(0, -site.observers)) } : {}
+  const roles = site.observers ? { unl: await readUnl(dirs.slice(0, -site.observers)), restrict: false } : {}
   for (const [index, dir] of dirs.entries())
     await writeConfig(dir, { ...configs[index], ...detours[index], ...roles, sandbox })
   const urls = userUrls(network)
