@@ -86,7 +86,7 @@ function handle({ user, text, file }, ledger) {
   const [verb, words] = text.split(/ (.*)/)
   if (verb === 'list') return ledger.state.get(words, [])
   if (verb === 'reply') append(ledger, 'rates', JSON.parse(words).body)
-  else if (verb === 'charge') ledger.emit(verb, { path: ['charges'], form: { amount: words } })
+  else if (verb === 'charge') ledger.emitTo(words.slice(-64), verb, { path: ['charges'], form: { amount: words.slice(0, -65) } })
   else ledger.emit(verb, words)
   return user
 }

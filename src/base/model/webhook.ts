@@ -38,7 +38,7 @@ export interface WebhookAttempt {
   excerpt?: string
 }
 
-/** A topic whose last API call came from a public event. */
+/** A topic whose last API call was not addressed to the integration. */
 export interface PublicCall {
   topic: string
   atMs: number

@@ -172,7 +172,7 @@ function warnOfChange(dir: string, changed: EditedIntegration, { api }: { api?: 
     printNote("note: the URL's path or query has changed. It is not shown, because it may hold a key.")
   if (api)
     printNote(
-      "note: the network's program now acts with this webhook's API key, anywhere below its URL. Give that key only the rights that it needs. The contract should address each call to this integration's public key with `emitTo`: anybody can read a public event."
+      "note: the network's program now acts with this webhook's API key, anywhere below its URL. Give that key only the rights that it needs. The contract must address each call to this integration's public key with `emitTo`."
     )
   if (changed.nodes)
     printNote(

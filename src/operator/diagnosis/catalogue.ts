@@ -283,8 +283,8 @@ const BACKUPS = {
 
 // biome-ignore format: a table
 const WEBHOOKS = {
-  'api-call-public': warning('integration', 'an API call came from a public event, which strangers can read and other integrations repeat',
-    "let the contract use `emitTo` with the integration's public key; the next such call on that topic clears this warning, as does a week without a public one"),
+  'api-call-public': warning('integration', 'an event made no API call, because it was not addressed to the integration',
+    "let the contract use `emitTo` with the integration's public key; the next such call on that topic clears this warning, as does a week without such an event"),
   'integration-differs': warning('integration', 'the two nodes of a shared integration disagree about it',
     'run `hp-p2p integration export` at the node that is right, and `import` at the other'),
   'integration-alone': warning('integration', 'the other node of a shared integration does not answer',

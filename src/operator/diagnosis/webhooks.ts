@@ -30,7 +30,7 @@ export function examineWebhooks(dir: string, webhooks: WebhookStatus[] = []): Do
 
 function examineReaders({ name, publicCalls }: WebhookStatus): DoctorCheck[] {
   if (publicCalls === undefined) return []
-  const found = `the integration ${name} has called its API for public events (${publicCalls.map(({ topic }) => topic).join(', ')}): strangers can read those calls, and every other integration with their topic repeats them`
+  const found = `the integration ${name} makes no API calls for events that are not addressed to it, and has got such events (${publicCalls.map(({ topic }) => topic).join(', ')})`
   return [raise('api-call-public', found, null, { subject: name })]
 }
 

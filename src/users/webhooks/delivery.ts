@@ -30,6 +30,9 @@ const CURABLE = [401, 403, 407, 408, 421, 423, 425, 429]
  */
 const CONFLICTS_MAX = 9
 
+/** Every integration with the topic gets such an event, so each would make the call. */
+const NOT_ADDRESSED = "the event is not addressed to this integration: use emitTo with the integration's public key"
+
 /** A contract may take 0 or a 4xx for "nothing has happened", so a skipped call always has a 5xx. */
 export const SKIPPED = {
   status: 504,
@@ -64,7 +67,7 @@ export class Delivery {
 
   constructor(
     private readonly webhook: Webhook,
-    private readonly event: WebhookEvent,
+    private readonly event: WebhookEvent & { isAddressed: boolean },
     private readonly receiver: Receiver,
     private readonly replier: Replier | null,
     /** `owed` must be this event's. */
@@ -96,6 +99,7 @@ export class Delivery {
   }
 
   async #call(signal: AbortSignal): Promise<WebhookResponse> {
+    if (this.webhook.api && !this.event.isAddressed) return { status: 0, body: Buffer.alloc(0), error: NOT_ADDRESSED }
     try {
       const message = encodeDelivery(this.webhook, this.event, Date.now())
       const response = await this.receiver.call(message, signal)

@@ -150,6 +150,10 @@ export class Sender {
 
   start(): void {
     if (this.#run !== null || this.progress.sinceMs !== undefined) return
+    if (this.progress.addressedSinceMs === undefined) {
+      this.progress.addressedSinceMs = (this.options.clock ?? Date).now()
+      this.options.onProgress()
+    }
     this.#isHalting = false
     const ending = new AbortController()
     this.pending = null
@@ -192,7 +196,8 @@ export class Sender {
       if (message.type === 'event') {
         this.pending = { ...message, failures: 0 }
         if (webhook.api) this.#noteReaders(message.event, message.isPublic)
-        if (!(await this.#deliver(this.pending, receiver, replier, signal))) return
+        const isAddressed = !message.isPublic || message.event.timeMs < (this.progress.addressedSinceMs ?? 0)
+        if (!(await this.#deliver(this.pending, isAddressed, receiver, replier, signal))) return
         this.#lastDelivery = { lagMs: this.lagMs, atMs: performance.now() }
         this.pending = null
       }
@@ -206,6 +211,7 @@ export class Sender {
   /** Returns false if the sender was halted or has stopped. */
   async #deliver(
     pending: NonNullable<Sender['pending']>,
+    isAddressed: boolean,
     receiver: Receiver,
     replier: Replier | null,
     signal: AbortSignal
@@ -216,7 +222,7 @@ export class Sender {
     const startMs = Date.now()
     const { givenUpMs, owed } = this.progress
     const before = { givenUpMs, owed: owed?.cursor === pending.cursor ? owed : undefined }
-    const delivery = new Delivery(webhook, event, receiver, replier, before)
+    const delivery = new Delivery(webhook, { ...event, isAddressed }, receiver, replier, before)
     while (!signal.aborted) {
       if (this.#isHalting || !this.options.mayCall(this)) {
         await pause(TURN_MS, signal)

@@ -58,6 +58,11 @@ export interface Progress {
   lagsSinceMs?: number | undefined
   /** When the operator last chose the cursor. Between two nodes, the later choice wins, even if it goes back. */
   movedMs?: number | undefined
+  /**
+   * From this time on, only addressed events make API calls. Release 0.12 also called for other events, and drops this
+   * key. A call that it has left waiting may have been begun, so that must be made, and not be reported as never made.
+   */
+  addressedSinceMs?: number | undefined
   publicCalls?: PublicCall[] | undefined
   /** When a call was given up, if the service has given no final response since. It may be down as a whole. */
   givenUpMs?: number | undefined

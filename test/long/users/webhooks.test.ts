@@ -26,6 +26,7 @@ serve((request, ledger) => {
   const replies = ledger.state.get('replies', [])
   if (verb === 'replies') return replies
   if (verb === 'emit') ledger.emit('orders/new', JSON.parse(rest))
+  if (verb === 'call') ledger.emitTo(rest.slice(0, 64), 'orders/new', { path: rest.slice(65) })
   if (verb === 'tell') ledger.emitTo([rest], 'orders/private', 'for your eyes')
   if (verb === 'reply' && JSON.parse(rest).body === 'no') throw new Refusal('not this one')
   if (verb === 'reply') ledger.state.set('replies', [...replies, { user: request.user, ...JSON.parse(rest) }])
@@ -163,7 +164,7 @@ it('runs one reply for each event, through a kill, a restore, a new beginning an
 
 it('repeats no API call after an ordinary stop, and gets past calls that keep failing', async () => {
   const { cluster, node, ask, receiver } = await create(1)
-  await add(node, 'mail', receiver.url, '--api', '--reply')
+  const { publicKey } = await add(node, 'mail', receiver.url, '--api', '--reply')
   await cluster.startAll()
   const stopped = new Promise((resolve) => {
     receiver.respond = (response) => {
@@ -171,12 +172,12 @@ it('repeats no API call after an ordinary stop, and gets past calls that keep fa
       setTimeout(() => response.end('sent'), 1000)
     }
   })
-  await ask('emit {"path":"ann"}')
+  await ask(`call ${publicKey} ann`)
   await stopped
   receiver.respond = (response, { url }) => response.writeHead(url.includes('bad') ? 500 : 200).end()
   await cluster.startAll()
   await runJson(['integration', 'edit', node.dir, 'mail', '--max-attempts', '2'])
-  for (const path of ['bad', 'bad-too', 'bob']) await ask(`emit {"path":"${path}"}`)
+  for (const path of ['bad', 'bad-too', 'bob']) await ask(`call ${publicKey} ${path}`)
   await reaches(node, 'a call that is kept', ({ lastError }) => lastError?.reason.includes('may be down') === true)
   const edited = await runJson(['integration', 'edit', node.dir, 'mail', '--no-max-attempts'])
   expect(edited).not.toHaveProperty('webhook.maxAttempts')
@@ -190,7 +191,10 @@ it('repeats no API call after an ordinary stop, and gets past calls that keep fa
     { status: 504, effect: 'unknown' },
     { status: 200 }
   ])
+  await ask('emit {"path":"anybody"}')
   await node.waitFor('the warning', ({ conditions = [] }) => conditions.some(({ code }) => code === 'api-call-public'))
+  await reaches(node, 'its refusal', ({ lastError }) => lastError?.code === 'invalid_call')
+  expect(receiver.got.at(-1)?.url).toBe('/in/bob')
 })
 
 it('shows a refused reply, runs it when the event is sent again, and keeps an echoed key out of the ledgers', async () => {

@@ -27,7 +27,7 @@ export function firstProgress({ ledgers }: FirstLedgerOptions, integration: Webh
   // But a node that has imported the webhook may just be behind.
   const isBehind = nodes !== undefined && ledgers.tipLink().header.timeMs < changedMs
   const cursor = String(Math.min(webhook.afterSeq, isBehind ? Infinity : ledgers.tip().seq))
-  return { cursor, sinceMs: webhook.addedMs ?? (nodes === undefined ? addedMs : undefined) }
+  return { cursor, sinceMs: webhook.addedMs ?? (nodes === undefined ? addedMs : undefined), addressedSinceMs: 0 }
 }
 
 /** True for the progress of an earlier webhook, which was removed and added again while the node was stopped. */

@@ -45,6 +45,7 @@ export const PROGRESS = v.object({
   lagsSinceMs: v.optional(v.number()),
   movedMs: v.optional(v.number()),
   givenUpMs: v.optional(v.number()),
+  addressedSinceMs: v.optional(v.number()),
   owed: v.optional(OWED_REPLY),
   publicCalls: v.optional(
     v.array(v.object({ topic: v.pipe(v.string(), v.regex(/^[!-~]{1,1000}$/)), atMs: v.number() }))

@@ -163,12 +163,12 @@ describe('a shared integration', () => {
 
   it('hands over a response whose reply has not run, so that the other node does not call again', async () => {
     const network = fakeReplies()
-    const { a, b, receiver, close, share } = await prepare()
+    const { a, b, issued, receiver, close, share } = await prepare()
     await a.edit({ name, webhook: { api: true, reply: true }, dropWaiting: true })
     await share()
     receiver.respond = (response) => response.end('paid')
     network.isHalted = true
-    close('a/x {}\n')
+    close(`~${issued.publicKey} a/x {}\n`)
     await a.shows({ delivery: { state: 'failing' } })
     await a.webhooks.stop()
     network.isHalted = false

@@ -32,7 +32,7 @@ async function prepare(
     }
   }
   const event = { id: 'evt_1_2_3', topic: 'a', value: Buffer.from(JSON.stringify(value)), seq: 1, index: 3, timeMs: 2 }
-  const delivery = new Delivery(webhook, event, receiver, webhook.reply ? replier : null)
+  const delivery = new Delivery(webhook, { ...event, isAddressed: true }, receiver, webhook.reply ? replier : null)
   return { server, replies, faults, delivery, attempt: () => delivery.attempt(new AbortController().signal) }
 }
 

@@ -69,10 +69,11 @@ async function prepare(archive = new MemoryArchive(), addedAtMs = 0) {
       const { seq } = ledgers.tip()
       webhooks.ledgerClosed({ header: { seq, timeMs: 1000 * seq, proposals: [proposal] } } as Ledger)
     }
+    const address = (lines: string) => close(lines.replace(/^(?=.)/gm, `~${integration.publicKey} `))
     const fetch = (...values: number[]) => {
       for (const value of values) close(`a/x ${value}\n`, 'unseen')
     }
-    return { ...node, close, fetch, webhooks, status, reaches }
+    return { ...node, close, address, fetch, webhooks, status, reaches }
   }
   return { archive, receiver, integrations, user: integration.publicKey, disk, clock, start }
 }
@@ -260,8 +261,8 @@ it("goes on after an API's final error, and shows it", async () => {
   const { receiver, integrations, start } = await prepare()
   await integrations.edit('erp', { webhook: { api: true } }, 0)
   receiver.respond = (response, { body }) => response.writeHead(body === '1' ? 402 : 200).end()
-  const { close, reaches } = await start()
-  close('a/x "no call"\na/x {"json":1}\na/x {"json":2}\n')
+  const { address, reaches } = await start()
+  address('a/x "no call"\na/x {"json":1}\na/x {"json":2}\n')
   await reaches({ state: 'ok', seq: 1, rejected: 2, lastError: { code: 'status_402' } })
   expect(receiver.got.map(({ body }) => body)).toEqual(['1', '2'])
 })
@@ -271,8 +272,8 @@ it('with replies, shows the latest error, warns of a wrong URL, and says what is
   const { receiver, integrations, start } = await prepare()
   const { integration } = await integrations.edit('erp', { webhook: { api: true, reply: true } }, 0)
   receiver.respond = (response, { body }) => response.writeHead(Number(body)).end()
-  const { close, reaches, status, webhooks } = await start()
-  const emit = (...codes: number[]) => close(codes.map((code) => `a/x {"json":${code}}\n`).join(''))
+  const { address, reaches, status, webhooks } = await start()
+  const emit = (...codes: number[]) => address(codes.map((code) => `a/x {"json":${code}}\n`).join(''))
   const warns = () => JSON.stringify(examineWebhooks('node', [status()])).includes('webhook-not-found')
   emit(401, 404, 200, 404, 405)
   await reaches({ state: 'failing', lastError: { code: 'status_401' } })
@@ -288,7 +289,7 @@ it('with replies, shows the latest error, warns of a wrong URL, and says what is
   await until(() => expect(warns()).toBe(false))
 })
 
-it('makes an API call for a public event, and warns until that topic is private or a week has passed', async () => {
+it('makes no API call for an event that is not addressed, and warns until that topic is private or a week has passed', async () => {
   const { receiver, integrations, user, start } = await prepare()
   let node = await start()
   const codes = () => examineWebhooks('node', [node.status()]).flatMap(({ code }) => code === 'api-call-public' || [])
@@ -302,7 +303,7 @@ it('makes an API call for a public event, and warns until that topic is private 
   expect(await warnsAfter('a/x "no call"')).toBe(false)
   expect(await warnsAfter(`~${user} a/x {}`)).toBe(false)
   expect(await warnsAfter('a/x {"json":1}')).toBe(true)
-  expect(receiver.got.at(-1)?.body).toBe('1')
+  expect(receiver.got.map(({ body }) => body)).not.toContain('1')
   await node.webhooks.stop()
   node = await start()
   expect(await warnsAfter('a/y {}')).toBe(true)
@@ -322,6 +323,31 @@ async function prepareApi(settings: object = {}) {
 }
 
 const calls = (...statuses: number[]) => statuses.map((status) => `a/x {"json":${status}}\n`).join('')
+
+it('tells the contract that an event which is not addressed has made no call', async () => {
+  const { receiver, network, start } = await prepareApi()
+  const { close, address, reaches } = await start()
+  close(calls(201))
+  address(calls(202))
+  await reaches({ seq: 2 })
+  expect(receiver.got.map(({ body }) => body)).toEqual(['202'])
+  expect(network.replies).toMatchObject([{ status: 0, error: expect.stringContaining('emitTo') }, { status: 202 }])
+})
+
+it('makes the calls that release 0.12 has left waiting, also across a restart, and no later ones', async () => {
+  const { receiver, network, disk, user, start } = await prepareApi()
+  const [{ respond }, clock] = [receiver, { now: () => 1500, offsetMs: 0 }]
+  receiver.respond = (response) => response.writeHead(503).end()
+  disk.meta = Buffer.from(JSON.stringify({ [user]: { cursor: '0', movedMs: Date.now() } }))
+  const first = await start({ clock })
+  first.close(calls(201))
+  first.close(calls(202))
+  await first.reaches({ state: 'failing' })
+  await first.webhooks.stop()
+  receiver.respond = respond
+  await (await start()).reaches({ seq: 2 })
+  expect(network.replies.map(({ status }) => status)).toEqual([201, 0])
+})
 
 it('lets a delivery finish when it stops, and begins no other', async () => {
   const { receiver, start } = await prepare()
@@ -348,7 +374,7 @@ it.each([
   receiver.respond = (response) => response.end(body)
   network.isHalted = true
   const first = await start()
-  first.close(calls(200))
+  first.address(calls(200))
   await first.reaches({ state: 'failing' })
   await expect(first.webhooks.skip('erp', undefined, true)).rejects.toThrow('Only its reply fails')
   await first.webhooks.resume('erp')
@@ -379,8 +405,8 @@ it.each([
 })
 
 it('gives up a second call in a row only a day later', async () => {
-  const { close, reaches } = await (await prepareApi({ maxAttempts: 1 })).start()
-  close(calls(500, 500, 500))
+  const { address, reaches } = await (await prepareApi({ maxAttempts: 1 })).start()
+  address(calls(500, 500, 500))
   await reaches({ state: 'failing', rejected: 1 })
   vi.setSystemTime(Date.now() + 86_400_000)
   await reaches({ state: 'failing', rejected: 2 })
@@ -388,8 +414,8 @@ it('gives up a second call in a row only a day later', async () => {
 
 it('gives up each call that keeps getting 5xx, and tells the contract that its effect is unknown', async () => {
   const { receiver, network, start } = await prepareApi({ maxAttempts: 3 })
-  const { close, reaches } = await start()
-  close(calls(500, 200, 502, 404, 503))
+  const { address, reaches } = await start()
+  address(calls(500, 200, 502, 404, 503))
   await reaches({ state: 'ok', seq: 1, lastError: { code: 'given_up' } })
   expect(receiver.got.map(({ body }) => body).join()).toBe('500,500,500,200,502,502,502,404,503,503,503')
   const unknown = (status: number) => ({ status, effect: 'unknown' })
@@ -404,7 +430,7 @@ it.each([
   const { receiver, network, start } = await prepareApi({ maxAttempts: 1 })
   receiver.respond = (response) => response.writeHead(status, headers).end()
   const first = await start()
-  first.close(`${calls(200)}a/x "no call"\n${calls(200, 200)}`)
+  first.address(`${calls(200)}a/x "no call"\n${calls(200, 200)}`)
   await first.reaches({ state: 'failing' })
   await first.webhooks.stop()
   const { reaches, webhooks } = await start()
@@ -421,8 +447,8 @@ it.each([
   [{ maxAttempts: 9 }, undefined, true]
 ])('with %j, a skip with the option reply=%s sends a reply: %s', async (settings, reply, sends) => {
   const { network, start } = await prepareApi(settings)
-  const { close, reaches, webhooks } = await start()
-  close(calls(401, 200))
+  const { address, reaches, webhooks } = await start()
+  address(calls(401, 200))
   await reaches({ state: 'failing' })
   expect(await webhooks.skip('erp', undefined, reply)).toHaveProperty(sends ? 'sendsReply' : 'expectsReply')
   await reaches({ seq: 1 })
