@@ -314,7 +314,7 @@ const nodeKeys = {
   pubhttp: switchKey({ fallback: true, doc: 'Serve the HTTP API and the program’s page on `pubport`.' }),
   puborigins: originsKey({
     max: 256,
-    doc: 'The origins whose web pages may use the users’ ports. If the list is empty, all may, except that a node on the loopback serves HTTP only to local pages.'
+    doc: 'The origins whose web pages may use the users’ ports. If the list is empty, all may, but only local pages may call a node as localhost.'
   }),
   pubmaxconns: integerKey({
     min: 1,

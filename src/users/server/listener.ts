@@ -18,7 +18,7 @@ import type { Caller } from '../http/exchange.js'
 import type { HttpFront } from '../http/front.js'
 import { IDLE_MS } from '../http/idle.js'
 import { isMisdirected, MISDIRECTED } from '../http/misdirected.js'
-import type { Origins } from '../http/origins.js'
+import { FOREIGN_ORIGIN, type Origins } from '../http/origins.js'
 import { hasOneHost, ONE_HOST } from '../http/target.js'
 import { type Arrival, ConnectionRates } from './connection-rates.js'
 import { nameOf, type Port } from './port.js'
@@ -220,8 +220,8 @@ export class Listener {
     if (!hasOneHost(request)) return void this.#refuse(socket, '400 Bad Request', ONE_HOST)
     if (isMisdirected(request, this.#options.serviceName))
       return void this.#refuse(socket, '421 Misdirected Request', MISDIRECTED)
-    if (!this.#options.origins.allowsWebSocket(request.headers.origin))
-      return void this.#refuse(socket, '403 Forbidden', "this page's origin is not among the node's puborigins")
+    if (!this.#options.origins.allowsOrigin(request.headers))
+      return void this.#refuse(socket, '403 Forbidden', FOREIGN_ORIGIN)
     if (this.#options.isFlooded()) {
       this.#refuse(socket)
       return

@@ -4,6 +4,7 @@ import { decodeRequestBatch } from '../../../../src/base/codec/request-batch.js'
 import { createKeyPair, Signer, toHex, verifySignature } from '../../../../src/base/crypto/index.js'
 import type { AnswerKind } from '../../../../src/base/model/index.js'
 import { BEHIND_JOBS } from '../../../../src/base/model/jobs.js'
+import { Origins } from '../../../../src/users/http/origins.js'
 import { ReadError } from '../../../../src/users/index.js'
 import type { Outcome, Submission } from '../../../../src/users/requests/types.js'
 import { NETWORK_ID, RawUser } from '../helpers.js'
@@ -257,6 +258,28 @@ describe('web pages', () => {
     expect(faultOf(await ask('/v1/info', { headers: { Host: 'app.example' } }))).toBe('403 foreign_host refused')
     expect(node.submitted).toEqual([])
     expect((await ask('/v1/request', from('http://localhost:5173'))).status).toBe(200)
+  })
+
+  it('of other machines cannot open a WebSocket to a node on the loopback', async () => {
+    const { url } = await startHttp()
+    for (const origin of ['https://app.example', 'null'])
+      await expect(RawUser.join(url, undefined, { origin })).rejects.toThrow('closed')
+    await RawUser.join(url, undefined, { origin: 'http://localhost:5173' })
+  })
+
+  it.each([
+    [false, { host: 'localhost:8080' }],
+    [false, { host: '127.0.0.1:8080', 'sec-fetch-site': 'cross-site' }],
+    [false, { host: '0.0.0.0:8080' }],
+    [false, { host: '[::ffff:7f00:1]:8080' }],
+    [true, { host: 'node.example' }],
+    [true, { host: '203.0.113.7:8080' }],
+    [true, { host: 'localhost:8080', origin: 'http://localhost:5173' }],
+    [true, { host: '0.0.0.0:8080', origin: 'http://0.0.0.0:8080' }],
+    [true, { host: '127.0.0.1:8080', 'x-forwarded-for': '203.0.113.7' }],
+    [true, { host: '127.0.0.1:8080', 'sec-fetch-site': 'same-origin' }]
+  ])('may call a node that listens everywhere: %s for %j', (isAllowed, headers) => {
+    expect(new Origins({ host: '::' }).allowsOrigin({ origin: 'https://app.example', ...headers })).toBe(isAllowed)
   })
 
   it('may hide their origin only from their own node', async () => {
