@@ -99,7 +99,7 @@ async function makeProject(name: string, template: string, file: string, contrac
   await runJson(['init', name, '--template', template])
   await writeFile(join(name, 'bin', file), contract)
   // The tests send plain lines to the network of every release.
-  await setInFile(join(name, 'contract.json'), { unsignedinputs: 'on' })
+  await setInFile(join(name, 'contract.json'), { unsignedinputs: 'on', publicevents: ['counter/*'] })
 }
 
 const deployCounter = () => runCli(['deploy', 'network/node1', 'network/node2', 'network/node3', 'counter', '--wait'])
@@ -377,7 +377,7 @@ async function recordOffice(): Promise<Office> {
   // The node stores when its operator has chosen a cursor.
   await adminPost(node, '/v1/webhooks/resume', { name: 'pay', from: 1 })
   const { text } = await adminPost(node, '/v1/integrations/export', { name: 'erp', to: GUEST })
-  await send('charge 1999')
+  await send(`charge 1999 ${pay.publicKey}`)
   await awaitWebhook(node, 'pay', { state: 'failing' })
   await send('invoices/filed March')
   await send('rate EURUSD')

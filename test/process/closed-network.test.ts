@@ -12,6 +12,7 @@ import { HotPocket, HotPocketUser } from '../helpers/hotpocket-user.js'
 import { onFreePorts } from '../helpers/node-dir.js'
 import type { NodeProcess } from '../helpers/node-process.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
+import { spell } from '../helpers/spell.js'
 import { writeTree } from '../helpers/trees.js'
 import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
@@ -76,15 +77,6 @@ const call = (node: NodeProcess, path: string, init?: RequestInit) =>
 const isConnected = async (node: NodeProcess, to: NodeProcess) =>
   (await node.peers()).some(({ publicKey, connected }) => connected && publicKey === to.publicKey)
 const warningsAt = async (node: NodeProcess) => warningsOf(await node.status()).join('\n')
-
-/** All forms in which a value may hold a text or a hash. */
-function spell(value: unknown): string[] {
-  if (value instanceof Uint8Array) return [Buffer.from(value).toString('latin1'), Buffer.from(value).toString('hex')]
-  if (typeof value === 'object' && value !== null) return Object.values(value).flatMap(spell)
-  if (typeof value !== 'string') return []
-  const encoded = value.match(/[\w+/-]{24,}/g) ?? []
-  return [value, ...encoded.flatMap((run) => spell(Buffer.from(run, 'base64')))]
-}
 
 describe('a closed network with a web server', { timeout: 300_000 }, () => {
   let [first, second, observer] = [] as unknown as [NodeProcess, NodeProcess, NodeProcess]

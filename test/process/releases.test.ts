@@ -25,6 +25,7 @@ import { fillIn, readPlace, sendRequest, USER } from '../helpers/admin-questions
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { runCli, runJson } from '../helpers/cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
+import { readEventStream } from '../helpers/event-stream.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
 import { IS_LONG } from '../helpers/long.js'
 import { skipFor } from '../helpers/needs.js'
@@ -91,19 +92,16 @@ async function expectAnswers({ userUrls }: RunningNetwork, answers: Record<strin
   await Promise.all(userUrls.map(ask))
 }
 
-/** A subscriber gets the stored events from the beginning, and the later ones from a cursor that it has saved. */
-async function expectEvents({ userUrls }: RunningNetwork, events: ContractEvent[]): Promise<void> {
-  const client = await HotPocketClient.connect(userUrls)
-  onCleanup(() => client.close())
+/** An integration gets the stored events from the beginning, and the later ones from a cursor that it has saved. */
+async function expectEvents({ userUrls }: RunningNetwork, node: string, events: ContractEvent[]): Promise<void> {
+  const { token } = await callJson<{ token: string }>(['integration', 'add', node, 'events'])
   for (const [cursor, wanted] of [
     [0, events],
     [events[0]?.cursor, events.slice(1)]
   ] as const) {
-    const got: ContractEvent[] = []
-    for await (const event of await client.subscribe('*', { cursor })) if (got.push(event) === wanted.length) break
-    expect(got).toMatchObject(wanted)
+    const got = await readEventStream(userUrls[0] as string, `cursor=${cursor}`, token)
+    expect(got.slice(0, wanted.length)).toMatchObject(wanted)
   }
-  await client.close()
 }
 
 async function expectOutcomes({ userUrls }: RunningNetwork, outcomes: Record<string, string>): Promise<void> {
@@ -196,7 +194,7 @@ describe.each(listReleases().filter(isInDepth))('the network that release 0.%s h
     // Some answers describe agreed outputs, which come with the ledger after the last input.
     const { seq } = await callJson<NodeStatus>(['status', node])
     await waitUntil('the next ledger', async () => (await callJson<NodeStatus>(['status', node])).seq > seq)
-    if (events.length > 0) await expectEvents(network, events)
+    if (events.length > 0) await expectEvents(network, node, events)
     await expectOutcomes(network, outcomes)
     if (guests !== undefined) {
       expect((await adminRequest(node, '/v1/guests')).map(({ publicKey }) => publicKey)).toEqual(guests)

@@ -17,6 +17,7 @@ import { showValue, WrongValue } from '../../config/specs.js'
 import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
 import { readDataPaths } from './adapters/data.js'
 import { readIncludedPaths } from './include.js'
+import { readPublicEvents } from './public-events.js'
 import { readVariables } from './variables.js'
 
 export const CONTRACT_JSON = 'contract.json'
@@ -61,6 +62,11 @@ export interface ContractJson extends Record<string, unknown> {
   fallback?: string
   /** With `off`, which is the default with an adapter, `new` starts a network that takes only signed inputs. A later deploy does not change that. */
   unsignedinputs?: 'auto' | 'on' | 'off'
+  /**
+   * The topics whose events anybody may get from a closed network, as in `["prices/*"]`. A `*` at either end stands for
+   * any text. The list also applies to past events.
+   */
+  publicevents?: string[]
   env?: string[]
   adapter?: AdapterChoice
   /** An object with the adapter's options. */
@@ -108,6 +114,7 @@ const KEYS = new Map<string, Read>([
     )
   ],
   ['unsignedinputs', CONFIG_KEYS.unsignedinputs.read],
+  ['publicevents', readPublicEvents],
   ['adapteroptions', readAdapterOptions],
   ['data', readDataPaths],
   ...[...SETTING_KEYS].map(([key, { read }]): [string, Read] => [key, read]),

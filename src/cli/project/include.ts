@@ -2,15 +2,12 @@
  * The key `include` of contract.json. Hidden entries directly in bin/ stay behind, because they often hold secrets. But
  * frameworks also build into folders such as .next, so a project can name those that belong to its program.
  */
-import { readdir, writeFile } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join, posix } from 'node:path'
-import { ifThere, makeDirs, statOrNull } from '../../base/util/files.js'
+import { ifThere, statOrNull } from '../../base/util/files.js'
 import { showValue, WrongValue } from '../../config/specs.js'
-import { describeFile } from '../../governance/programs/files.js'
-import { INCLUDED_FILE, isIncludable } from '../../governance/programs/left-out.js'
-import type { Listing } from '../../governance/programs/listing.js'
+import { isIncludable } from '../../governance/programs/left-out.js'
 import { CliError } from '../errors.js'
-import { mergeListings } from './adapters/wrap.js'
 
 const INCLUDED_MAX = 64
 
@@ -44,16 +41,6 @@ export async function findIncluded(root: string, given: readonly string[]): Prom
       throw new CliError(`include in contract.json has ${path}, which does not exist: build it, or remove the entry`)
   }
   return [...new Set(listed)].sort()
-}
-
-/** Adds the file that tells a node which hidden entries it may hand out. */
-export async function withIncludedFile(listing: Listing, included: string[], workDir: string): Promise<Listing> {
-  if (included.length === 0) return listing
-  const source = join(workDir, posix.basename(INCLUDED_FILE))
-  await makeDirs(workDir)
-  await writeFile(source, included.map((path) => `${path}\n`).join(''))
-  const files = [await describeFile(INCLUDED_FILE, source)]
-  return mergeListings(listing, { files, sources: new Map([[INCLUDED_FILE, source]]), leftOut: [] })
 }
 
 /** Lists what `include` could name. Folders end with a slash. */

@@ -45,9 +45,10 @@ import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
 import { type BuildTarget, buildForNetwork, refuseDevelopmentBuild } from './deploy-build.js'
 import { refuseFetched } from './fetched.js'
-import { findIncluded, withIncludedFile } from './include.js'
+import { findIncluded } from './include.js'
 import { type InitialState, listInitialState, placeOf, writeInitialState } from './initial-state.js'
 import { findInitialStateFaults, holdsStoreLibrary } from './initial-state-faults.js'
+import { withListFiles } from './list-files.js'
 import { listStrayConfigs, refuseArchives, refuseSecretKeys } from './node-keys.js'
 import { withOneTimeUsers } from './one-time-users.js'
 import { adviseOnOldPage, withPage } from './public-folder.js'
@@ -239,7 +240,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   if (json.env?.length && options.target) notes.push('every operator and every peer can read "env" of contract.json')
   const included = await findIncluded(output, json.include ?? [])
   const own = await list(join(output, 'bin'), [output, root, folder], options.signal, included)
-  const listing = await withIncludedFile(own, included, options.workDir)
+  const listing = await withListFiles(own, { included, publicEvents: json.publicevents }, options.workDir)
   const written = { binary: json.binary, args: json.binargs, settings: toSettings({ ...json, adapter: 'none' }) }
   const command = await applyOptions(written, { ...options, adapter: choice ?? 'none' }, folder, listing)
   await checkStaysInProgram(command, root)

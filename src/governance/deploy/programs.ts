@@ -8,6 +8,7 @@
  * installed, `problem` says why, and the node executes nothing until a later `prepare` succeeds.
  */
 
+import { join } from 'node:path'
 import type { Logger } from 'pino'
 import type { Hash } from '../../base/model/index.js'
 import { Mutex } from '../../base/util/mutex.js'
@@ -59,6 +60,7 @@ export class Programs {
   /** Serialises `markUsed` and `prune`, so that no program is removed just after it was marked. */
   readonly #mutex = new Mutex()
   readonly #reads = new Set<Promise<unknown>>()
+  readonly #fetches = new Map<Hash, Promise<ContractManifest>>()
   #problem: string | null = null
   #refusal: string | null
 
@@ -93,6 +95,21 @@ export class Programs {
   /** The deployed program in bin/, or else `original`. */
   installedOr<Original>(original: Original): DeployedProgram | Original {
     return this.#installed?.program ?? original
+  }
+
+  /** Returns the folder with a program's files, whether or not it is in bin/. It fetches the program if necessary. */
+  async findBin(hash: Hash | undefined): Promise<string> {
+    if (hash === undefined) return await this.store.findOriginalBin()
+    await this.#fetch(hash)
+    return join(this.store.rootOf(hash), 'bin')
+  }
+
+  #fetch(hash: Hash): Promise<ContractManifest> {
+    const fetching =
+      this.#fetches.get(hash) ??
+      this.fetcher.program(hash, this.#options.signal).finally(() => this.#fetches.delete(hash))
+    this.#fetches.set(hash, fetching)
+    return fetching
   }
 
   /** Puts a program into bin/, between two executions. Returns null if that is not possible yet. */
@@ -181,12 +198,12 @@ export class Programs {
   }
 
   async #install(hash: Hash | undefined): Promise<void> {
-    const { signal, log } = this.#options
+    const { log } = this.#options
     if (hash === undefined) {
       if (this.#installed !== null) log.info('the original program runs from now on')
       return await this.#switchTo({}, () => this.store.uninstall())
     }
-    const manifest = await this.fetcher.program(hash, signal)
+    const manifest = await this.#fetch(hash)
     const { args, settings } = manifest
     const binary = await findDeployedBinary(manifest, this.#options.originalBinary)
     const program = { hash, binary, args, ...(settings && { settings }) }

@@ -68,6 +68,10 @@ export class ProgramStore {
     return join(this.#folder, hash)
   }
 
+  async findOriginalBin(): Promise<string> {
+    return join(await findOriginalRoot(this.#dir), 'bin')
+  }
+
   async list(): Promise<Hash[]> {
     return (await listIfThere(this.#folder)).filter((name) => HASH_NAME.test(name))
   }

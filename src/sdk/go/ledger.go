@@ -55,7 +55,8 @@ func (l *Ledger) Send(user string, value any) bool {
 
 var topicPattern = regexp.MustCompile(`^[\w./:-]+$`)
 
-// Emit publishes a value as an event, in JSON. Anybody can subscribe to the topic, which has 1 to 200 of the characters
+// Emit emits a value as an event, in JSON, for all integrations. Anybody else gets it only if the network is open, or if
+// publicevents of contract.json lists its topic. A topic has 1 to 200 of the characters
 // A-Z a-z 0-9 _ . / : and -. A request that fails emits nothing. Emit fails the request in a read, and beyond the limits.
 func (l *Ledger) Emit(topic string, value any) {
 	l.State.checkInTime("Ledger.Emit")

@@ -118,7 +118,8 @@ export interface Ledger {
    */
   send(user: string, value: unknown): boolean
   /**
-   * Publishes a JSON value as an event. Anybody can subscribe to its topic, which has 1 to 200 of the characters
+   * Emits a JSON value as an event, for all integrations. Anybody else gets it only if the network is open, or if
+   * `publicevents` of contract.json lists its topic. A topic has 1 to 200 of the characters
    * `A-Z a-z 0-9 _ . / : -`. A request that fails emits nothing, and a read cannot emit.
    */
   emit(topic: string, value?: unknown): void

@@ -104,9 +104,10 @@ class Ledger:
         return self._write(user, _encode(b"-", value, self._raw), _SEND_SHARE)
 
     def emit(self, topic: str, value: object = None) -> None:
-        """Publishes a JSON value as an event. A request that fails emits nothing, and a read cannot emit.
+        """Emits a JSON value as an event, for all integrations. A request that fails emits nothing, and a read cannot emit.
 
-        Anybody can subscribe to the topic, which has 1 to 200 of the characters `A-Z a-z 0-9 _ . / : -`.
+        Anybody else gets it only if the network is open, or if `publicevents` of contract.json lists its topic.
+        A topic has 1 to 200 of the characters `A-Z a-z 0-9 _ . / : -`.
         """
         self._check_in_time("ledger.emit")
         if self._read_only:

@@ -9,9 +9,9 @@
 import { type Cursor, formatCursor } from '../../base/codec/events/cursor.js'
 import type { ConfirmQuery } from '../../base/codec/pb/confirm.js'
 import { JSON_LINES } from '../events/by-web-socket.js'
+import { choose, type PublicTopics } from '../events/choice.js'
 import { type Chunks, encodeStatus } from '../events/chunks.js'
 import type { EventLog, Reader } from '../events/event-log.js'
-import { masksOf, PRIVATE_MASK } from '../events/summaries.js'
 import type { GapCode } from '../events/types.js'
 import { CONFIRM_LIMITS } from './limits.js'
 import type { EventsQuestion } from './question.js'
@@ -38,6 +38,7 @@ export class EventRanges {
   constructor(
     private readonly log: EventLog,
     private readonly chunks: Chunks,
+    private readonly findPublicTopics: () => PublicTopics | null,
     private readonly nowMs: () => number
   ) {}
 
@@ -58,7 +59,10 @@ export class EventRanges {
     }
     if (end < least) return null
     const first = cursor === null ? end + 1 : cursor.seq + Number(cursor.count === null)
-    const { lines, last, loss } = await this.#collect(question, first, end, asker)
+    // Only now is the end fixed, so the list is not older than any program whose events are in the range.
+    const published = this.findPublicTopics()
+    if (published === null) return null
+    const { lines, last, loss } = await this.#collect(question, published, { first, end }, asker)
     if (loss !== undefined && lines.length === 0) {
       if (loss === 'awaited') return null
       const lostTo = Math.min(gapEnd > last ? gapEnd : end, loss === 'pruned' ? log.first - 1 : last + 1)
@@ -94,11 +98,16 @@ export class EventRanges {
   }
 
   /** Gathers the events of whole ledgers, until `end`, a limit, or a lost ledger. */
-  async #collect({ patterns, user, cursor }: EventsQuestion, first: number, end: number, asker: Asker) {
+  async #collect(
+    { patterns, user, cursor }: EventsQuestion,
+    published: PublicTopics,
+    { first, end }: { first: number; end: number },
+    asker: Asker
+  ) {
     const { log, chunks } = this
     const { range } = CONFIRM_LIMITS
-    const reader = { ...asker, masks: [...masksOf(patterns), PRIVATE_MASK] }
-    const choice = { patterns, user, format: JSON_LINES, key: `${JSON_LINES.name} ${patterns}` }
+    const choice = choose({ patterns, user, format: JSON_LINES }, published)
+    const reader = { ...asker, masks: choice.masks }
     const stop = Math.min(end, first + range.ledgers - 1)
     const lines: Buffer[] = []
     let seq = first

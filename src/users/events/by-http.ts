@@ -87,6 +87,7 @@ export function createEventsRoute(
           ...request,
           address,
           user,
+          isIntegration: exchange.integration !== undefined,
           lifeMs,
           format: SERVER_SENT,
           signal,

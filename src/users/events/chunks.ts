@@ -4,8 +4,8 @@
  */
 
 import { type Cursor, formatCursor } from '../../base/codec/events/cursor.js'
-import type { PublicKey } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/bounded-map.js'
+import type { Choice } from './choice.js'
 import type { LedgerEvents } from './ledger-events.js'
 import type { Status, StreamFormat } from './types.js'
 
@@ -18,15 +18,6 @@ export interface Chunk {
   bytes: Buffer
   /** The subscriber's cursor after this chunk. */
   cursor: Cursor
-}
-
-/** A subscriber's topic patterns, wire format and user, which together determine the bytes of its chunks. */
-export interface Choice {
-  patterns: readonly string[]
-  format: StreamFormat
-  user?: PublicKey | undefined
-  /** The cache key, which is equal for equal patterns and formats. */
-  key: string
 }
 
 /** Writes events as messages, once for all subscribers who have made the same choice. */
@@ -48,11 +39,11 @@ export class Chunks {
   }
 }
 
-function encodeChunk(ledger: LedgerEvents, from: number, { patterns, format, user }: Choice): Chunk {
+function encodeChunk(ledger: LedgerEvents, from: number, choice: Choice): Chunk {
   const { seq, timeMs, lines } = ledger
   let text = ''
   let count: number | null = null
-  for (const index of ledger.select(patterns, from, user)) {
+  for (const index of ledger.select(choice, from)) {
     const line = lines[index] as string
     const space = line.indexOf(' ')
     const after = index + 1 < lines.length ? index + 1 : null
@@ -60,7 +51,7 @@ function encodeChunk(ledger: LedgerEvents, from: number, { patterns, format, use
     // A topic needs no escapes, and the execution would have failed had the value not been JSON.
     const event = `"topic":"${line.slice(0, space)}","value":${line.slice(space + 1)}`
     const place = `"seq":${seq},"index":${index},"timeMs":${timeMs},"cursor":"${cursor}"`
-    text += format.encode('event', cursor, `{"type":"event",${event},${place}}`, ledger.isPrivate(index))
+    text += choice.format.encode('event', cursor, `{"type":"event",${event},${place}}`, ledger.isPrivate(index))
     if (text.length < CHUNK_BYTES) continue
     count = after
     break

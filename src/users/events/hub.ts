@@ -11,11 +11,13 @@ import type { PublicKey } from '../../base/model/index.js'
 import { FairQueue } from '../../base/util/collections/fair-queue.js'
 import { TimeShare } from '../../base/util/rates/time-share.js'
 import type { UserLimits } from '../../config/user-limits.js'
+import type { PublicTopics } from './choice.js'
 import { Chunks } from './chunks.js'
 import type { EventLog } from './event-log.js'
 import { ServedSubscription, type SubscriptionHost } from './subscription.js'
 import { TopicIndex } from './topic-index.js'
 import type { Head, Refusal, Subscriber } from './types.js'
+import { WithheldTopics } from './withheld.js'
 
 /** Subscribers are served for this long at a time. While the node is busy, a pause of equal length follows. */
 const SLICE_MS = 2
@@ -36,6 +38,8 @@ export interface EventHubOptions {
   isBusy(): boolean
   /** Says why a node with this head seems to lack recent ledgers, or returns null. */
   findLag(head: Head): string | null
+  /** Returns null while they are not known. */
+  findPublicTopics(): PublicTopics | null
   log: Logger
 }
 
@@ -46,6 +50,7 @@ export class EventHub implements SubscriptionHost {
   head: Head
   lag: string | null = null
   readonly #options: EventHubOptions
+  readonly #withheld: WithheldTopics
   /** Each subscription with the function that forgets it. */
   readonly #open = new Map<ServedSubscription, () => void>()
   readonly #index = new TopicIndex<ServedSubscription>()
@@ -69,6 +74,7 @@ export class EventHub implements SubscriptionHost {
 
   constructor(options: EventHubOptions) {
     this.#options = options
+    this.#withheld = new WithheldTopics(options.log)
     this.log = options.eventLog
     this.head = this.log.head
     this.log.onAdvance = () => {
@@ -79,6 +85,14 @@ export class EventHub implements SubscriptionHost {
 
   get size(): number {
     return this.#open.size
+  }
+
+  get publicTopics(): PublicTopics | null {
+    return this.#options.findPublicTopics()
+  }
+
+  wakeAll(): void {
+    for (const subscription of this.#open.keys()) subscription.wake()
   }
 
   /** Returns a refusal, or null if the subscription is open. */
@@ -222,7 +236,7 @@ export class EventHub implements SubscriptionHost {
     const timeMs = this.log.summaries.timeOf(seq)
     const ledger = this.log.summaries.isEmpty(seq) ? null : this.log.find(seq)
     if (timeMs === null || ledger === undefined || typeof ledger === 'string') {
-      for (const subscription of this.#open.keys()) subscription.wake()
+      this.wakeAll()
       this.head = this.log.head
       return
     }
@@ -233,5 +247,16 @@ export class EventHub implements SubscriptionHost {
     for (const subscription of this.#ahead.get(seq) ?? []) subscription.wake()
     this.#ahead.delete(seq)
     this.head = { seq, timeMs }
+    if (ledger !== null) this.#noteWithheld(ledger.topics)
+  }
+
+  #noteWithheld(topics: Iterable<string>): void {
+    const published = this.publicTopics
+    if (published === null) return
+    this.#withheld.note(topics, published, (topic) => {
+      let isWanted = false
+      this.#index.forEachMatch([topic], ({ subscriber }) => (isWanted ||= !subscriber.isIntegration))
+      return isWanted
+    })
   }
 }

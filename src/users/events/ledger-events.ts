@@ -1,6 +1,7 @@
 import { splitEvents, splitReaders } from '../../base/codec/events/list.js'
-import { prefixOf } from '../../base/codec/events/topics.js'
+import { covers, isListed, prefixOf } from '../../base/codec/events/topics.js'
 import type { PublicKey } from '../../base/model/index.js'
+import type { Choice } from './choice.js'
 import { PRIVATE_MASK, summaryOf } from './summaries.js'
 
 /** What an event, or a reader of a private event, takes in memory beyond its bytes. */
@@ -40,7 +41,7 @@ export class LedgerEvents {
     this.heldBytes = list.length + EVENT_OVERHEAD_BYTES * entries
   }
 
-  /** The topics of the public events. */
+  /** The topics of the events that name no readers. */
   get topics(): Iterable<string> {
     return this.#indexesOf.keys()
   }
@@ -77,14 +78,15 @@ export class LedgerEvents {
   #selectPrivate(patterns: readonly string[], user: PublicKey | undefined): number[] {
     return this.#privateOf(user).filter((index) => {
       const topic = topicOf(this.lines[index] as string)
-      return patterns.some((pattern) => matches(pattern, topic))
+      return patterns.some((pattern) => covers(pattern, topic))
     })
   }
 
   /** The indexes of the events that any pattern matches and that `user` may get, ascending from `from`. */
-  select(patterns: readonly string[], from: number, user?: PublicKey): Uint32Array {
+  select({ patterns, listed, user }: Pick<Choice, 'patterns' | 'listed' | 'user'>, from: number): Uint32Array {
     const topics = new Set(patterns.flatMap((pattern) => this.#topicsOf(pattern)))
-    const indexes = [...topics].flatMap((topic) => this.#indexesOf.get(topic) ?? [])
+    const shown = [...topics].filter((topic) => isListed(listed, topic))
+    const indexes = shown.flatMap((topic) => this.#indexesOf.get(topic) ?? [])
     return new Uint32Array(indexes.concat(this.#selectPrivate(patterns, user)).filter((index) => index >= from)).sort()
   }
 
@@ -101,11 +103,6 @@ export class LedgerEvents {
 }
 
 const topicOf = (event: string): string => event.slice(0, event.indexOf(' '))
-
-function matches(pattern: string, topic: string): boolean {
-  const prefix = prefixOf(pattern)
-  return prefix === null ? topic === pattern : topic.startsWith(prefix)
-}
 
 function append(indexesOf: Map<string, number[]>, key: string, index: number): void {
   const indexes = indexesOf.get(key)

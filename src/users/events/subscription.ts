@@ -12,13 +12,13 @@
  *   gap.
  * - `behind` says that this node seems to lack recent ledgers, or is still fetching the old ones after the cursor.
  *
- * Invariant: the cursor that a subscriber holds never passes a matching event, unless the event was sent or a gap was
- * reported.
+ * Invariant: the cursor that a subscriber holds never passes a matching event that it may get (choice.ts), unless the
+ * event was sent or a gap was reported.
  */
 import { type Cursor, formatCursor } from '../../base/codec/events/cursor.js'
-import { CHUNK_BYTES, type Choice, type Chunks, encodeStatus } from './chunks.js'
+import { ALL_TOPICS, type Choice, choose, type PublicTopics } from './choice.js'
+import { CHUNK_BYTES, type Chunks, encodeStatus } from './chunks.js'
 import type { EventLog, Reader } from './event-log.js'
-import { masksOf, PRIVATE_MASK } from './summaries.js'
 import type { GapCode, Head, ReadState, Refusal, Status, Subscriber } from './types.js'
 
 /** One step skips at most `passed` ledgers by their Bloom filters, and reads the events of at most `opened`. */
@@ -33,6 +33,13 @@ const AHEAD_MS = 1000
 const FORKED =
   'the cursor does not fit the ledgers here: it is from another network, or a recovery or a restore has undone its ledger'
 
+const NOT_PUBLIC: Refusal = {
+  code: 'not_public',
+  reason:
+    'the network is closed, and its contract.json lists none of these topics in "publicevents": sign the subscription to get the events that are addressed to your key, or send an integration\'s token',
+  isFinal: true
+}
+
 /** What a subscription needs from `EventHub`. */
 export interface SubscriptionHost {
   readonly log: EventLog
@@ -41,6 +48,8 @@ export interface SubscriptionHost {
   readonly head: Head
   /** Why this node seems to lack recent ledgers, or null. */
   readonly lag: string | null
+  /** Null while the node does not know them. */
+  readonly publicTopics: PublicTopics | null
   /** Calls `step` soon. */
   schedule(subscription: ServedSubscription): void
   /** Calls `wake` when the head has reached `seq`. */
@@ -53,9 +62,11 @@ export interface SubscriptionHost {
 export class ServedSubscription {
   readonly subscriber: Subscriber
   readonly #hub: SubscriptionHost
-  readonly #choice: Choice
-  readonly #reader: Reader
+  /** Null until the public topics are known. A deploy can change them. */
+  #chosen: { published: PublicTopics; choice: Choice } | null = null
+  #reader: Reader
   #cursor: Cursor
+  #hasBegun = false
   #isForked = false
   /** False until the cursor is known to belong to this node's chain, and not to a fork. */
   #isChecked: boolean
@@ -77,12 +88,10 @@ export class ServedSubscription {
   #outBytes = 0
 
   constructor(subscriber: Subscriber, hub: SubscriptionHost, signal: AbortSignal) {
-    const { address, user, patterns, format, cursor, readState } = subscriber
+    const { address, cursor, readState } = subscriber
     this.subscriber = subscriber
     this.#hub = hub
-    this.#choice = { patterns, format, user, key: `${format.name} ${patterns}` }
-    const masks = user === undefined ? masksOf(patterns) : [...masksOf(patterns), PRIVATE_MASK]
-    this.#reader = { address, masks, signal }
+    this.#reader = { address, masks: [], signal }
     this.#cursor = cursor ?? after(hub.head)
     this.#isChecked = cursor === null
     this.#needsState = cursor === null && readState !== undefined
@@ -107,12 +116,18 @@ export class ServedSubscription {
       this.#isBehindDue = true
     // Pages show a warning until they hear that the node has caught up.
     const hasCaughtUp = this.#isAsleep && !this.#wasLive && lag === null
-    if (this.#isProgressDue || this.#isBehindDue || hasCaughtUp || this.#awaitsHistory) this.wake()
+    const awaits = this.#awaitsHistory || this.#chosen === null
+    if (this.#isProgressDue || this.#isBehindDue || hasCaughtUp || awaits) this.wake()
   }
 
   step(): void {
     if (this.#isSending || this.#isAsleep || this.#reader.signal.aborted) return
-    const isLive = !this.#isWaiting && this.#advance()
+    const choice = this.#choose()
+    // Without a first answer, a refusal can still become the status of an HTTP response.
+    if (choice === null && !this.#hasBegun && !this.#isBehindDue) return
+    if (choice?.masks.length === 0) return void this.#hub.end(this, NOT_PUBLIC)
+    this.#hasBegun = true
+    const isLive = choice !== null && !this.#isWaiting && this.#advance(choice)
     const isCurrent = isLive && this.#hub.lag === null
     if (this.#isBehindDue) this.#reportBehind()
     if (isLive || this.#isProgressDue) this.#reportGap()
@@ -125,8 +140,18 @@ export class ServedSubscription {
     this.#send()
   }
 
+  #choose(): Choice | null {
+    const published = this.subscriber.isIntegration ? ALL_TOPICS : this.#hub.publicTopics
+    if (published === null) this.#chosen = null
+    else if (published !== this.#chosen?.published) {
+      this.#chosen = { published, choice: choose(this.subscriber, published) }
+      this.#reader = { ...this.#reader, masks: this.#chosen.choice.masks }
+    }
+    return this.#chosen?.choice ?? null
+  }
+
   /** Gathers the next messages. Returns true if there is nothing more up to the head. */
-  #advance(): boolean {
+  #advance(choice: Choice): boolean {
     const { log, chunks, head } = this.#hub
     for (let passed = 0, opened = 0; passed < STEP.passed && opened < STEP.opened; passed++) {
       if (this.#needsState) return this.#waitFor(this.#readState())
@@ -155,7 +180,7 @@ export class ServedSubscription {
         continue
       }
       this.#reportGap()
-      const { bytes, cursor } = chunks.next(ledger, count ?? 0, this.#choice)
+      const { bytes, cursor } = chunks.next(ledger, count ?? 0, choice)
       this.#cursor = cursor
       if (bytes.length > 0) this.#add(bytes)
       opened++

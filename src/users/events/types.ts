@@ -35,7 +35,7 @@ export type Status =
   | ({ type: 'refused' } & Refusal)
 
 export interface Refusal {
-  code: ReadErrorCode | 'bad_request' | 'contract_error' | 'expired' | 'stopping' | 'internal'
+  code: ReadErrorCode | 'bad_request' | 'contract_error' | 'not_public' | 'expired' | 'stopping' | 'internal'
   reason: string
   /** True if the same subscription would fail again, at any node. */
   isFinal: boolean
@@ -60,7 +60,9 @@ export interface Subscriber {
   address: string
   /** The node's own subscription counts against no limit, so that strangers cannot crowd it out. */
   isOwn?: boolean
-  /** The key that the subscriber has proven. Without one, it gets only public events. */
+  /** An integration of this node also gets the events whose topics are not public. */
+  isIntegration?: boolean
+  /** The key that the subscriber has proven, for the events that are addressed to it. */
   user?: PublicKey | undefined
   /** The subscription ends after this time, because the proof of its user expires. */
   lifeMs?: number | undefined

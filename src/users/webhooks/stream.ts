@@ -49,6 +49,7 @@ export async function* follow(
       ...choice,
       address: 'webhooks',
       isOwn: true,
+      isIntegration: true,
       cursor: parseCursor(cursor),
       format: LINES,
       signal: ending.signal,

@@ -105,7 +105,7 @@ function announceChange(ledger: Ledger, id: string, next: Member | null): void {
   cachedMembers.set(ledger, 'changed')
   // The member's own pages read everything again, and so lose the rows that the member may no longer see.
   ledger.emitTo([old?.key ?? [], next?.key ?? []].flat(), 'account')
-  // Anybody can subscribe to these events, so they say only that pages should read again.
+  // contract.json makes these events public, so they say only that pages should read again.
   ledger.emit('members')
   if (old && old.name !== next?.name) ledger.emit('names')
 }

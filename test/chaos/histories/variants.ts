@@ -1,7 +1,8 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { cp, readFile, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { PUBLIC_EVENTS_FILE } from '../../../src/governance/programs/public-events.js'
 import type { Build } from '../build.js'
 import { drawNames } from './visitors.js'
 
@@ -81,6 +82,9 @@ export async function writeRegister(project: string, variant: Variant, build: Bu
   await writeFile(join(project, target), text.replace(/STORE = (["'])state\1/, `STORE = $1${store}$1`))
   const path = join(project, 'contract.json')
   await writeFile(path, JSON.stringify({ ...JSON.parse(await readFile(path, 'utf8')), resident: isResident }))
+  // Older builds do not know the key of contract.json from which this file is made.
+  await mkdir(join(project, 'bin'), { recursive: true })
+  await writeFile(join(project, PUBLIC_EVENTS_FILE), '*\n')
   if (packages !== undefined && library === 'node' && store === 'db') {
     await cp(packages, join(project, 'bin/node_modules'), { recursive: true, dereference: true })
   }

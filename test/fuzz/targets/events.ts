@@ -5,6 +5,7 @@ import { checkPatterns } from '../../../src/base/codec/events/topics.js'
 import { decodeMessages } from '../../../src/client/events/messages.js'
 import { parseParameters, SERVER_SENT } from '../../../src/users/events/by-http.js'
 import { JSON_LINES, parseCallBody } from '../../../src/users/events/by-web-socket.js'
+import { ALL_TOPICS, choose } from '../../../src/users/events/choice.js'
 import { Chunks } from '../../../src/users/events/chunks.js'
 import { LedgerEvents } from '../../../src/users/events/ledger-events.js'
 import { READ_BYTES_MAX, type SubscriptionRequest } from '../../../src/users/events/request.js'
@@ -21,7 +22,7 @@ const LIST = 'bids/7 {"price": 5, "by": "é"}\nbids/12/top [1,null]\nclosed "a\\
 function streamOf(ledger: LedgerEvents, patterns: string[], format: StreamFormat): Buffer {
   const parts: Buffer[] = []
   for (let from: number | null = 0; from !== null; ) {
-    const { bytes, cursor } = new Chunks().next(ledger, from, { patterns, format, key: '' })
+    const { bytes, cursor } = new Chunks().next(ledger, from, choose({ patterns, format }, ALL_TOPICS))
     parts.push(bytes)
     from = cursor.count
   }

@@ -23,10 +23,10 @@ import { certify } from '../../unit/storage/ledger/chain.js'
 
 /** Keeps the last two uploads, and announces each. It also calls an API, and keeps the replies. */
 const CONTRACT = `import { serve } from './hp-contract.mjs'
-serve(({ text, file }, ledger) => {
+serve(({ user, text, file }, ledger) => {
   if (text === 'mode') return process.env.MODE ?? 'none'
   if (text === 'replies') return ledger.state.get('replies', []).join()
-  if (text === 'call') return ledger.emit('api', { path: 'charges' })
+  if (text === 'call') return ledger.emitTo(user, 'api', { path: 'charges' })
   if (text.startsWith('reply '))
     return ledger.state.set('replies', [...ledger.state.get('replies', []), JSON.parse(text.slice(6)).status])
   if (!file) return ledger.files.get(ledger.state.get(text))
@@ -51,6 +51,7 @@ async function makeProject(): Promise<string> {
   const project = join(await makeTempDir(), 'project')
   await today('init', project, '--template', 'node')
   await writeFile(join(project, 'bin/contract.mjs'), CONTRACT)
+  await editJson(join(project, 'contract.json'), { publicevents: ['filed'] })
   return project
 }
 

@@ -1,4 +1,4 @@
-import { writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { HotPocketClient, type SubscribeOptions } from '../../../src/client/node.js'
@@ -94,15 +94,19 @@ it("an observer's users are told when `listeners` has no place for them", async 
   await Promise.all(users.map((user) => user.close()))
 })
 
-it("`dev` shows the events of the manual's contract", async () => {
+it("`dev` shows the events of the manual's contract once they are public, and until then says why not", async () => {
   const dir = await makeTempDir()
   await runCli(['init', dir])
   await writeFile(join(dir, 'bin/contract.mjs'), await readSample('docs/events.md', 'Emit'))
-  expect(await runCli(['dev', dir, '--once', '--nodes', '1'], undefined, 'count\nget\n')).toMatchObject({
+  const runDev = () => runCli(['dev', dir, '--once', '--nodes', '1'], undefined, 'count\nget\n')
+  expect(await runDev()).toMatchObject({
     code: 0,
     stdout: '1\n1\n',
-    stderr: expect.stringMatching(/event counter\/added \{"by":"\w{64}","total":1\}/)
+    stderr: expect.stringMatching(/note: only integrations get the events on counter\/added.*"publicevents"/)
   })
+  const json = join(dir, 'contract.json')
+  await writeFile(json, JSON.stringify({ ...JSON.parse(await readFile(json, 'utf8')), publicevents: ['counter/*'] }))
+  expect((await runDev()).stderr).toMatch(/event counter\/added \{"by":"\w{64}","total":\d\}/)
 })
 
 it("`check` finds events that differ, in the protocol's sample with a clock", async () => {

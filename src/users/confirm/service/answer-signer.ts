@@ -60,7 +60,12 @@ export class AnswerSigner {
   constructor(options: AnswerSignerOptions) {
     const { events, clock, engine } = options
     this.#options = options
-    this.#ranges = new EventRanges(events.hub.log, events.hub.chunks, () => clock.now())
+    this.#ranges = new EventRanges(
+      events.hub.log,
+      events.hub.chunks,
+      () => events.hub.publicTopics,
+      () => clock.now()
+    )
     this.#line = new JobLine((tookMs) => sleep(restAfter(tookMs, { factor: engine.status.isBusy ? 3 : 1 })))
   }
 

@@ -14,16 +14,18 @@ import type { EngineStatus } from '../../../engine/api/status.js'
 import { DEFAULT_USER_LIMITS } from '../../index.js'
 import type { ContractReads } from '../../reads/service/contract-reads.js'
 import type { CutOff } from '../../reads/types.js'
+import { ALL_TOPICS } from '../choice.js'
 import { EventLog } from '../event-log.js'
 import { EventHub } from '../hub.js'
 import type { EventService, Head } from '../types.js'
 import { agreedRootOf, eventsIn, StoredEvents, type StoredEventsOptions } from './archive.js'
+import { ListedTopics, type ListedTopicsOptions } from './listed-topics.js'
 import { readState } from './read-state.js'
 
 /** A node is behind if its newest result is older than two round times, the execution timeout and this margin. */
 const LAG_MS = 5000
 
-export interface EventsOptions extends StoredEventsOptions {
+export interface EventsOptions extends StoredEventsOptions, Pick<ListedTopicsOptions, 'programs'> {
   config: NodeConfig
   chain: Pick<AgreedChain, 'agreed'>
   engine: StoredEventsOptions['engine'] & { status: Pick<EngineStatus, 'isBusy' | 'owesAnswers'> }
@@ -58,7 +60,10 @@ export class Events implements LedgerListener {
     this.#tip = ledgers.tipLink().header
     this.#log = new EventLog(archive, head, () => status.isBusy)
     const limits = { ...DEFAULT_USER_LIMITS, ...config.users.limits }
-    this.hub = new EventHub({ eventLog: this.#log, limits, isBusy, findLag, log })
+    const listed = new ListedTopics(options, () => this.hub.wakeAll())
+    // Anybody can join an open network, and read its events there.
+    const findPublicTopics = () => (config.network.restrict ? listed.current : ALL_TOPICS)
+    this.hub = new EventHub({ eventLog: this.#log, limits, isBusy, findLag, findPublicTopics, log })
   }
 
   static async open(options: EventsOptions): Promise<Events> {

@@ -43,11 +43,12 @@ it('stored events count only if the next ledger has agreed on them, and else com
 
 it('subscribers get past a ledger that is not executed, but not past one whose outputs are to come', async () => {
   const { append, options } = await openStore()
-  const config = { users: { limits: {} } } as NodeConfig
+  const config = { users: { limits: {} }, network: { restrict: false } } as NodeConfig
   const events = await Events.open({
     ...options,
     config,
-    chain: { agreed: GENESIS.config }
+    chain: { agreed: GENESIS.config },
+    programs: { findBin: async () => '' }
   })
   const [first, ...rest] = [await append(), await append(outputsOf('a 1\n')), await append()]
   for (const ledger of [first, ...rest]) events.ledgerClosed(ledger)

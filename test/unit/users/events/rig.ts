@@ -2,6 +2,7 @@
 import { pino } from 'pino'
 import { onTestFinished, vi } from 'vitest'
 import { parseCursor } from '../../../../src/base/codec/events/cursor.js'
+import { ALL_TOPICS } from '../../../../src/users/events/choice.js'
 import { EventLog } from '../../../../src/users/events/event-log.js'
 import { EventHub, type EventHubOptions } from '../../../../src/users/events/hub.js'
 import type { EventArchive, Refusal, StreamFormat, Subscriber } from '../../../../src/users/events/types.js'
@@ -97,6 +98,7 @@ export function startNode(archive = new MemoryArchive(), options: Partial<EventH
     limits: { connections: 12_000, connectionsPerAddress: 2048 },
     isBusy: () => false,
     findLag: () => null,
+    findPublicTopics: () => ALL_TOPICS,
     log: pino({ level: 'silent' }),
     ...options
   })

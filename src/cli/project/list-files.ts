@@ -1,0 +1,33 @@
+/** Some lists of contract.json reach the nodes as files of the program, with one entry on each line. */
+import { writeFile } from 'node:fs/promises'
+import { join, posix } from 'node:path'
+import { makeDirs } from '../../base/util/files.js'
+import { describeFile } from '../../governance/programs/files.js'
+import { INCLUDED_FILE } from '../../governance/programs/left-out.js'
+import type { Listing } from '../../governance/programs/listing.js'
+import { PUBLIC_EVENTS_FILE } from '../../governance/programs/public-events.js'
+import { mergeListings } from './adapters/wrap.js'
+
+interface Lists {
+  /** The hidden entries that a node may hand out. */
+  included: string[]
+  publicEvents: string[] | undefined
+}
+
+export async function withListFiles(
+  own: Listing,
+  { included, publicEvents }: Lists,
+  workDir: string
+): Promise<Listing> {
+  const listing = included.length === 0 ? own : await withFile(own, INCLUDED_FILE, included, workDir)
+  // An empty list is written too, so that no file of that name in bin/ can publish more than contract.json says.
+  return publicEvents === undefined ? listing : await withFile(listing, PUBLIC_EVENTS_FILE, publicEvents, workDir)
+}
+
+async function withFile(listing: Listing, path: string, lines: string[], workDir: string): Promise<Listing> {
+  const source = join(workDir, posix.basename(path))
+  await makeDirs(workDir)
+  await writeFile(source, lines.map((line) => `${line}\n`).join(''))
+  const files = [await describeFile(path, source)]
+  return mergeListings(listing, { files, sources: new Map([[path, source]]), leftOut: [] })
+}
