@@ -49,6 +49,7 @@ const SUBSCRIPTIONS = all<Exclude<Refusal['code'], 'bad_request'>>()(
   'unavailable',
   'failed',
   'contract_error',
+  'not_public',
   'expired',
   'stopping',
   'internal'
@@ -63,7 +64,7 @@ function passedOn(): HttpError[] {
     ...UNKNOWN.map((code) => errorOfOutcome({ status: 'unknown', code, reason }, '')),
     ...READS.map((code) => errorOfRead(new ReadError(code, reason))),
     ...SUBSCRIPTIONS.map((code) =>
-      errorOfRefusal({ code, reason, isFinal: ['failed', 'contract_error'].includes(code) })
+      errorOfRefusal({ code, reason, isFinal: ['failed', 'contract_error', 'not_public'].includes(code) })
     )
   ]
 }
