@@ -46,6 +46,9 @@ const [hpport, adminport] = [await findFreePort(), await findFreePort()]
 let node: NodeProcess
 let fullId: string
 
+/** A client believes a lone validator only if it names that key. */
+const knownIds = () => ({ network: fullId, validators: [node.publicKey] })
+
 function ask(port: number, method: string, path: string, headers: Record<string, string> = {}) {
   return new Promise<{ status: number; headers: object; text: string }>((resolve, reject) => {
     const asked = request({ host: HOST, port, method, path, headers, agent: false }, async (response) => {
@@ -62,7 +65,7 @@ function expectNoSecret(seen: unknown): void {
 
 /** The values of a client's events, from the first ledger to the news of the first invoice. */
 async function firstEvents(options: object): Promise<unknown[]> {
-  const client = await HotPocketClient.connect(node.userUrl, { network: fullId, ...options })
+  const client = await HotPocketClient.connect(node.userUrl, { ...knownIds(), ...options })
   onTestFinished(() => client.close())
   const events: unknown[] = []
   for await (const { topic, value } of await client.subscribe('*', { cursor: 0 })) {
@@ -183,8 +186,7 @@ describe('a stranger at a new network', { timeout: 300_000 }, () => {
     ])
     await raw.leave()
 
-    const connect = (options: object) =>
-      HotPocketClient.connect(node.userUrl, { network: fullId, trust: [], ...options })
+    const connect = (options: object) => HotPocketClient.connect(node.userUrl, { ...knownIds(), trust: [], ...options })
     const [owner, stranger] = [await connect({ keyPair: ada }), await connect({})]
     onTestFinished(async () => void (await Promise.all([owner.close(), stranger.close()])))
     const [, ...seen] = await Promise.all([
