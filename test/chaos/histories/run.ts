@@ -339,7 +339,7 @@ class HistoryRun implements Run {
     return isMade
   }
 
-  /** Follows "Restore the whole network" of docs/recovery.md. Each start gets a new watch, as the chain has gone back. */
+  /** Restores the whole network, with `forget-votes` on stopped nodes. Each start gets a new watch, as the chain has gone back. */
   async #restore(): Promise<void> {
     const newest = await this.#operators.restoreAll()
     this.#count('restore')
