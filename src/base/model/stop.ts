@@ -39,6 +39,10 @@ function isError(answer: RequestAnswer | null, text: string): boolean {
 /** True if the answer says that its request came while scheduled jobs were still due. */
 export const saysBehindJobs = (answer: RequestAnswer | null): boolean => isError(answer, BEHIND_JOBS)
 
+/** True if the answer says that the nodes have agreed to run the ledger without its request. */
+export const saysStopped = (answer: RequestAnswer | null): boolean =>
+  Object.values(STOP_REASONS).some((reason) => isError(answer, reason))
+
 /** True if the answer says that its ledger had no time for the request. A program could give it to any request. */
 export function saysNotRun(answer: RequestAnswer | null): boolean {
   return isError(answer, STOP_REASONS.full) || saysBehindJobs(answer)

@@ -1,7 +1,7 @@
 /**
  * The exit codes of every command that sends or verifies requests. docs/clients.md, "Exit codes", has the table.
  *
- * Invariant: after code 1, a script can run the same command again, and no request takes effect twice.
+ * Invariant: after code 1, a script can run the same command again, and no request succeeds twice.
  */
 import type { ClientErrorCode, HotPocketClientError } from '../../client/errors.js'
 import { EXIT } from '../errors.js'
@@ -10,7 +10,7 @@ import { EXIT } from '../errors.js'
 export type Verdict = 'done' | 'refused' | 'inDoubt'
 
 export const EXIT_CODES_HELP =
-  'Exit codes: 0 all requests are done; 1 refused, without any effect; 3 in doubt, or only partly done.'
+  'Exit codes: 0 all requests are done; 1 all are refused; 3 in doubt, or only partly done.'
 
 export function exitCodeOf(verdicts: Iterable<Verdict>): number {
   const found = new Set(verdicts)

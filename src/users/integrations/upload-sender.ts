@@ -10,7 +10,7 @@ import { saysBehindJobs } from '../../base/model/stop.js'
 import { tryParseJson } from '../../base/util/json.js'
 import type { Signal } from '../../base/util/light-signal.js'
 import { backoffAfter } from '../../base/util/pause.js'
-import { contractError } from '../http/api/answers.js'
+import { errorOfRequest } from '../http/api/answers.js'
 import { HttpError } from '../http/errors.js'
 import type { Answered } from '../requests/types.js'
 
@@ -96,7 +96,7 @@ export class UploadSender {
         const [answer = null] = answered.answers
         const wasRun = answered.notRunFrom === undefined && (answer === null || !saysBehindJobs(answer))
         if (answer?.kind !== 'error') return Object(tryParseJson(Buffer.from(answer?.payload ?? []).toString()))
-        if (wasRun) throw contractError(answer.payload)
+        if (wasRun) throw errorOfRequest(answer)
       }
       this.user.ending.throwIfAborted()
       if (isLast) {

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { buildReceipts, toReceiptBytes } from '../../../base/codec/receipts/receipt.js'
 import type { AnswerKind, RequestAnswer } from '../../../base/model/index.js'
 import { BEHIND_JOBS } from '../../../base/model/jobs.js'
-import { saysBehindJobs } from '../../../base/model/stop.js'
+import { saysBehindJobs, saysStopped } from '../../../base/model/stop.js'
 import { HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import type { AnsweredBatch } from './calls.js'
@@ -22,8 +22,15 @@ const isAnswerKind = (kind: string): kind is AnswerKind => kind === 'error' || k
 
 const toBuffer = ({ buffer, byteOffset, length }: Uint8Array): Buffer => Buffer.from(buffer, byteOffset, length)
 
+/** For a read, and for a request that the contract's handler has not got. */
 export const contractError = (payload: Uint8Array): HttpError =>
   new HttpError(422, 'contract_error', toBuffer(payload).toString(), { effect: 'none' })
+
+/** A library undoes only what has gone through it, and no node can tell which request of a ledger has written a file. */
+export const errorOfRequest = (answer: RequestAnswer): HttpError =>
+  saysStopped(answer)
+    ? contractError(answer.payload)
+    : new HttpError(422, 'contract_error', toBuffer(answer.payload).toString(), { effect: 'executed' })
 
 /** Sends an answer's bytes as they are. Rejects with an HttpError if the answer is the contract's error. */
 export async function sendAnswer(exchange: Exchange, answer: RequestAnswer | null): Promise<void> {
@@ -31,8 +38,14 @@ export async function sendAnswer(exchange: Exchange, answer: RequestAnswer | nul
   const { kind, payload } = answer
   if (saysBehindJobs(answer))
     throw new HttpError(409, 'busy', `${BEHIND_JOBS} as a new request`, { effect: 'none', retryAfterMs: 1000 })
-  if (kind === 'error') throw contractError(payload)
+  if (kind === 'error') throw errorOfRequest(answer)
   await exchange.send(200, HEADERS_OF_KIND[kind], payload)
+}
+
+/** A read changes nothing, so its error has no effect. */
+export async function sendReadAnswer(exchange: Exchange, answer: RequestAnswer | null): Promise<void> {
+  if (answer?.kind === 'error') throw contractError(answer.payload)
+  await sendAnswer(exchange, answer)
 }
 
 /** A contract's whole output, which has no kind of its own. */

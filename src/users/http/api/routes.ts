@@ -10,7 +10,7 @@ import { badRequest } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { isSwitchedOn } from '../target.js'
 import type { HttpRoute } from '../types.js'
-import { plainAnswer, readAnswerOf, sendAnswer, sendAnswers, sendReceipt } from './answers.js'
+import { plainAnswer, readAnswerOf, sendAnswer, sendAnswers, sendReadAnswer, sendReceipt } from './answers.js'
 import { ANSWER_WAIT_MS, type HttpCalls } from './calls.js'
 import { type Credentials, parseCredentials, provenReader } from './credentials.js'
 import { sendIfFile } from './file-answer.js'
@@ -70,7 +70,7 @@ class Api {
     if (isRaw) return await sendAnswer(exchange, plainAnswer(await read(message)))
     const output = await read(message, LINE_END)
     const isSent = await sendIfFile(exchange, output, (prefix) => read(prefix, message, LINE_END), this.node)
-    if (!isSent) await sendAnswer(exchange, readAnswerOf(output, this.node))
+    if (!isSent) await sendReadAnswer(exchange, readAnswerOf(output, this.node))
   }
 
   info(exchange: Exchange): Promise<void> {

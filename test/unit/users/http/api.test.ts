@@ -4,6 +4,7 @@ import { decodeRequestBatch } from '../../../../src/base/codec/request-batch.js'
 import { createKeyPair, Signer, toHex, verifySignature } from '../../../../src/base/crypto/index.js'
 import type { AnswerKind } from '../../../../src/base/model/index.js'
 import { BEHIND_JOBS } from '../../../../src/base/model/jobs.js'
+import { STOP_REASONS } from '../../../../src/base/model/stop.js'
 import { Origins } from '../../../../src/users/http/origins.js'
 import { ReadError } from '../../../../src/users/index.js'
 import type { Outcome, Submission } from '../../../../src/users/requests/types.js'
@@ -116,7 +117,14 @@ describe('an unsigned request', () => {
     const { ask, node } = await startHttp()
     const reason = 'why'
     const cases: [Outcome, string][] = [
-      [{ status: 'answered', seq: 1, answers: [{ kind: 'error', payload: Buffer.of() }] }, '422 contract_error none'],
+      [
+        { status: 'answered', seq: 1, answers: [{ kind: 'error', payload: Buffer.of() }] },
+        '422 contract_error executed'
+      ],
+      [
+        { status: 'answered', seq: 1, answers: [{ kind: 'error', payload: Buffer.from(STOP_REASONS.crash) }] },
+        '422 contract_error none'
+      ],
       [
         { status: 'answered', seq: 1, answers: [{ kind: 'error', payload: Buffer.from(BEHIND_JOBS) }] },
         '409 busy none'

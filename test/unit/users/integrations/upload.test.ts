@@ -90,7 +90,7 @@ describe('an upload', () => {
     expect(await open(head('PUT /v1/upload/a?message=forbidden', ...lines)).hear(/\}/)).toMatch(
       /^HTTP\/1.1 422.*may not/s
     )
-    expect(faultOf(await put('a?message=refuse', 'bytes'))).toBe('422 contract_error none')
+    expect(faultOf(await put('a?message=refuse', 'bytes'))).toBe('422 contract_error executed')
     await cancelled()
     expect(JSON.parse((await put('', '', { 'Content-Type': 'text/csv' })).text)).toMatchObject({
       name: 'file',
