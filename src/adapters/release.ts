@@ -1,7 +1,7 @@
 /** Tells which release a program's adapter is from, by its last line (scripts/state-versions.mjs). */
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ifThere } from '../base/util/files.js'
 import { ADAPTER_FILE } from './options.js'
 
 const STATEMENT = /hp-p2p adapter, version (\d+)\.(\d+)\.\S+\s*$/
@@ -14,8 +14,9 @@ const OLDEST_SERVED = 12
 
 /** Returns the minor version, such as 12 for release 0.12, or null if the program in `root`/bin has no adapter. */
 export async function findAdapterRelease(root: string): Promise<number | null> {
-  const adapter = await ifThere(readFile(join(root, ADAPTER_FILE)))
-  if (!adapter) return null
+  const file = join(root, ADAPTER_FILE)
+  if (!existsSync(file)) return null
+  const adapter = await readFile(file)
   const [, major, minor] = STATEMENT.exec(adapter.subarray(-TAIL_BYTES).toString()) ?? []
   return minor === undefined ? UNSTATED : MINORS_PER_MAJOR * Number(major) + Number(minor)
 }
