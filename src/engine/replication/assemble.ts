@@ -1,17 +1,21 @@
 /**
- * Builds the engine's parts, each from those before it, and connects them. No data passes through this file at run time.
+ * Builds the engine's parts, each from the named parts before it. No data passes through this file at run time.
  *
  * An input goes: UserInputs -> ProposalSource -> ConsensusDriver -> Chain -> Executor -> Answers.
+ *
+ * That is a cycle, because a ledger's result goes into the next proposal. `assemble` closes it in one place, once all
+ * parts exist, and before any of them runs.
  */
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Logger } from 'pino'
 import { SCHEDULE_FOLDER } from '../../base/model/jobs.js'
 import { wireOf } from '../../base/model/wire.js'
 import { contractPaths } from '../../config/index.js'
 import { knowsLiveBatches } from '../../consensus/dedup-log.js'
 import { DEFAULT_LIMITS } from '../../network/limits.js'
-import { forPart, type GovernanceLayer, type NodeContext } from '../api/engine.js'
+import type { GovernanceLayer, NodeContext } from '../api/engine.js'
 import { serveHoldings } from '../peers/holdings.js'
 import { CloseTimes } from './close-times.js'
 import { Differences } from './differences/differences.js'
@@ -55,72 +59,157 @@ import { RestoreGate } from './recovery/restore-gate.js'
 
 /** What is open before the parts are built. */
 type Base = Disk & NodeContext & { users: UserInputs; delivered: DeliveredMark; peers: PeerChoice; files: FileWatch }
-type WithConsensus = Awaited<ReturnType<typeof addConsensus>>
-type WithInputs = ReturnType<typeof addInputs>
-type WithExecution = ReturnType<typeof addExecution>
-export type Parts = ReturnType<typeof addUpkeep>
+type Consensus = Awaited<ReturnType<typeof buildConsensus>>
+type Inputs = ReturnType<typeof buildInputs>
+type Execution = ReturnType<typeof buildExecution>
+export type Parts = Base & Consensus & Inputs & Execution & ReturnType<typeof buildUpkeep>
 
 export async function assemble(base: Base, governance: GovernanceLayer): Promise<Parts> {
-  const withConsensus = await addConsensus(base, governance)
-  const withInputs = addInputs(withConsensus, governance)
-  const withExecution = addExecution(withInputs, governance)
-  const parts = addUpkeep(withExecution, governance)
-  parts.driver.connect(parts)
+  const consensus = await buildConsensus(base, governance)
+  const inputs = buildInputs(base, consensus, governance)
+  const execution = buildExecution(base, consensus, inputs, governance)
+  const upkeep = buildUpkeep(base, consensus, inputs, execution, governance)
+
+  const { driver, pool, catchUp } = consensus
+  const { executor, time } = execution
+  base.users.batches.connect({ driver, proofs: pool.proofs })
+  driver.connect({ source: inputs.source, time, flowControl: upkeep.flowControl, executor, catchUp })
+
+  const parts = { ...base, ...consensus, ...inputs, ...execution, ...upkeep }
   orderStops(parts)
   followLedgers(parts)
   return parts
 }
 
-async function addConsensus(base: Base, { approvals, namedObservers }: GovernanceLayer) {
-  const consensus = forPart(base, 'consensus')
-  const fetcher = new ProposalFetcher(base.network, base.networkId, consensus.log)
-  const inputBytes = () => base.chain.agreed.ledgerInputBytes
-  const pool = new ProposalPool({ ...consensus, inputBytes, fetch: fetcher.fetch.bind(fetcher) })
+const logOf = ({ log }: Base, part: string): Logger => log.child({ part })
+
+async function buildConsensus(base: Base, { approvals, namedObservers }: GovernanceLayer) {
+  const { config, networkId, signer, network, peers, ledgers, chain, recoveries, lifecycle } = base
+  const { tip, journal, abstentionReasons } = base
+  const log = logOf(base, 'consensus')
+  const fetcher = new ProposalFetcher(network, networkId, log)
+  const inputBytes = () => chain.agreed.ledgerInputBytes
+  const pool = new ProposalPool({ networkId, signer, inputBytes, fetch: fetcher.fetch.bind(fetcher), log })
   const { maxGossipBytes } = DEFAULT_LIMITS
-  const evidenceDir = contractPaths(base.config.dir).evidence
-  // The records are moved out of `base`, which would hold their megabytes for the life of the node.
+  const evidenceDir = contractPaths(config.dir).evidence
   const driver = await ConsensusDriver.create(
-    { ...consensus, pool, approvals, maxGossipBytes, wireOf, evidenceDir },
+    {
+      networkId,
+      signer,
+      chain,
+      tip,
+      journal,
+      evidenceDir,
+      ledgers,
+      abstentionReasons,
+      pool,
+      peers,
+      approvals,
+      wireOf,
+      maxGossipBytes,
+      lifecycle,
+      log
+    },
+    // The records are moved out of `base`, which would hold their megabytes for the life of the node.
     base.journalRecords.splice(0)
   )
-  const forks = await ForkWatch.open(forPart(base, 'catch-up'))
-  const restoreGate = await RestoreGate.open({ ...consensus, driver, admitted: namedObservers })
-  const catchUp = createCatchUp({ ...base, driver, forks })
-  const dedupLog = new DedupLogKeeper({ ...consensus, driver })
-  return { ...base, pool, driver, forks, restoreGate, catchUp, dedupLog, closes: new CloseTimes() }
-}
-
-function addInputs(parts: WithConsensus, governance: GovernanceLayer) {
-  const { config, users, driver, pool } = parts
-  users.batches.connect({ driver, proofs: pool.proofs })
-  users.pending.time.limitRequests(governance.requestsPerLedger)
-  const forwarding = new Forwarding({ ...forPart(parts, 'forwarding'), forwards: pool.forwardBook })
-  const hasSchedule = () => existsSync(join(contractPaths(config.dir).state, SCHEDULE_FOLDER))
-  const jobClock = new JobClock({ ...parts, hasSchedule, takesBatches: () => knowsLiveBatches(driver.tip) })
-  return { ...parts, forwarding, jobClock, source: new ProposalSource({ ...parts, forwarding, jobClock }) }
-}
-
-function addExecution(parts: WithInputs, { programs, trials, isAdapted }: GovernanceLayer) {
-  const { users, driver } = parts
-  const execution = forPart(parts, 'execution')
-  const answers = new Answers(parts, parts.ledgers.executions, parts.delivered)
-  const backlog = new Backlog(watchProgress(parts), parts.signal)
-  const helpers = {
-    backlog,
-    fastForward: new FastForward({ ...execution, answers, backlog }),
-    stateRepair: new StateRepair(forPart(parts, 'state')),
-    differences: new Differences(forPart(parts, 'differences')),
-    checkpoints: new Checkpoints(forPart(parts, 'state'))
+  const forks = await ForkWatch.open({ ledgers, chain, network, signer, lifecycle, log: logOf(base, 'catch-up') })
+  return {
+    pool,
+    driver,
+    forks,
+    restoreGate: await RestoreGate.open({ ledgers, chain, network, driver, admitted: namedObservers, lifecycle, log }),
+    catchUp: createCatchUp({
+      config,
+      ledgers,
+      chain,
+      recoveries,
+      forks,
+      network,
+      peers,
+      driver,
+      lifecycle,
+      log: base.log
+    }),
+    dedupLog: new DedupLogKeeper({ network, ledgers, driver, peers, lifecycle, log }),
+    closes: new CloseTimes()
   }
-  const executor = new Executor({ ...execution, ...helpers, programs, trials, answers, pending: users.pending })
-  const time = new ProposalTime({ isAdapted, tip: () => driver.tip, lastExecution: () => executor.lastExecution })
-  const leases = new Leases({ ...forPart(parts, 'reads'), agreedState: executor.agreedState })
-  const partyLine = connectPartyLine(parts)
-  connectContractPeers(parts)
-  return { ...parts, ...helpers, executor, time, leases, partyLine }
 }
 
-function watchProgress({ catchUp, chain, driver, clock }: WithConsensus): NetworkProgress {
+function buildInputs(base: Base, { driver, pool, closes }: Consensus, { requestsPerLedger }: GovernanceLayer) {
+  const { config, networkId, signer, network, users, chain, clock, knownFrom, signal } = base
+  users.pending.time.limitRequests(requestsPerLedger)
+  const log = logOf(base, 'forwarding')
+  const forwards = pool.forwardBook
+  const forwarding = new Forwarding({
+    networkId,
+    signer,
+    network,
+    forwards,
+    users,
+    chain,
+    driver,
+    closes,
+    clock,
+    knownFrom,
+    log
+  })
+  const hasSchedule = () => existsSync(join(contractPaths(config.dir).state, SCHEDULE_FOLDER))
+  const takesBatches = () => knowsLiveBatches(driver.tip)
+  const jobClock = new JobClock({ clock, driver, chain, hasSchedule, takesBatches, signal })
+  const source = new ProposalSource({ signer, users, forwarding, chain, driver, jobClock, signal })
+  return { forwarding, jobClock, source }
+}
+
+function buildExecution(base: Base, consensus: Consensus, { jobClock }: Inputs, governance: GovernanceLayer) {
+  const { config, networkId, signer, network, peers, users, ledgers, state, runner, chain, lifecycle, signal } = base
+  const { driver } = consensus
+  const { programs, trials, isAdapted } = governance
+  const [log, stateLog] = [logOf(base, 'execution'), logOf(base, 'state')]
+  const answers = new Answers({ users, chain }, ledgers.executions, base.delivered)
+  const backlog = new Backlog(watchProgress(base, consensus), signal)
+  const fastForward = new FastForward({ ledgers, peers, answers, backlog, lifecycle, log })
+  const stateRepair = new StateRepair({ ledgers, state, network, signal, log: stateLog })
+  const differences = new Differences({
+    config,
+    ledgers,
+    chain,
+    state,
+    network,
+    peers,
+    signal,
+    log: logOf(base, 'differences')
+  })
+  const checkpoints = new Checkpoints({ config, ledgers, state, runner, chain, signal, log: stateLog })
+  const executor = new Executor({
+    config,
+    networkId,
+    ledgers,
+    state,
+    runner,
+    programs,
+    trials,
+    driver,
+    users,
+    pending: users.pending,
+    jobClock,
+    answers,
+    backlog,
+    fastForward,
+    stateRepair,
+    differences,
+    checkpoints,
+    lifecycle,
+    log
+  })
+  const time = new ProposalTime({ isAdapted, tip: () => driver.tip, lastExecution: () => executor.lastExecution })
+  const leases = new Leases({ state, agreedState: executor.agreedState, log: logOf(base, 'reads') })
+  const partyLine = connectPartyLine({ networkId, signer, ledgers, chain, runner, network, peers, log: base.log })
+  connectContractPeers({ config, runner, network, chain, log: base.log })
+  return { backlog, fastForward, stateRepair, differences, checkpoints, executor, time, leases, partyLine }
+}
+
+function watchProgress({ chain, clock }: Base, { catchUp, driver }: Consensus): NetworkProgress {
   return {
     get target() {
       return catchUp.target
@@ -132,14 +221,49 @@ function watchProgress({ catchUp, chain, driver, clock }: WithConsensus): Networ
   }
 }
 
-function addUpkeep(parts: WithExecution, { approvals, programs, invited }: GovernanceLayer) {
-  const backfill = new Backfill(forPart(parts, 'ledger'))
-  const scrub = createScrub({ ...parts, holes: backfill.holes })
-  const eraser = new Eraser({ ...forPart(parts, 'ledger'), programs })
-  const pacemaker = new Pacemaker({ ...parts, approvals, invited })
-  const flowControl = new FlowControl({ ...parts, invited, onPause: (ms) => parts.users.pending.time.paused(ms) })
-  const stateScrub = new StateScrub(forPart(parts, 'state'))
-  return { ...parts, backfill, scrub, eraser, pacemaker, flowControl, stateScrub }
+function buildUpkeep(
+  base: Base,
+  { driver, closes }: Consensus,
+  { forwarding }: Inputs,
+  { executor, backlog, fastForward, checkpoints, leases, stateRepair }: Execution,
+  { approvals, programs, invited }: GovernanceLayer
+) {
+  const { config, publicKey, network, peers, users, ledgers, journal, state, chain, aside, knownFrom } = base
+  const { lifecycle, signal } = base
+  const log = logOf(base, 'ledger')
+  const backfill = new Backfill({ network, peers, fastForward, ledgers, backlog, users, log })
+  const { holes } = backfill
+  const onPause = (ms: number) => users.pending.time.paused(ms)
+  return {
+    backfill,
+    scrub: createScrub({
+      ledgers,
+      network,
+      peers,
+      driver,
+      backlog,
+      fastForward,
+      holes,
+      knownFrom,
+      lifecycle,
+      log: base.log
+    }),
+    eraser: new Eraser({ config, ledgers, journal, state, checkpoints, leases, users, programs, aside, signal, log }),
+    pacemaker: new Pacemaker({
+      chain,
+      driver,
+      closes,
+      network,
+      approvals,
+      invited,
+      executor,
+      backlog,
+      forwarding,
+      signal
+    }),
+    flowControl: new FlowControl({ publicKey, chain, network, invited, onPause, signal }),
+    stateScrub: new StateScrub({ state, stateRepair, executor, log: logOf(base, 'state') })
+  }
 }
 
 /** The last one stops first. */
@@ -159,14 +283,19 @@ function orderStops({ lifecycle, ...parts }: Parts): void {
 }
 
 function followLedgers(parts: Parts): void {
-  const { chain } = parts
+  const { chain, users, jobClock, ledgers, journal, abstentionReasons, driver, signal } = parts
   chain.follow('verify', parts.recoveries, parts.forks)
   chain.follow('adopt', parts.closes, parts.flowControl)
   chain.follow('dequeue', parts.time, parts.source, parts.peers)
   // The pacemaker reads the unsettled execution, which the executor then settles.
   chain.follow('execute', parts.pacemaker, parts.executor)
-  chain.follow('notify', new JobNotices(parts), new LeftOutListeners(forPart(parts, 'users')))
-  chain.follow('persist', parts.dedupLog, parts.eraser, createJournalTrust(parts, parts.driver, parts.log))
+  chain.follow(
+    'notify',
+    new JobNotices({ users, jobClock, signal }),
+    new LeftOutListeners({ users, chain, log: logOf(parts, 'users') })
+  )
+  const journalTrust = createJournalTrust({ ledgers, journal, abstentionReasons }, driver, parts.log)
+  chain.follow('persist', parts.dedupLog, parts.eraser, journalTrust)
 }
 
 export async function servePeers(parts: Parts): Promise<void> {
@@ -183,10 +312,10 @@ export async function servePeers(parts: Parts): Promise<void> {
 }
 
 export function startParts(parts: Parts): void {
-  const { lifecycle, executor, scrub, backfill, stateScrub } = parts
+  const { lifecycle, executor, driver, network, peers, scrub, backfill, stateScrub, signal } = parts
   lifecycle.watch(executor.start())
-  parts.driver.start()
-  new VotedUntilPoll(forPart(parts, 'consensus')).start()
+  driver.start()
+  new VotedUntilPoll({ driver, network, peers, signal, log: logOf(parts, 'consensus') }).start()
   parts.pacemaker.start()
   parts.jobClock.start()
   lifecycle.watch(scrub.start())
