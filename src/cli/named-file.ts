@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path'
 import { hasLeftRoot } from '../base/system/credentials.js'
 import { withOpen } from '../base/util/files.js'
 import { formatBytes } from '../base/util/format.js'
-import { decodeSavedText } from '../base/util/saved-text.js'
+import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.js'
 import { sendTo } from '../base/util/send.js'
 import { errorCodeOf, messageOf } from '../base/util/thrown.js'
 import type { ArchiveSource } from '../operator/backup/archive.js'
@@ -50,15 +50,16 @@ export async function readNamedFile(path: string, bytesMax = Number.POSITIVE_INF
   }
 }
 
-/** Reads UTF-8 or UTF-16, without its byte order mark. @throws CliError */
+/** Reads UTF-8, without its byte order mark. @throws CliError */
 export async function readNamedText(path: string, bytesMax = TEXT_BYTES_MAX): Promise<string> {
-  const bytes = await readNamedFile(path, bytesMax)
-  try {
-    const text = decodeSavedText(bytes, { fatal: true })
-    // UTF-16 without its mark would pass for UTF-8 with a null after each letter.
-    if (!text.includes('\0')) return text
-  } catch {}
-  throw new CliError(`${describeFile(path)} cannot be read as UTF-8 text: save it in that encoding`)
+  return toText(await readNamedFile(path, bytesMax), describeFile(path))
+}
+
+/** @param name the file, for the message @throws CliError */
+export function toText(bytes: Uint8Array, name: string): string {
+  const text = decodeSavedText(bytes)
+  if (text === null) throw new CliError(`${name} ${NOT_UTF8}`)
+  return text
 }
 
 /** For a backup or an export, which is never copied. Root opens a file that the node's owner cannot read. */

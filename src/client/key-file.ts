@@ -5,7 +5,7 @@ import { dirname } from 'node:path'
 import { createKeyPair, isKeyPair } from '../base/crypto/keys.js'
 import { syncUpwards } from '../base/util/durable-file.js'
 import { withOpen } from '../base/util/files.js'
-import { decodeSavedText } from '../base/util/saved-text.js'
+import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.js'
 import { errorCodeOf } from '../base/util/thrown.js'
 import { HotPocketClientError } from './errors.js'
 import type { KeyPair } from './keys.js'
@@ -43,7 +43,9 @@ export async function readKeyFile(path: string): Promise<KeyPair | null> {
     const stat = await file.stat()
     if (!stat.isFile() || stat.size > KEY_FILE_BYTES_MAX) throw badKey(path, 'is not a key file')
     if ((stat.mode & 0o077) !== 0) throw badKey(path, `can be used by others: run chmod 600 ${path}`)
-    return parseKeyFile(path, decodeSavedText(await readFile(file)))
+    const text = decodeSavedText(await readFile(file))
+    if (text === null) throw badKey(path, NOT_UTF8)
+    return parseKeyFile(path, text)
   } finally {
     await file.close()
   }

@@ -13,7 +13,7 @@ import { ed25519 } from '@noble/curves/ed25519.js'
 import { base64, bech32 } from '@scure/base'
 import { armor, Decrypter, Encrypter } from 'age-encryption'
 import { fitsJsonBounds, tryParseJson } from '../base/util/json.js'
-import { decodeSavedText } from '../base/util/saved-text.js'
+import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.js'
 import { parseExact, toJson } from '../sdk/node/exact-json.js'
 import type { KeyPair } from './keys.js'
 
@@ -137,9 +137,10 @@ function identityOf(keyPair: KeyPair): string {
   return bech32.encodeFromBytes('age-secret-key-', scalar).toUpperCase()
 }
 
-/** Takes the armored form as people pass it on: quoted, indented, with other line breaks, or saved as UTF-16. */
+/** Takes the armored form as people pass it on: quoted, indented, or with other line breaks. */
 function removeArmor(saved: Uint8Array): Uint8Array {
-  const text = decodeSavedText(saved).trim()
+  const text = decodeSavedText(saved)?.trim()
+  if (text === undefined) throw new SealError('bad_data', `the data is not sealed, or its armor ${NOT_UTF8}`)
   const quoted = text.startsWith('"') ? tryParseJson(text) : undefined
   // None of these occurs in base64, and the cipher notices any real change.
   const bare = (typeof quoted === 'string' ? quoted : text).replace(/\\[nrt]|[\s>"'`\p{Cf}\p{Pi}\p{Pf}]/gu, '')

@@ -70,8 +70,8 @@ function decodeText(bytes: Buffer): string {
     const message = 'hp.cfg is not saved as plain text in UTF-8, perhaps as UTF-16: save it as UTF-8'
     throw configError('not-json', null, message)
   }
-  // Editors on Windows begin a file with a byte order mark.
-  return bytes.toString('utf8').replace(/^\uFEFF/, '')
+  // Other bytes only get a warning, because `contractid` as it was first read defines the network id.
+  return new TextDecoder().decode(bytes)
 }
 
 /** Explains a missing hp.cfg, if `service install` has taken it away. */

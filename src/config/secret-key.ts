@@ -5,7 +5,7 @@ import { constants, open, realpath } from 'node:fs/promises'
 import { createKeyPair, isKeyPair, type KeyPair } from '../base/crypto/index.js'
 import { withOpen } from '../base/util/files.js'
 import { isWithin } from '../base/util/is-within.js'
-import { decodeSavedText } from '../base/util/saved-text.js'
+import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.js'
 import { errorCodeOf } from '../base/util/thrown.js'
 import { contractPaths } from './paths.js'
 import { WrongValue } from './specs.js'
@@ -60,7 +60,9 @@ export async function readSecretKeyFile(path: string, dir: string): Promise<KeyP
       const found = await file.stat()
       if (found.isDirectory()) throw new WrongValue('is a folder: name the file in it')
       if (!found.isFile() || found.size > FILE_BYTES_MAX) throw new WrongValue('is not a key file')
-      return parseSecretKey(decodeSavedText(await file.readFile()))
+      const text = decodeSavedText(await file.readFile())
+      if (text === null) throw new WrongValue(NOT_UTF8)
+      return parseSecretKey(text)
     })
   } catch (error) {
     if (error instanceof WrongValue) throw new WrongValue(`${path} ${error.message}`)

@@ -35,22 +35,11 @@ export const fail = (message) => {
   process.exit(1)
 }
 
-/** Takes UTF-8, and UTF-16 with a byte order mark. A guess at another encoding could rename an organization. */
-function decode(bytes) {
-  if (bytes[0] === 0xfe && bytes[1] === 0xff && bytes.length % 2 === 0) bytes.swap16()
-  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8'
-  // The decoder drops the mark, and puts U+FFFD for what it cannot read. UTF-16 without the mark shows as zeros.
-  const text = new TextDecoder(encoding).decode(bytes)
-  const line = text.split('\n').findIndex((each) => each.includes('\uFFFD') || each.includes('\0'))
-  if (line < 0) return text
-  throw new Error(`line ${line + 1} is not UTF-8: check its letters, and save the file as UTF-8`)
-}
-
 function readJson(file) {
   try {
-    return JSON.parse(decode(readFileSync(placeOf(file))))
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(readFileSync(placeOf(file))))
   } catch (error) {
-    return fail(`${file} cannot be read: ${error.message}`)
+    return fail(`${file} cannot be read as JSON in UTF-8: ${error.message}`)
   }
 }
 

@@ -122,7 +122,7 @@ async function findSql(source: string, given: string | undefined, file: string |
   if (source === '-' && path === '-') throw usageError('standard input can supply the backup or the SQL, but not both')
   if (path !== undefined) return await readSqlFile(path)
   if (given !== undefined && /^\S+\.sql$/i.test(given)) throw usageError(`a file with SQL is given as --file ${given}`)
-  return given?.replace(/^\ufeff/, '') ?? (source === '-' ? undefined : await findRedirectedSql())
+  return given ?? (source === '-' ? undefined : await findRedirectedSql())
 }
 
 async function runQuery(source: string, given: string | undefined, options: QueryOptions) {

@@ -8,7 +8,6 @@ import { cp, lstat, realpath } from 'node:fs/promises'
 import { basename, join, relative, resolve } from 'node:path'
 import { exists } from '../../base/util/files.js'
 import { isWithin } from '../../base/util/is-within.js'
-import { decodeSavedText } from '../../base/util/saved-text.js'
 import { contractPaths, isContractDir, parseSecretKey } from '../../config/index.js'
 import { WrongValue } from '../../config/specs.js'
 import { readPart } from '../../governance/programs/files.js'
@@ -75,14 +74,14 @@ export async function copyWithoutSecrets(from: string, to: string, keep: string[
     const [name, path, entry] = [basename(place), relative(root, place), await lstat(place)]
     const head = entry.isFile() ? await readPart(place, 0, Math.min(entry.size, HEAD_BYTES)) : null
     if (head !== null && entry.size <= HEAD_BYTES && PACKAGE_SETTINGS.test(name))
-      return CREDENTIALS.test(decodeSavedText(head)) ? "a registry's credentials" : null
+      return CREDENTIALS.test(asciiIn(head)) ? "a registry's credentials" : null
     if (hasSecretName(name)) return 'it may hold secrets'
     // The keys in published packages belong to their tests.
     const isInPackage = path.split('/').includes('node_modules')
     if (head === null) return entry.isDirectory() && !isInPackage && (await isNode(place)) ? 'a node directory' : null
     const secret = await findKeyOrBackup(place, head)
     if (!published.some((folder) => isWithin(place, folder)))
-      return secret ?? (isInPackage ? null : findOperatorFile(place, decodeSavedText(head)))
+      return secret ?? (isInPackage ? null : findOperatorFile(place, asciiIn(head)))
     // `deploy` leaves a copy of hp.cfg out of a program too.
     if (secret === null || (await isPlainConfig(place))) return secret
     throw new CliError(
@@ -102,3 +101,6 @@ export async function copyWithoutSecrets(from: string, to: string, keep: string[
   await cp(root, to, { recursive: true, verbatimSymlinks: true, preserveTimestamps: true, filter })
   return leftOut
 }
+
+/** A secret is one in any encoding. Without its zeros, ASCII in UTF-16 reads as it does in UTF-8. */
+const asciiIn = (head: Buffer): string => head.toString('latin1').replace(/^[\x80-\xff]+|\0/g, '')

@@ -9,9 +9,9 @@ import { request } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import * as v from 'valibot'
-import { decodeSavedText } from '../../base/util/saved-text.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { CliError } from '../errors.js'
+import { toText } from '../named-file.js'
 import type { Entry, Records } from './records.js'
 
 const ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
@@ -81,7 +81,7 @@ class SecretEntry implements Entry {
     if (answer === null) return null
     const value = v.parse(SECRET, answer.body).data[this.field]
     if (value === undefined) throw new CliError(`${this.place} has no entry named ${this.field}`)
-    return decodeSavedText(Buffer.from(value, 'base64'))
+    return toText(Buffer.from(value, 'base64'), this.place)
   }
 
   #secretOf(value: string): object {

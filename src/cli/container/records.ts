@@ -6,8 +6,8 @@ import { randomBytes } from 'node:crypto'
 import { link, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile, syncDir } from '../../base/util/durable-file.js'
-import { decodeSavedText } from '../../base/util/saved-text.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
+import { toText } from '../named-file.js'
 
 /** Every change is durable once it resolves. Whatever keeps a method from knowing the answer is an error. */
 export interface Entry {
@@ -33,7 +33,7 @@ class FileEntry implements Entry {
 
   async read(): Promise<string | null> {
     try {
-      return decodeSavedText(await readFile(this.place))
+      return toText(await readFile(this.place), this.place)
     } catch (error) {
       if (errorCodeOf(error) === 'ENOENT') return null
       throw error

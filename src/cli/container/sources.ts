@@ -6,12 +6,12 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { History } from '../../base/model/history.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
-import { decodeSavedText } from '../../base/util/saved-text.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { saveDefaultName } from '../../config/names.js'
 import type { JoinOptions } from '../../node/index.js'
 import { addressesOf } from '../commands/join.js'
 import { CliError } from '../errors.js'
+import { toText } from '../named-file.js'
 import { findInvitation, networkIdIn } from '../operator/invitation-line.js'
 import { loadNode } from '../operator/node-api.js'
 import type { RecoveryOption } from '../operator/recovery-option.js'
@@ -81,7 +81,7 @@ export async function joinInvited(file: string, dir: string, key: NodeKey, optio
   const bytes = await readFile(file).catch((error: unknown) => {
     throw new Error(`${file} cannot be read (${errorCodeOf(error)}): it must hold a line from \`hp-p2p invite\``)
   })
-  const invitation = findInvitation(decodeSavedText(bytes))
+  const invitation = findInvitation(toText(bytes, file))
   if (invitation === null)
     throw new Error(`${file} does not contain a complete invitation: copy the line from \`hp-p2p invite\` again`)
   const isOpen = invitation.expiresMs > Date.now()

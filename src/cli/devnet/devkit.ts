@@ -4,11 +4,13 @@
  * holds settings, and disparate/N holds the private files of node N. Environment variables choose the number of nodes
  * and their ports.
  */
+
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { cp, readdir, readFile, realpath, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { statOrNull } from '../../base/util/files.js'
+import { decodeSavedText, NOT_UTF8 } from '../../base/util/saved-text.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { contractPaths, DEFAULT_HP_PORT, parseConfigText } from '../../config/index.js'
 import { listFilesBelow } from '../../governance/programs/secret-keys.js'
@@ -100,10 +102,9 @@ async function readOverride(folder: string): Promise<Override> {
   if (!existsSync(path)) return translateOverride({})
   try {
     if (!(await stat(path)).isFile()) throw new Error('it is not a file')
-    const bytes = await readFile(path)
-    if (bytes.includes(0)) throw new Error('it seems to be saved as UTF-16: save it as UTF-8')
-    // The decoder drops a byte order mark.
-    return translateOverride(parseConfigText(new TextDecoder().decode(bytes)))
+    const text = decodeSavedText(await readFile(path))
+    if (text === null) throw new Error(`it ${NOT_UTF8}`)
+    return translateOverride(parseConfigText(text))
   } catch (error) {
     throw new CliError(`${path}: ${printable(messageOf(error).replace(/^hp\.cfg:? ?|: \{ "hotpocket".*/g, ''))}`)
   }

@@ -1,7 +1,7 @@
 /** The options that name keys of age: the recipients of a backup, and the identities that open one. */
 import type { Command } from 'commander'
-import { decodeSavedText } from '../../base/util/saved-text.js'
-import { usageError } from '../errors.js'
+import { decodeSavedText, NOT_UTF8 } from '../../base/util/saved-text.js'
+import { CliError, usageError } from '../errors.js'
 import { describeFile, readNamedFile, refuseSharedStdin, STDIO } from '../named-file.js'
 import { collect } from '../options.js'
 
@@ -18,8 +18,13 @@ const KEY_FILE_BYTES_MAX = 1024 * 1024
 
 const loadKeys = () => import('../../operator/backup/age-keys.js')
 
-/** An identity may itself be encrypted, and so be no text. The parser says what to do then. */
-const readKeyFile = async (path: string) => decodeSavedText(await readNamedFile(path, KEY_FILE_BYTES_MAX))
+async function readKeyFile(path: string): Promise<string> {
+  const text = decodeSavedText(await readNamedFile(path, KEY_FILE_BYTES_MAX))
+  if (text !== null) return text
+  throw new CliError(
+    `${describeFile(path)} ${NOT_UTF8}. If it is itself encrypted, pipe \`age -d\` of it into \`--identity -\``
+  )
+}
 
 export function addRecipientOptions(command: Command): Command {
   return command

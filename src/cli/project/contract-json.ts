@@ -1,7 +1,9 @@
 /** contract.json, which says how to build and run a project. Its keys are read as those of hp.cfg are. */
+
 import { readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type AdapterOptions, OPTION_NAMES } from '../../adapters/options.js'
+import { decodeSavedText, NOT_UTF8 } from '../../base/util/saved-text.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import {
   CONFIG_KEYS,
@@ -181,14 +183,9 @@ export function parseContractJson(text: string, path: string, defaultName?: stri
 }
 
 /**
- * @param warn hears of what is valid, and probably not meant
  * @param defaultName replaces the folder's name for a file that has no `name`
  */
-export async function readContractJson(
-  folder: string,
-  warn: (words: string) => void = () => {},
-  defaultName?: string
-): Promise<ContractJson> {
+export async function readContractJson(folder: string, defaultName?: string): Promise<ContractJson> {
   const path = join(folder, CONTRACT_JSON)
   const refuse = (error: unknown): never =>
     errorCodeOf(error) === 'ENOENT'
@@ -198,11 +195,6 @@ export async function readContractJson(
   if (!found.isFile()) fail('file-unreadable', `${path} is not a file`)
   if (found.size > FILE_BYTES_MAX)
     fail('file-too-large', `${path} has ${found.size} bytes, more than ${FILE_BYTES_MAX}: is it the right file?`)
-  const bytes = await readFile(path).catch(refuse)
-  if (bytes.includes(0))
-    fail('not-json', `${path} is not saved as plain text in UTF-8, perhaps as UTF-16: save it as UTF-8`)
-  // The decoder drops a byte order mark.
-  const text = new TextDecoder().decode(bytes)
-  if (text.includes('\uFFFD')) warn(`${path} contains bytes that are not UTF-8, each read as \uFFFD: save it as UTF-8`)
+  const text = decodeSavedText(await readFile(path).catch(refuse)) ?? fail('not-json', `${path} ${NOT_UTF8}`)
   return parseContractJson(text, path, defaultName)
 }

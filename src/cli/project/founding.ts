@@ -29,7 +29,7 @@ async function mayUseOnLedger(project: string, isBuilt: boolean): Promise<boolea
 export async function foundingKeysOf(project: string | null, { manifest, sourceOf, notes }: Program): Promise<object> {
   if (project === null) return { roundtime: QUIET_ROUNDTIME_MS, ...SIGNED_ONLY }
   // Each founder may have the project in a folder of another name.
-  const { name, build, unsignedinputs } = await readContractJson(project, undefined, DEFAULT_CONTRACT_ID)
+  const { name, build, unsignedinputs } = await readContractJson(project, DEFAULT_CONTRACT_ID)
   const isAdapted = unwrap(manifest).adapter !== null
   // one-time-users.ts has the reason for an adapted program's default.
   const signing = (unsignedinputs === 'off' || (isAdapted && unsignedinputs !== 'on')) && SIGNED_ONLY

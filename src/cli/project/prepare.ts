@@ -207,7 +207,7 @@ async function runBuild(folder: string, { name, build, deploybuild }: ContractJs
 
 async function prepareProject(folder: string, options: PrepareOptions): Promise<Program> {
   const notes: string[] = []
-  const json = { ...(await readContractJson(folder, (words) => notes.push(words))), ...options.changes }
+  const json = { ...(await readContractJson(folder)), ...options.changes }
   const { name, description, sample, build, fallback } = json
   let built: { root: string; output: string }
   try {

@@ -9,11 +9,10 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { toReceiptBytes } from '../../base/codec/receipts/receipt.js'
 import { formatCount } from '../../base/util/format.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
-import { decodeSavedText } from '../../base/util/saved-text.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { type Proven, ReceiptError, verifyReceipt } from '../../client/receipts/verify.js'
 import { CliError, EXIT, lostOutput, usageError } from '../errors.js'
-import { describeFile, readNamedFile } from '../named-file.js'
+import { describeFile, readNamedText } from '../named-file.js'
 import { collectNumberedRecovery } from '../operator/recovery-option.js'
 import type { JsonOption } from '../options.js'
 import { readAnyNetworkId } from '../options.js'
@@ -111,7 +110,7 @@ function toJson({ request, answer, ...facts }: Proven): object {
 
 /** @param path `-` for standard input @throws CliError */
 async function readSavedReceipts(path: string): Promise<unknown[]> {
-  const receipts = findReceipts(decodeSavedText(await readNamedFile(path, FILE_BYTES_MAX)))
+  const receipts = findReceipts(await readNamedText(path, FILE_BYTES_MAX))
   if (typeof receipts === 'string') throw new CliError(`${describeFile(path)} ${receipts}`)
   return receipts
 }

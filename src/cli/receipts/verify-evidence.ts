@@ -2,9 +2,8 @@
 import { EVIDENCE_FORMAT, verifyEvidence } from '../../base/codec/equivocation.js'
 import { CodecError } from '../../base/codec/index.js'
 import { bareIdOf } from '../../base/model/network-id.js'
-import { decodeSavedText } from '../../base/util/saved-text.js'
 import { CliError } from '../errors.js'
-import { readNamedFile } from '../named-file.js'
+import { readNamedText } from '../named-file.js'
 import { formatFields, printLine, printValue } from '../terminal/output.js'
 import { FILE_BYTES_MAX, findReceipts } from './saved-receipts.js'
 
@@ -14,7 +13,7 @@ const CAVEAT =
 export const isEvidence = (saved: unknown): boolean => (saved as { format?: unknown }).format === EVIDENCE_FORMAT
 
 export async function reportEvidence(file: string, network: string, isJson = false): Promise<void> {
-  const found = findReceipts(decodeSavedText(await readNamedFile(file, FILE_BYTES_MAX)))
+  const found = findReceipts(await readNamedText(file, FILE_BYTES_MAX))
   const saved = typeof found !== 'string' && found.length === 1 ? found[0] : null
   try {
     const equivocation = verifyEvidence(saved, bareIdOf(network))

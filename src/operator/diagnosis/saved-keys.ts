@@ -39,6 +39,7 @@ function findLoss(path: string, judge: Judge, mayBeRemoved = false): Loss | null
     const found = fs.fstatSync(fd)
     if (!found.isFile() || found.size > FILE_BYTES_MAX) return { what: 'was replaced by something else' }
     const text = decodeSavedText(fs.readFileSync(fd))
+    if (text === null) return { what: 'is not UTF-8 text' }
     return text.trim() === '' ? { what: 'is empty' } : judge(text)
   } catch (error) {
     if (!isAbsence(error)) return { what: `cannot be read (${errorCodeOf(error)})` }

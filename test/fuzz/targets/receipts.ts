@@ -50,13 +50,13 @@ export const receiptTargets = [
     const json = '{"format":"hp-p2p/receipt/1"}'
     const texts = [json, `[${json}]`, `${json}\n${json}`, `{"receipts":[${json}]}`]
     const run = (input: Uint8Array): void => {
-      const found = findReceipts(decodeSavedText(Buffer.from(input)))
+      const found = findReceipts(decodeSavedText(input) ?? '')
       claim(
         typeof found === 'string' ? /^[ -~]{1,200}$/.test(found) : found.length > 0,
         'no receipt and no plain cause'
       )
     }
-    return { shape: 'text', seeds: [...texts.map(utf8), Buffer.from(`\ufeff${json}`, 'utf16le')], run, errors: [] }
+    return { shape: 'text', seeds: [...texts.map(utf8), Buffer.from(`\ufeff${json}`)], run, errors: [] }
   }),
 
   target('answer-frames', "the answers in a contract's output are whole frames that do not overlap", async () => {

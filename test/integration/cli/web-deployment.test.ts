@@ -64,15 +64,11 @@ it('keeps deployment.json sound, and trial links out of it', async () => {
   // Members belong to an organization by its exact name, so no way of saving the file may change a letter.
   const accented = written.replace('"North"', '"Café"')
   const wide = Buffer.from(`\ufeff${accented}`, 'utf16le')
-  for (const bytes of [wide, Buffer.from(wide).swap16()]) {
-    writeFileSync(file, bytes)
-    expect(run('deployment link Café').stdout).toContain('Café: https://north.app.example')
-  }
-  for (const bytes of [Buffer.from(accented, 'latin1'), wide.subarray(2)]) {
+  for (const bytes of [Buffer.from(accented, 'latin1'), wide, wide.subarray(2)]) {
     writeFileSync(file, bytes)
     expect(run('deployment link South')).toMatchObject({
       status: 1,
-      stderr: expect.stringMatching(/line \d.*as UTF-8/)
+      stderr: expect.stringMatching(/as JSON in UTF-8/)
     })
     expect(readFileSync(file)).toEqual(bytes)
   }

@@ -41,9 +41,7 @@ describe('sealed data', () => {
     ['indented', (text) => text.replace(/^/gm, '    ')],
     ['quoted in a mail', (text) => text.replace(/^/gm, '> ')],
     ['in a code block', (text) => `\`\`\`\n${text}\`\`\`\n`],
-    ['on one line', (text) => text.replaceAll('\n', ' ')],
-    ['as UTF-16', (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')],
-    ['as big-endian UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16()]
+    ['on one line', (text) => text.replaceAll('\n', ' ')]
   ])('opens when it was saved %s', async ([, save]) => {
     const saved = Buffer.from(save(await seal({ price: 1200 }, ada.publicKey)))
     expect(Buffer.from(await unseal(saved, ada)).toString()).toBe('{"price":1200}')

@@ -62,11 +62,11 @@ describe('check', () => {
 
   it('takes inputs from a file as Windows saves it, and names what it cannot read', async () => {
     const dir = await makeTempDir()
-    writeFiles(dir, { good: Buffer.from('\ufefftiming\r\n', 'utf16le'), old: Buffer.from('gr\xfcn', 'latin1') })
+    writeFiles(dir, { good: Buffer.from('\ufefftiming\r\n'), old: Buffer.from('gr\xfcn', 'latin1') })
     expect(leaksOf(await check(LEAKY, '--inputs', join(dir, 'good'))).join()).toMatch(
       lacks.length > 0 ? /state\/timing/ : /^timing in state\/timing$/
     )
-    await expect(check('counter', '--inputs', join(dir, 'old'))).rejects.toThrow('cannot be read as UTF-8')
+    await expect(check('counter', '--inputs', join(dir, 'old'))).rejects.toThrow('is not UTF-8')
     await expect(check('nowhere')).rejects.toThrow('hp-p2p: nowhere: neither an example')
   })
 

@@ -34,7 +34,7 @@ it('an auditor checks receipts in a browser that is offline', needs('Chromium', 
     return await page.getByRole('status').innerText()
   }
 
-  const proven = await check(Buffer.from(`\ufeff${answered}`, 'utf16le'), ` “${id}”\n`)
+  const proven = await check(Buffer.from(`\ufeff${answered}`), ` ${id}\n`)
   expect(proven).toMatch(/^Proven: .* gave this answer.*ONE key.*Request\s+add\s+Answer\s+1\s/s)
   expect(await check(Buffer.from(answered), id.slice(0, 64))).toMatch(/Not proven.*name no validators/s)
   expect(await check(Buffer.from(refused))).toMatch(/^Proven: .* REFUSED it.*<img src=x>\\u\{202e\}/s)

@@ -106,8 +106,7 @@ describe('damaged data', { timeout: 300_000, ...NEEDS_PYTHON }, () => {
   it('is read with SQL from a file, an argument or a pipe, and no copy stays behind', async () => {
     const sql = '\ufeff-- The total\r\nselect count(*) as total from person;\r\n'
     writeFileSync(at('report.sql'), sql)
-    writeFileSync(at('wide.sql'), sql, 'utf16le')
-    for (const words of [[sql.slice(1)], ['--file', at('report.sql')], ['--file', at('wide.sql')]])
+    for (const words of [[sql.slice(1)], ['--file', at('report.sql')]])
       expect(await callJson(['query', at('monday.backup'), ...words])).toEqual([{ total: 4 }])
     expect(shell('hp-p2p query mynode --jsonl < report.sql').stdout).toBe('{"total":3}\n')
     expect(shell('cat report.sql | hp-p2p query mynode --jsonl').stdout).toBe('{"total":3}\n')

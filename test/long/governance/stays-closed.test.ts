@@ -123,9 +123,9 @@ async function foundingContainers(): Promise<[Container, Container]> {
   ]
 }
 
-async function invitedContainer(host: NodeProcess, encoding: BufferEncoding = 'utf8'): Promise<Container> {
+async function invitedContainer(host: NodeProcess): Promise<Container> {
   const file = newPath()
-  await writeFile(file, `\uFEFF${await invite(host, '--observer')}\r\n`, encoding)
+  await writeFile(file, `\uFEFF${await invite(host, '--observer')}\r\n`)
   return new Container(['--invitation-file', file])
 }
 
@@ -245,8 +245,7 @@ it('keeps other accounts out of a node that an edit has closed, and of one that 
 
 it('leaves a container of an open network open, also while its inviter is down', { timeout: 600_000 }, async () => {
   const founder = await found({}, ['--open'])
-  // PowerShell's `>` writes UTF-16.
-  const container = await invitedContainer(founder, 'utf16le')
+  const container = await invitedContainer(founder)
   await container.up()
   await container.loseData()
   await founder.stop()

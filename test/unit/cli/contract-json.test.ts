@@ -4,11 +4,11 @@ import { expect, it } from 'vitest'
 import { readContractJson } from '../../../src/cli/project/contract-json.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
-async function read(content: string | Buffer, warn?: (words: string) => void) {
+async function read(content: string | Buffer) {
   const folder = join(await makeTempDir(), 'My Project')
   await mkdir(folder)
   await writeFile(join(folder, 'contract.json'), content)
-  return await readContractJson(folder, warn)
+  return await readContractJson(folder)
 }
 
 it('needs only the binary, and takes a file as Windows saves it', async () => {
@@ -21,14 +21,9 @@ it('needs only the binary, and takes a file as Windows saves it', async () => {
   })
 })
 
-it('warns of letters that are not UTF-8', async () => {
-  const warnings: string[] = []
-  await read(Buffer.from('{"binary": "a", "description": "Zähler"}', 'latin1'), (words) => warnings.push(words))
-  expect(warnings).toEqual([expect.stringContaining('save it as UTF-8')])
-})
-
 it.each<[string | Buffer, string]>([
-  [Buffer.from('\uFEFF{}', 'utf16le'), 'perhaps as UTF-16: save it as UTF-8'],
+  [Buffer.from('\uFEFF{}', 'utf16le'), 'save it as UTF-8'],
+  [Buffer.from('{"binary": "Zähler"}', 'latin1'), 'is not UTF-8'],
   ['{\n"binary": "a",\n}', 'is not JSON: line 3, column 1: property name expected'],
   ['{"binary": "a", "binary": "b"}', '"binary" appears twice'],
   ['[]', 'must hold one JSON object: { "binary": ... }'],

@@ -128,7 +128,7 @@ it('stopped nodes edit and share an integration', async () => {
   expect((await first.run('edit', 'erp')).stderr).toContain('specify what to change')
   const { publicKey } = await callJson<{ publicKey: string }>(['id', second.dir])
   const { stdout } = await first.run('export', 'erp', '--to', publicKey)
-  writeFileSync(`${first.dir}.json`, `\uFEFF${stdout}\r\n`, 'utf16le')
+  writeFileSync(`${first.dir}.json`, `\uFEFF${stdout}\r\n`)
   expect(JSON.stringify(await second.issue('import', `${first.dir}.json`))).not.toMatch(/SECRET|whsec_|seed/)
   expect((await IntegrationStore.open(second.dir)).findByToken(token)?.webhook?.secret).toBe(edited.secret)
   for (const verb of ['renew', 'remove']) expect((await first.run(verb, 'erp')).stderr).toContain('the other node')

@@ -31,10 +31,12 @@ describe('a key file', () => {
     expect(Buffer.from(read.secretKey).equals(made.secretKey)).toBe(true)
   })
 
-  it.each(['utf8', 'utf16le'] as const)('is read with a byte order mark in %s', async (encoding) => {
+  it('is read with a byte order mark, and named if it is in UTF-16', async () => {
     const { publicKey } = await loadOrCreateKeyFile(path)
-    writeFileSync(path, `\ufeff${readFileSync(path, 'utf8').replaceAll('\n', '\r\n')}`, encoding)
+    writeFileSync(path, `\ufeff${readFileSync(path, 'utf8').replaceAll('\n', '\r\n')}`)
     expect((await loadOrCreateKeyFile(path)).publicKey).toBe(publicKey)
+    writeFileSync(path, readFileSync(path, 'utf8'), 'utf16le')
+    await expect(loadOrCreateKeyFile(path)).rejects.toThrow('save it as UTF-8')
   })
 
   it('is the same for all who make it at once', async () => {

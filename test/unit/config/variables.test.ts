@@ -126,8 +126,8 @@ describe('a secret key outside hp.cfg', () => {
   it('is read as people save it, and is never written', async () => {
     await mount(`${hex}\n`)
     await createContractDir(dir)
-    const wide = Buffer.from(`\uFEFF${hex.toUpperCase()}\r\n`, 'utf16le')
-    for (const content of [hex, wide, JSON.stringify(keyFieldsOf(keys), null, 2)]) {
+    const marked = `\uFEFF${hex.toUpperCase()}\r\n`
+    for (const content of [hex, marked, JSON.stringify(keyFieldsOf(keys), null, 2)]) {
       const keyFile = await mount(content)
       await writeRecoveries(dir, [])
       expect(await load()).toMatchObject({ keyFile, keys: { publicKey: keys.publicKey } })

@@ -1,5 +1,5 @@
 /** The script of the page that `hp-p2p verify --page` prints. All that comes from a receipt is put in as text. */
-import { decodeSavedText } from '../../../base/util/saved-text.js'
+import { decodeSavedText, NOT_UTF8 } from '../../../base/util/saved-text.js'
 import { FILE_BYTES_MAX } from '../saved-receipts.js'
 import { judge, notProven, type ReceiptVerdict } from './verdict.js'
 
@@ -25,6 +25,7 @@ async function check(): Promise<ReceiptVerdict[]> {
   if (file === undefined) return [notProven('Choose the receipt’s file.')]
   if (file.size > FILE_BYTES_MAX) return [notProven('The file is larger than any receipt.')]
   const saved = decodeSavedText(new Uint8Array(await file.arrayBuffer()))
+  if (saved === null) return [notProven(`The file ${NOT_UTF8}.`)]
   return judge(saved, field('network').value, field('recoveries').value)
 }
 

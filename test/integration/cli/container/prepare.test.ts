@@ -192,7 +192,6 @@ describe('a key as people save it', () => {
   it.each([
     ['PEM', Buffer.from(pem)],
     ['PEM from Windows', Buffer.from(`\uFEFF${pem.replaceAll('\n', '\r\n')}`)],
-    ['UTF-16', Buffer.from(`\uFEFF${hex}\r\n`, 'utf16le')],
     ['wrapped digits', Buffer.from(`${hex.slice(0, 60)}\n${hex.slice(60)}\n`)],
     ['a whole hp.cfg', Buffer.from(JSON.stringify({ seckey: hex }))]
   ])('is read from a file and from a Secret as %s', async (_, bytes) => {

@@ -200,10 +200,7 @@ describe('hp-p2p verify --evidence', { timeout: 60_000 }, () => {
   }
 
   it('names the key, also if the file was saved on Windows', async () => {
-    const { code, stdout } = await verify(
-      Buffer.from(`\ufeff${TRUE.replaceAll('\n', '\r\n')}`, 'utf16le'),
-      '--evidence'
-    )
+    const { code, stdout } = await verify(Buffer.from(`\ufeff${TRUE.replaceAll('\n', '\r\n')}`), '--evidence')
     expect([code, stdout]).toEqual([0, expect.stringContaining(ann.publicKey)])
     const json = JSON.parse((await verify(TRUE, '--evidence', '--json')).stdout)
     expect(json).toMatchObject({ proven: true, equivocation: { validator: ann.publicKey, seq: SEQ } })

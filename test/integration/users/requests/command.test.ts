@@ -66,8 +66,6 @@ describe('hp-p2p verify', () => {
 
   it.each<[string, string | Uint8Array]>([
     ['indented, with a byte order mark and CR LF', `\ufeff${indented.replaceAll('\n', '\r\n')}\r\n`],
-    ['in UTF-16', Buffer.from(`\ufeff${indented}`, 'utf16le')],
-    ['in big-endian UTF-16', Buffer.from(`\ufeff${json}`, 'utf16le').swap16()],
     ['with its answer', JSON.stringify({ answer: 'PAY 5 €', receipt })],
     ["in a batch's response", JSON.stringify({ seq: 1, receipts: [receipt, receipt] })],
     ['in a log', `${json}\n\n${json}\n`]

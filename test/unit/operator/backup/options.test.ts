@@ -21,7 +21,7 @@ function save(content: string | Buffer): string[] {
 it.each([
   ['comments and empty lines', `# Olga\n\n  ${key}  # in the safe\n${key}`],
   ['Notepad', `\ufeff# Olga\r\n${key}\r\n`],
-  ['PowerShell', Buffer.from(`\ufeff${key}\r\n`, 'utf16le')],
+  ['Notepad', Buffer.from(`\ufeff${key}\r\n`)],
   ['what age-keygen prints', `Public key: ${key}\n`]
 ])('reads recipients from a file with %s', async (_, content) => {
   expect(await readRecipients({ recipientsFile: save(content), recipient: [key] })).toEqual([key])
@@ -48,7 +48,8 @@ it('takes no empty variable for a recipient', async () => {
 
 it('reads an identity, and says what another file is', async () => {
   const read = (identity: string[]) => readIdentities({ identity }, {})
-  expect(await read(save(Buffer.from(`\ufeff${KEY_FILE.replaceAll('\n', '\r\n')}`, 'utf16le')))).toEqual([secret])
+  expect(await read(save(Buffer.from(`\ufeff${KEY_FILE.replaceAll('\n', '\r\n')}`)))).toEqual([secret])
+  await expect(read(save(Buffer.from(KEY_FILE, 'utf16le')))).rejects.toThrow('save it as UTF-8')
   await expect(read(save(key))).rejects.toThrow('holds only a public key')
   await expect(read(save(secret.slice(0, -2)))).rejects.toThrow(
     /^line 1 of \S+ is not an age secret key \(.*cut short$/
