@@ -1,4 +1,5 @@
 /** Retakes docs/pictures/console.png: `npm run build && npx tsx scripts/console-picture.ts`. It needs Chromium. */
+
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,7 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { chromium } from 'playwright-core'
 import { HotPocketClient } from '../dist/client/node.js'
-import { findInPath } from '../dist/config/index.js'
+import { findInPath } from '../src/base/util/executable.js'
 import { startNetwork } from './bench/network.js'
 
 const NAMES = ['paris', 'oslo', 'lisbon', 'vienna']
@@ -37,7 +38,7 @@ const pathOf = (path: string): string => fileURLToPath(new URL(`../${path}`, imp
 const cli = (...args: string[]): string =>
   execFileSync(process.execPath, [pathOf('dist/cli/bin.cjs'), ...args], { encoding: 'utf8' })
 
-const executablePath = (await findInPath('chromium')) ?? (await findInPath('chromium-browser'))
+const executablePath = findInPath('chromium') ?? findInPath('chromium-browser')
 if (executablePath === null) throw new Error('Chromium is not installed')
 
 const folder = mkdtempSync(join(tmpdir(), 'hp-picture-'))

@@ -1,4 +1,5 @@
 /** Retakes docs/pictures/web-*.png: `npm run build && npx tsx scripts/web-pictures.ts`. It needs Chromium and npm's registry. */
+
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -6,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
-import { findInPath } from '../dist/config/index.js'
+import { findInPath } from '../src/base/util/executable.js'
 
 const PORT = 28_080
 const PHONE = { viewport: { width: 360, height: 700 }, colorScheme: 'dark' } as const
@@ -81,7 +82,7 @@ async function takePictures(browser: Browser, link: string, validator: number): 
   await admin.locator('div').screenshot({ path: pathOf('docs/pictures/web-phone.png'), omitBackground: true })
 }
 
-const executablePath = (await findInPath('chromium')) ?? (await findInPath('chromium-browser'))
+const executablePath = findInPath('chromium') ?? findInPath('chromium-browser')
 if (executablePath === null) throw new Error('Chromium is not installed')
 const cli = pathOf('dist/cli/bin.cjs')
 const root = mkdtempSync(join(tmpdir(), 'hp-pictures-'))

@@ -22,6 +22,7 @@ function findInterpreters(path: string): string[] {
 
 /** Returns the name of the program, or of its script's interpreter, if that is missing. */
 export function findMissing(words: readonly string[], stateDir: string): string | null {
+  // The program starts in the state, so a relative entry of PATH counts from there. `which` has no such option.
   const find = (name: string): string | undefined => {
     const folders = name.includes('/') ? [''] : (process.env.PATH ?? '').split(':')
     return folders.map((folder) => resolve(stateDir, folder, name)).find(isExecutable)

@@ -25,7 +25,7 @@ export {
   DEFAULT_HP_PORT,
   LOG_LEVELS
 } from './keys.js'
-export { findInPath, type LoadOptions, loadConfig } from './load.js'
+export { type LoadOptions, loadConfig } from './load.js'
 export { nearestWord } from './nearest.js'
 export {
   findLostHistory,

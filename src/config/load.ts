@@ -7,12 +7,12 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
-import { basename, delimiter, isAbsolute, join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import type { ConsensusConfig } from '../base/model/index.js'
 import { WIRE } from '../base/model/wire.js'
 import { describeSpan, durationMs, spellOutAmbiguous } from '../base/util/duration.js'
-import { adviseOnNotExecutable, isExecutable } from '../base/util/executable.js'
+import { adviseOnNotExecutable, findInPath, isExecutable } from '../base/util/executable.js'
 import { isReachable, statOrNull } from '../base/util/files.js'
 import { errorCodeOf, messageOf } from '../base/util/thrown.js'
 import { readTlsFile } from '../base/util/tls-files.js'
@@ -40,16 +40,7 @@ export interface LoadOptions extends SettingsOptions {
 async function resolveBinary(written: string, dir: string): Promise<string> {
   const path = resolve(dir, written)
   if (written.includes('/') || (await isReachable(path))) return path
-  return (await findInPath(written)) ?? path
-}
-
-export async function findInPath(name: string, searchPath = process.env.PATH ?? ''): Promise<string | null> {
-  for (const folder of searchPath.split(delimiter)) {
-    if (!isAbsolute(folder)) continue
-    const path = join(folder, name)
-    if (isExecutable(path)) return path
-  }
-  return null
+  return findInPath(written) ?? path
 }
 
 async function checkBinary(written: string, path: string, report: Report): Promise<void> {
@@ -59,7 +50,7 @@ async function checkBinary(written: string, path: string, report: Report): Promi
   if (typeof found === 'string') {
     const inHome = written.startsWith('~/') ? join(homedir(), written.slice(2)) : null
     const isInHome = inHome !== null && isExecutable(inHome)
-    const elsewhere = isInHome ? inHome : await findInPath(written.slice(written.lastIndexOf('/') + 1))
+    const elsewhere = isInHome ? inHome : findInPath(written.slice(written.lastIndexOf('/') + 1))
     const hint = elsewhere === null ? 'put the executable there or correct the path' : `did you mean "${elsewhere}"?`
     const why = found === 'ENOENT' || found === 'ENOTDIR' ? 'does not exist' : `cannot be read (${found})`
     return report('binary-missing', 'binary', `binary ${path} ${why}: ${hint}`)

@@ -1,8 +1,8 @@
 /** Locates the contract's executable before it is started, and explains why a version manager's shim fails there. */
 
 import { accessSync, constants, statSync } from 'node:fs'
-import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
-import { adviseOnNotExecutable } from '../base/util/executable.js'
+import { basename, dirname, isAbsolute, resolve } from 'node:path'
+import { adviseOnNotExecutable, findInPath } from '../base/util/executable.js'
 import { ContractError } from './errors.js'
 
 /**
@@ -14,10 +14,8 @@ export function resolveBinary(dir: string, binary: string, searchPath: string): 
     throw new ContractError('binary-missing', 'no contract binary is named: set "binary" in hp.cfg')
   }
   const own = isAbsolute(binary) ? binary : resolve(dir, binary)
-  const candidates = [own]
-  if (!binary.includes('/')) candidates.push(...searchPath.split(delimiter).map((folder) => join(folder, binary)))
-  const found = candidates.find(isFile)
-  if (found === undefined) {
+  const found = isFile(own) ? own : binary.includes('/') ? null : findInPath(binary, searchPath)
+  if (found === null) {
     throw new ContractError(
       'binary-missing',
       `the contract binary ${own} does not exist or is not a file: install it, or correct "binary" in hp.cfg; a deployed program has it in its contract.json`

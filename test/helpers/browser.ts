@@ -1,9 +1,9 @@
 import { type BrowserContextOptions, chromium, type Page } from 'playwright-core'
-import { findInPath } from '../../src/config/index.js'
+import { findInPath } from '../../src/base/util/executable.js'
 import { onCleanup } from './cluster.js'
 import { PATIENCE_MS } from './wait.js'
 
-const CHROMIUM = (await findInPath('chromium')) ?? (await findInPath('chromium-browser'))
+const CHROMIUM = findInPath('chromium') ?? findInPath('chromium-browser')
 
 /** Tests that need a browser are skipped without one: `needs('Chromium', HAS_BROWSER)`. */
 export const HAS_BROWSER = CHROMIUM !== null

@@ -1,6 +1,8 @@
-/** Says whether a file can be executed, and why not, so that an error can name the right remedy: `chmod`, or another mount. */
+/** Finds programs, and says why a file cannot be executed, so that an error can name the right remedy: `chmod`, or another mount. */
 
 import { accessSync, constants, statSync } from 'node:fs'
+import { isAbsolute } from 'node:path'
+import which from 'which'
 import { errorCodeOf } from './thrown.js'
 
 /** True if the mode lets this process execute the file, and the system still refuses. `chmod` cannot help then. */
@@ -41,4 +43,9 @@ export function isExecutable(path: string): boolean {
   } catch {
     return false
   }
+}
+
+/** Skips relative entries of the search path, because the working directory may hold a contract's files. */
+export function findInPath(name: string, searchPath = process.env.PATH ?? ''): string | null {
+  return which.sync(name, { path: searchPath, all: true, nothrow: true })?.find(isAbsolute) ?? null
 }

@@ -2,15 +2,16 @@
  * `hp-p2p init` creates a contract project from a template or an example. With `--libraries`, it instead updates the
  * copies of our libraries in an existing project.
  */
+
 import { cp, readdir, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { makeDurable } from '../../base/util/durable-file.js'
+import { findInPath } from '../../base/util/executable.js'
 import { makeDirs, removeAll } from '../../base/util/files.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
-import { findInPath } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { EXAMPLES, GALLERY, listExamples } from '../project/build.js'
 import { CHANGED_CALLS, updateLibraries } from '../project/libraries.js'
@@ -102,7 +103,7 @@ async function runInit(dir: string, options: InitOptions): Promise<void> {
   for (const tool of tools) {
     if (!(await hasTool(tool))) printNote(`${tool} is not installed: the project needs ${needs}`)
   }
-  if ((await findInPath('hp-p2p')) === null) printNote(`hp-p2p is not on the PATH: ${adviseOnPath(PACKAGE_DIR)}`)
+  if (findInPath('hp-p2p') === null) printNote(`hp-p2p is not on the PATH: ${adviseOnPath(PACKAGE_DIR)}`)
 }
 
 /** An installed package has its command already, in a folder that the PATH lacks. Only a clone needs a link. */

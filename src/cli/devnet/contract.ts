@@ -2,9 +2,11 @@
  * Resolves what `--contract` names (an example, a project or a file) into a program that can be installed on the nodes
  * of a local network. `devnet`, `dev` and `check` use it.
  */
+
 import { basename, join, resolve } from 'node:path'
+import { findInPath } from '../../base/util/executable.js'
 import { exists, statOrNull } from '../../base/util/files.js'
-import { findInPath, isNeed } from '../../config/index.js'
+import { isNeed } from '../../config/index.js'
 import { CliError, usageError } from '../errors.js'
 import { checkProgram } from '../operator/own-program.js'
 import { type AdapterFlags, isAdapter } from '../project/adapters/choice.js'
@@ -70,7 +72,7 @@ export function contractOf(program: Program): Contract {
 async function findContract(named: string, { adapter }: AdapterFlags): Promise<{ path: string; isFolder: boolean }> {
   // An adapter also takes an installed program, and a file that needs an interpreter.
   const isLone = isAdapter(adapter) && (await statOrNull(named))?.isDirectory() !== true
-  if (isLone && (await findInPath(named)) !== null) return { path: named, isFolder: false }
+  if (isLone && findInPath(named) !== null) return { path: named, isFolder: false }
   if (/^[a-z0-9-]{1,64}$/.test(named)) {
     const path = join(EXAMPLES, named)
     if (await exists(join(path, CONTRACT_JSON))) return { path, isFolder: true }

@@ -8,10 +8,9 @@
 import { constants, existsSync } from 'node:fs'
 import { access, readFile, realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
-import { adviseOnNotExecutable } from '../../base/util/executable.js'
+import { adviseOnNotExecutable, findInPath } from '../../base/util/executable.js'
 import { isFile, isReachable, statOrNull } from '../../base/util/files.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { findInPath } from '../../config/index.js'
 import { isInSystem } from '../../contract/sandbox/system-paths.js'
 import { checkShebang } from '../../contract/shebang.js'
 import { CliError } from '../errors.js'
@@ -49,7 +48,7 @@ export async function isInstalled(path: string): Promise<boolean> {
 
 async function missingError(written: string): Promise<CliError> {
   const [program = '', ...args] = written.split(' ')
-  if (args.length > 0 && ((await isReachable(resolve(program))) || (await findInPath(program)) !== null)) {
+  if (args.length > 0 && ((await isReachable(resolve(program))) || findInPath(program) !== null)) {
     const right = `--binary ${shellWord(program)} --binargs ${shellWord(args.join(' '))}`
     return new CliError(`--binary takes the program alone: ${right}`)
   }
@@ -147,7 +146,7 @@ export async function findContract(binary: string | undefined, binargs: string |
   const path = resolve(binary)
   const found = await statOrNull(path)
   if (found?.isFile() !== true) {
-    if (!binary.includes('/') && (await findInPath(binary)) !== null) return takeArguments(binary, binargs, files)
+    if (!binary.includes('/') && findInPath(binary) !== null) return takeArguments(binary, binargs, files)
     if (found?.isDirectory()) throw new CliError(`--binary ${binary} is a folder: name the program in it`)
     if (LATER.test(binary)) return takeArguments(binary, binargs, files)
     throw await missingError(binary)

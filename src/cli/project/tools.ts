@@ -1,7 +1,8 @@
 /** A Mac has placeholders for its developer tools, which exist and fail until the real ones are installed. */
+
 import { spawnSync } from 'node:child_process'
 import { basename } from 'node:path'
-import { findInPath } from '../../config/index.js'
+import { findInPath } from '../../base/util/executable.js'
 
 /** All of these know `--version`. Other tools, such as go and sh, may fail on it although they work. */
 const APPLE_TOOLS = ['cc', 'c++', 'clang', 'clang++', 'gcc', 'g++', 'make', 'git', 'python3']
@@ -15,5 +16,4 @@ export function isPlaceholder(tool: string): boolean {
   return status !== null && status !== 0
 }
 
-export const hasTool = async (name: string): Promise<boolean> =>
-  (await findInPath(name)) !== null && !isPlaceholder(name)
+export const hasTool = async (name: string): Promise<boolean> => findInPath(name) !== null && !isPlaceholder(name)

@@ -3,10 +3,11 @@
 import { lstat, readFile, realpath } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
 import { requireSpare } from '../../base/system/disk-reserve.js'
+import { findInPath } from '../../base/util/executable.js'
 import { ifThere } from '../../base/util/files.js'
 import { isWithin } from '../../base/util/is-within.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { contractPaths, findInPath, type NodeConfig, readNotedVariables } from '../../config/index.js'
+import { contractPaths, type NodeConfig, readNotedVariables } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { isHidden, NODES, type Service } from './places.js'
 import { runTool } from './tools.js'
@@ -16,11 +17,11 @@ const INSTALLERS = ['apt-get install', 'dnf install', 'zypper install', 'pacman 
 /** @param packages the name of each package, by the program that it brings */
 export async function requirePackages(packages: Record<string, string>): Promise<void> {
   const missing: string[] = []
-  for (const [program, name] of Object.entries(packages)) if ((await findInPath(program)) === null) missing.push(name)
+  for (const [program, name] of Object.entries(packages)) if (findInPath(program) === null) missing.push(name)
   if (missing.length === 0) return
   const lack = `this machine lacks ${missing.join(' and ')}`
   for (const installer of INSTALLERS) {
-    if ((await findInPath(installer.replace(/ .*/, ''))) !== null)
+    if (findInPath(installer.replace(/ .*/, '')) !== null)
       throw new CliError(`${lack}: run \`sudo ${installer} ${missing.join(' ')}\`, and repeat this command`)
   }
   throw new CliError(`${lack}: install that from your system's packages, and repeat this command`)

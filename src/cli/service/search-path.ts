@@ -4,12 +4,13 @@
  * Another Node.js can change a program's results, so a service keeps the one that it has until the operator chooses
  * another. The Node.js that runs this command is no such choice if it is the system's: sudo sets a PATH of its own.
  */
+
 import { realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { findInPath } from '../../base/util/executable.js'
 import { ifThere } from '../../base/util/files.js'
 import { isWithin } from '../../base/util/is-within.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
-import { findInPath } from '../../config/index.js'
 import { CliError, usageError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
 import { isHidden, type Service } from './places.js'
@@ -24,18 +25,17 @@ const realOf = async (path: string | null): Promise<string | null> => path && (a
 
 /** Returns the Node.js of an earlier installation, unless it is gone or is the system's. */
 export async function findOwnNode(service: Service): Promise<string | null> {
-  const node = await findInPath('node', (await readSearchPath(service)) ?? '')
-  return node === (await findInPath('node', SYSTEM_PATH)) ? null : node
+  const node = findInPath('node', (await readSearchPath(service)) ?? '')
+  return node === findInPath('node', SYSTEM_PATH) ? null : node
 }
 
 async function chooseNode(service: Service, named: string | null): Promise<string> {
   if (named !== null) {
-    if ((await findInPath('node', dirname(named))) === named) return named
+    if (findInPath('node', dirname(named)) === named) return named
     throw usageError(`--node takes the path of a program named node, such as /opt/node24/bin/node, and not ${named}`)
   }
   const own = await findOwnNode(service)
-  if (own === null || process.execPath !== (await realOf(await findInPath('node', SYSTEM_PATH))))
-    return process.execPath
+  if (own === null || process.execPath !== (await realOf(findInPath('node', SYSTEM_PATH)))) return process.execPath
   printNote(`note: the service keeps its Node.js, ${own}; --node chooses another`)
   return own
 }
@@ -65,7 +65,7 @@ async function joinSearchPath(
 ): Promise<string> {
   const added: string[] = []
   const getPath = () => [...added.toReversed(), SYSTEM_PATH].join(':')
-  const leadsTo = async (name: string, file: string) => (await realOf(await findInPath(name, getPath()))) === file
+  const leadsTo = async (name: string, file: string) => (await realOf(findInPath(name, getPath()))) === file
   for (const { name, file, folder } of programs) {
     // Other characters have a meaning in a unit or in a PATH.
     const isUsable = /^\/[\w/.+@-]*$/.test(folder) && !isHidden(folder)
@@ -97,7 +97,7 @@ export async function planSearchPath(service: Service, namedNode: string | null)
     { name: 'hp-p2p', file: main, folder: dirname(process.argv[1] ?? ''), remedy: INSTALL_PACKAGE }
   ])
   const formerPath = await readSearchPath(service)
-  const former = formerPath && (await findInPath('node', formerPath))
+  const former = formerPath && findInPath('node', formerPath)
   if (formerPath !== null && (await realOf(former)) !== nodeFile)
     printNote(`note: the service changes its Node.js, from ${former ?? 'one that is gone'} to ${node}`)
   process.env.PATH = path

@@ -5,9 +5,8 @@
 
 import { execFile } from 'node:child_process'
 import { statSync } from 'node:fs'
-import { delimiter, isAbsolute, join } from 'node:path'
 import { promisify } from 'node:util'
-import { isExecutable } from '../../base/util/executable.js'
+import { findInPath } from '../../base/util/executable.js'
 import { findRemedy } from '../errors.js'
 import { adviseOnNamespaces } from './namespace-remedy.js'
 import { CONTRACT_ID, CONTRACT_NAME } from './own-settings.js'
@@ -42,12 +41,8 @@ const LAUNCHER_CAPABILITIES = ['CAP_SYS_ADMIN', 'CAP_NET_ADMIN', 'CAP_SYS_RESOUR
 
 /** The bwrap on the search path, or a sentence that says why there is none that can be used. */
 export async function findBwrap(searchPath: string): Promise<BwrapFacts | string> {
-  const path = searchPath
-    .split(delimiter)
-    .filter(isAbsolute)
-    .map((folder) => join(folder, 'bwrap'))
-    .find(isExecutable)
-  if (path === undefined) return `bubblewrap is not installed: ${INSTALL_ADVICE}`
+  const path = findInPath('bwrap', searchPath)
+  if (path === null) return `bubblewrap is not installed: ${INSTALL_ADVICE}`
   let text: string
   try {
     text = (await promisify(execFile)(path, ['--version'], { timeout: VERSION_WAIT_MS, env: {} })).stdout

@@ -4,10 +4,9 @@
  */
 
 import { closeSync, openSync, readSync, realpathSync } from 'node:fs'
-import { basename, delimiter, dirname, join, resolve } from 'node:path'
-import { isExecutable } from '../../base/util/executable.js'
+import { basename, dirname, join, resolve } from 'node:path'
+import { findInPath, isExecutable } from '../../base/util/executable.js'
 import { isWithin } from '../../base/util/is-within.js'
-import { kindOf } from './system-paths.js'
 
 const SHEBANG_BYTES = 256
 /** A script's interpreter may be a script. */
@@ -105,8 +104,5 @@ export function interpreterOf(file: string): string[] {
 
 function lookUp(name: string, dir: string, searchPath: string): string | undefined {
   if (name.includes('/')) return STEPS_BACK.test(name) ? undefined : resolve(dir, name)
-  return searchPath
-    .split(delimiter)
-    .map((folder) => join(folder, name))
-    .find((path) => kindOf(path) !== null)
+  return findInPath(name, searchPath) ?? undefined
 }

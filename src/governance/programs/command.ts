@@ -3,9 +3,9 @@
  * may name an interpreter such as `python3`, or an absolute path that does not exist here.
  */
 
-import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
+import { basename, dirname, isAbsolute } from 'node:path'
+import { findInPath } from '../../base/util/executable.js'
 import { isFile, isReachable } from '../../base/util/files.js'
-import { findInPath } from '../../config/index.js'
 import { CONTRACT_PATH } from '../../contract/process/command.js'
 import type { ProgramCommand } from './manifest.js'
 
@@ -24,7 +24,7 @@ async function chooseCommand({ binary }: ProgramCommand): Promise<{ command: str
 export async function chooseJoinedCommand(program: ProgramCommand): Promise<{ command: string; warnings: string[] }> {
   const { command, warnings } = await chooseCommand(program)
   if (command.includes('/')) return { command, warnings }
-  const onPath = await findInPath(command)
+  const onPath = findInPath(command)
   const found = await findDeployedBinary({ ...program, binary: command }, '')
   if (found === command) warnings.push(`the contract needs ${command}, which is not on PATH: install it`)
   return { command: found === onPath ? command : found, warnings }
@@ -37,11 +37,6 @@ async function isInstalledAs(name: string, original: string): Promise<boolean> {
   return isNamed && isAbsolute(original) && (await isFile(original))
 }
 
-async function findInSystem(name: string): Promise<string | null> {
-  for (const folder of CONTRACT_PATH.split(delimiter)) if (await isFile(join(folder, name))) return join(folder, name)
-  return null
-}
-
 /**
  * Finds the executable for a deployed program. A deploy must not change the interpreter, so a bare name means the
  * original program's interpreter if the names match. Otherwise it is looked up as it would be for hp.cfg.
@@ -52,8 +47,8 @@ export async function findDeployedBinary(program: ProgramCommand, original: stri
   const { command } = await chooseCommand(program)
   if (command.includes('/')) return command
   if (await isInstalledAs(command, original)) return original
-  const onPath = await findInPath(command)
+  const onPath = findInPath(command)
   // The shims of version managers such as pyenv cannot start a contract.
   if (onPath !== null && basename(dirname(onPath)) !== 'shims') return onPath
-  return (await findInSystem(command)) ?? onPath ?? command
+  return findInPath(command, CONTRACT_PATH) ?? onPath ?? command
 }

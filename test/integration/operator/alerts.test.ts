@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, it } from 'vitest'
-import { findInPath } from '../../../src/config/index.js'
+import { findInPath } from '../../../src/base/util/executable.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
 const RULES = resolve('cfg/monitoring/alerts.yml')
@@ -102,7 +102,7 @@ it.for([1, 180])(
     expect(new Set(CASES.map(([alert]) => alert))).toEqual(
       new Set(readFileSync(RULES, 'utf8').match(/(?<=alert: )\w+/g))
     )
-    skip((await findInPath('promtool')) === null, 'Prometheus is not installed')
+    skip(findInPath('promtool') === null, 'Prometheus is not installed')
     const tests = CASES.filter(([, , own = 1]) => own === step).flatMap(([alert, courses]) =>
       [false, true].map((isFaulty) => ({
         interval: `${step}m`,

@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
+import { findInPath } from '../../../src/base/util/executable.js'
 import { HotPocketClient } from '../../../src/client/node.js'
-import { findInPath } from '../../../src/config/index.js'
 import { adminPost, adminRequest, type ConsoleLink } from '../../../src/operator/admin-api/index.js'
 import type { RequestRow, RequestsFound } from '../../../src/operator/admin-api/request-list.js'
 import { createSelfSigned } from '../../../src/users/hotpocket/self-signed.js'
@@ -136,7 +136,7 @@ describe('the metrics', () => {
   })
 
   it('pass promtool, and answer every query of the dashboard and the alerts', async ({ skip }) => {
-    skip((await findInPath('prometheus')) === null, 'Prometheus is not installed')
+    skip(findInPath('prometheus') === null, 'Prometheus is not installed')
     const lint = spawnSync('promtool', ['check', 'metrics'], { input: (await ask('metrics')).body, encoding: 'utf8' })
     expect([lint.status, lint.stderr]).toEqual([0, ''])
     const api = await startPrometheus()

@@ -1,13 +1,14 @@
 /** Backups with the real restic: the machine's own if it has one, which is often old, and that of conda-forge. */
+
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { copyFile, readdir, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { findInPath } from '../../../src/base/util/executable.js'
 import { PACKAGE_DIR } from '../../../src/base/util/package.js'
 import { HotPocketClient } from '../../../src/client/node.js'
-import { findInPath } from '../../../src/config/index.js'
 import { readBackupStatus } from '../../../src/operator/backup/record.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { MAIN } from '../../helpers/node-process.js'
@@ -25,7 +26,7 @@ serve(({ file }, { state }) => {
   if (file) state.set('count', state.get('count', 0) + 1)
   return state.get('count')
 }, { mayUpload: () => true })`
-const own = await findInPath('restic')
+const own = findInPath('restic')
 
 /** Gives a shell in the cluster's folder, with a new repository. */
 async function setUp({ dir: cwd }: Cluster, program: string | null) {

@@ -1,8 +1,9 @@
 /** Machines as the manual expects them: with Node.js, and with this package's tarball in the operator's home. */
+
 import { mkdir, mkdtemp, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll } from 'vitest'
-import { findInPath } from '../../../src/config/index.js'
+import { findInPath } from '../../../src/base/util/executable.js'
 import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
 import { type Machine, Machines } from '../../helpers/machines.js'
 import { pack, run } from '../../helpers/pack.js'
@@ -24,13 +25,7 @@ export async function preparePackage(folder: string): Promise<{ files: string; t
   const local = join(files, 'usr/local')
   for (const part of ['bin', 'etc', 'lib/node_modules']) await mkdir(join(local, part), { recursive: true })
   await run(local, 'cp', process.execPath, 'bin/node')
-  await run(
-    local,
-    'cp',
-    '-rL',
-    join(await realpath((await findInPath('npm')) ?? 'npm'), '../..'),
-    'lib/node_modules/npm'
-  )
+  await run(local, 'cp', '-rL', join(await realpath(findInPath('npm') ?? 'npm'), '../..'), 'lib/node_modules/npm')
   await run(local, 'ln', '-s', '../lib/node_modules/npm/bin/npm-cli.js', 'bin/npm')
 
   // The machines reach no registry, so an installation out here fills their cache.

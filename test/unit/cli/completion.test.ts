@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
-import { findInPath } from '../../../src/config/index.js'
+import { findInPath } from '../../../src/base/util/executable.js'
 import { callCli } from '../../helpers/call-cli.js'
 
 /** Each program prints what its shell offers at the end of `line`. Zsh completes only in a terminal, so its builtins are replaced. */
@@ -18,7 +18,7 @@ it.for(Object.entries(PROGRAMS))(
   '%s completes commands, options and choices',
   { timeout: 60_000 },
   async ([shell, write], { skip }) => {
-    skip((await findInPath(shell)) === null, `${shell} is not installed`)
+    skip(findInPath(shell) === null, `${shell} is not installed`)
     const { stdout: script } = await callCli(['completion', shell])
     const flags = shell === 'fish' ? ['--no-config', '-c'] : ['-c']
     const complete = (line: string) =>

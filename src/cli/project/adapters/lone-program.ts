@@ -3,9 +3,8 @@
  * in `--contract app.py --adapter http`.
  */
 import { extname, resolve } from 'node:path'
-import { isExecutable } from '../../../base/util/executable.js'
+import { findInPath, isExecutable } from '../../../base/util/executable.js'
 import { isFile } from '../../../base/util/files.js'
-import { findInPath } from '../../../config/index.js'
 import { isInSystem } from '../../../contract/sandbox/system-paths.js'
 import type { ProgramCommand } from '../../../governance/programs/manifest.js'
 import { CliError } from '../../errors.js'
@@ -46,7 +45,7 @@ export async function findLoneProgram(named: string, binargs = ''): Promise<Lone
 async function findStart(named: string, take: (word: string) => string): Promise<string[]> {
   const path = resolve(named)
   if (!(await isFile(path))) {
-    if (!named.includes('/') && (await findInPath(named)) !== null) return [named]
+    if (!named.includes('/') && findInPath(named) !== null) return [named]
     if (!/[\s/]/.test(named))
       throw new CliError(`${named} is not installed, and is not a file here: install it, or give its path`)
     throw new CliError(

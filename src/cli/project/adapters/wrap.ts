@@ -3,13 +3,15 @@
  * to `node <adapter> … <original command>`. The program's hash then covers the adapter, so nodes of all releases run
  * the same one.
  */
+
 import { realpath } from 'node:fs/promises'
-import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
+import { basename, dirname, isAbsolute, join } from 'node:path'
 import { adaptedOf, toArguments } from '../../../adapters/arguments.js'
 import { ADAPTER_FILE, type AdaptedCommand } from '../../../adapters/options.js'
-import { isFile, isReachable } from '../../../base/util/files.js'
+import { findInPath } from '../../../base/util/executable.js'
+import { isReachable } from '../../../base/util/files.js'
 import { PACKAGE_DIR } from '../../../base/util/package.js'
-import { findInPath, parseSettings, toSettings } from '../../../config/index.js'
+import { parseSettings, toSettings } from '../../../config/index.js'
 import { CONTRACT_PATH } from '../../../contract/process/command.js'
 import { findPrograms } from '../../../contract/sandbox/programs.js'
 import { findRuntimes } from '../../../contract/sandbox/runtimes.js'
@@ -35,18 +37,13 @@ export function mergeListings(...listings: Listing[]): Listing {
   }
 }
 
-async function isOnContractPath(name: string): Promise<boolean> {
-  for (const folder of CONTRACT_PATH.split(delimiter)) if (await isFile(join(folder, name))) return true
-  return false
-}
-
 const environmentOf = async (program: string): Promise<string | null> =>
   (await isReachable(join(program, '../../pyvenv.cfg'))) ? dirname(dirname(program)) : null
 
 /** Spells an installed program so that a contract finds it. */
 export async function findInstalled(binary: string): Promise<string> {
-  if (!isAbsolute(binary) && (binary.includes('/') || (await isOnContractPath(binary)))) return binary
-  const path = isAbsolute(binary) ? binary : await findInPath(binary)
+  if (!isAbsolute(binary) && (binary.includes('/') || findInPath(binary, CONTRACT_PATH) !== null)) return binary
+  const path = isAbsolute(binary) ? binary : findInPath(binary)
   if (path === null) throw new CliError(`the program ${binary} is not installed: install it, or give its full path`)
   const isKept = isInSystem(path) || !(await isReachable(path)) || (await environmentOf(path)) !== null
   return isKept ? path : await realpath(path)

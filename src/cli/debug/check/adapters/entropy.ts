@@ -2,11 +2,12 @@
  * Tells entropy that no tracer can agree on from timing. Both make results differ although nothing was varied, and no trial
  * can turn a processor's instruction off. So this goes by the program's files.
  */
+
 import { readFile, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { AdaptedCommand } from '../../../../adapters/options.js'
+import { findInPath } from '../../../../base/util/executable.js'
 import { listFilesBelow } from '../../../../base/util/file-texts.js'
-import { findInPath } from '../../../../config/index.js'
 import type { CheckReport } from '../report.js'
 
 const FILE_BYTES_MAX = 512 * 2 ** 20
@@ -69,7 +70,7 @@ async function readIfSmall(path: string, bytesMax: number): Promise<Buffer> {
 /** Lists the program, the installed programs that its command or a shell script of it names, and its project's files. */
 async function listFiles(words: string[], root: string | undefined, named: string): Promise<string[]> {
   const locate = async (word: string) => {
-    if (!word.includes('/')) return (await findInPath(word)) ?? []
+    if (!word.includes('/')) return findInPath(word) ?? []
     return root === undefined && word.startsWith('bin/') ? named : resolve(root ?? '', word)
   }
   const locateAll = async (all: string[]) => (await Promise.all([...new Set(all)].map(locate))).flat()
