@@ -82,10 +82,6 @@ export const contractKeys = {
     fallback: false,
     doc: 'Run each read of a resident program in a new process too, and warn if the answers differ. This makes reads slow. `dev` sets it.'
   }),
-  tracewrites: switchKey({
-    fallback: false,
-    doc: 'Accepted but ignored. For large files, see docs/data.md.'
-  }),
   contractlogbytes: integerKey({
     min: 4 * KIB,
     max: 1024 * MIB,

@@ -20,12 +20,11 @@ export const EVERYDAY_KEYS: readonly ConfigKey[] = [
   'loglevel'
 ]
 
-/** These serve only HotPocket's contracts and clients, or the files of earlier releases. */
+/** These serve only the contracts, clients and files of HotPocket and its prototype. */
 export const COMPATIBILITY_KEYS: readonly ConfigKey[] = [
   'hpport',
   'contractkey',
   'contractpeers',
   'hotpocket',
-  'keytype',
-  'tracewrites'
+  'keytype'
 ]

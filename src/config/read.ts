@@ -21,6 +21,8 @@ const LOST_HINT = 'put a copy of it back, or `hp-p2p restore` a backup into a ne
 /** This limit is far above the size of any real hp.cfg. */
 const MAX_FILE_BYTES = 1024 * 1024
 const UNKNOWN_KEYS_SHOWN = 20
+/** Editors read the first. A stored hp.cfg may have the second, which has no effect. */
+const IGNORED_KEYS = ['$schema', 'tracewrites']
 
 const MISSING: Partial<Record<ConfigKey, string>> = {
   pubkey: KEY_HINT,
@@ -150,7 +152,7 @@ export function parseConfigText(text: string): Record<string, unknown> {
 }
 
 function reportUnknownKeys(value: Record<string, unknown>, report: Report): void {
-  const unknown = Object.keys(value).filter((name) => name !== '$schema' && !Object.hasOwn(CONFIG_KEYS, name))
+  const unknown = Object.keys(value).filter((name) => !IGNORED_KEYS.includes(name) && !Object.hasOwn(CONFIG_KEYS, name))
   for (const name of unknown.slice(0, UNKNOWN_KEYS_SHOWN)) {
     const near = nearestWord(name, CONFIG_KEY_NAMES)
     const remedy =

@@ -5,7 +5,7 @@ export const REMOVED = {
   /** Names that the package exported. */
   exports: [] as string[],
   /** Keys of hp.cfg. A file that has one must still load. */
-  configKeys: [] as string[],
+  configKeys: ['tracewrites'],
   /** Keys of hp.cfg that have another default, or take fewer values. */
   changedConfigKeys: ['sandbox'],
   /** Fields of answers, as the end of their path, such as `.warnings`. */

@@ -213,7 +213,7 @@ describe('what is in force and pending', () => {
     expect(out).toMatch(/^threshold +67 +-/m)
     expect(out).toMatch(/^of this node +in hp\.cfg +default$/m)
     expect(out).toMatch(/^pubport +\S+ +8080$/m)
-    expect(out).toMatch(/^pubport .*^rarely changed .*^relaycount .*^for compatibility .*^tracewrites /ms)
+    expect(out).toMatch(/^pubport .*^rarely changed .*^relaycount .*^for compatibility .*^keytype /ms)
     const json = await callCli(['config', 'ls', dir, '--json'])
     const shown = JSON.parse(json.out) as { agreed: Record<string, unknown>; local: Record<string, unknown> }
     expect(shown.agreed).toMatchObject({ roundtime: 1000, threshold: 67, unl: [KEY] })

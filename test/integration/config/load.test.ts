@@ -129,6 +129,11 @@ describe('a sound configuration', () => {
     expect(await loadConfig(dir)).toEqual(plain)
   })
 
+  it('ignores a key that has no effect any more', async () => {
+    await writeText(JSON.stringify({ ...prototype, tracewrites: true }))
+    expect((await loadConfig(dir)).warnings).toEqual([])
+  })
+
   it('warns of letters in another encoding', async () => {
     await writeText('')
     const text = JSON.stringify({ ...prototype, contractid: 'Z\u00fcrich' })
