@@ -314,7 +314,7 @@ describe('the command', () => {
     expect(await ask(old, old, {}, {})).toMatchObject({ stdout: 'Grüße, 世界\n', stderr: '' })
     expect(await ask(old, old, {})).toMatchObject({
       stdout: 'Brüße, 世界\n',
-      stderr: expect.stringMatching(/cut off.*ledger 1.*1 min 30 s old/)
+      stderr: expect.stringMatching(/cut off.*ledger 1.*1 minute 30 seconds old/)
     })
   })
 

@@ -1,5 +1,6 @@
 /** Lengths of time, as people write and read them. */
 
+import prettyMs from 'pretty-ms'
 import type { Duration } from '../model/history.js'
 
 export const DAY_MS = 86_400_000
@@ -65,12 +66,9 @@ export function toDuration(ms: number): Duration | null {
   return durationMs(text) === ms ? (text as Duration) : null
 }
 
-/** Rounds down to the largest unit of which there are at least two: 30 days, 36 hours, 5 minutes, 90 s. */
+/** Rounds down to two units, and to whole seconds, of which it gives at least one: 30 days, 1 minute 30 seconds. */
 export function describeSpan(ms: number): string {
-  const days = Math.floor(ms / DAY_MS)
-  const hours = Math.floor(ms / 3_600_000)
-  const minutes = Math.floor(ms / 60_000)
-  if (days > 1) return `${days} days`
-  if (hours > 1) return `${hours} hours`
-  return minutes > 1 ? `${minutes} minutes` : `${Math.floor(ms / 1000)} s`
+  // An estimate from a rate of zero is infinite, and must not make `status` throw.
+  if (!Number.isFinite(ms)) return 'an unknown time'
+  return prettyMs(Math.max(1000, ms), { verbose: true, unitCount: 2, secondsDecimalDigits: 0, hideYear: true })
 }

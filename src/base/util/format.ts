@@ -1,14 +1,7 @@
-/** Formats a size with a decimal unit: 12 B, 3.4 kB, 5.6 MB. */
-export function formatBytes(bytes: number): string {
-  const units = ['B', 'kB', 'MB', 'GB', 'TB']
-  let value = bytes
-  let unit = 0
-  while (value >= 1000 && unit < units.length - 1) {
-    value /= 1000
-    unit += 1
-  }
-  return `${unit === 0 ? value : value.toFixed(1)} ${units[unit]}`
-}
+import prettyBytes from 'pretty-bytes'
+
+/** Formats a size with a decimal unit. A file system that reports no size has infinite room, which the library refuses. */
+export const formatBytes = (bytes: number): string => (Number.isFinite(bytes) ? prettyBytes(bytes) : 'unknown')
 
 /** Formats a count with a regular noun: 1 file, 2 files. */
 export function formatCount(count: number, noun: string): string {

@@ -122,7 +122,7 @@ function explain(peer: PeerRow, names: NodeNames, width: number): string[] {
   const isTried = peer.bannedUntilMs === null && diagnosis?.isDialError
   const trouble = (isTried ? null : describeTrouble(peer, names)) ?? (diagnosis === undefined ? null : 'not connected')
   if (trouble === null) return []
-  const seen = peer.lastSeenMs ? `; last seen ${describeSpan(Math.max(0, Date.now() - peer.lastSeenMs))} ago` : ''
+  const seen = peer.lastSeenMs ? `; last seen ${describeSpan(Date.now() - peer.lastSeenMs)} ago` : ''
   const tried = (diagnosis?.tried ?? []).map((dial) => {
     return `tried ${dial.address.includes('/p2p-circuit') ? 'the relay at ' : ''}${shortAddress(dial)}: ${dial.found}`
   })

@@ -1,6 +1,7 @@
 /** The text of `hp-p2p status`: one line on whether all is well, the conditions, and then the facts. */
 
 import type { WebhookStatus } from '../../base/model/webhook.js'
+import { describeSpan } from '../../base/util/duration.js'
 import { formatCount } from '../../base/util/format.js'
 import type { NodeNames } from '../../config/names.js'
 import { type Condition, DUTIES, SEVERITIES, summarize } from '../../operator/admin-api/conditions.js'
@@ -9,7 +10,7 @@ import type { NodeStatus, PeerRow } from '../../operator/admin-api/index.js'
 import { describeResilience } from '../../operator/admin-api/resilience-words.js'
 import { adviseOnWebhook, describeWebhook } from '../../operator/admin-api/webhook-words.js'
 import { describeUndone } from '../deploy/undone.js'
-import { type Field, formatFields, formatMs, formatSeconds, formatTime } from '../terminal/output.js'
+import { type Field, formatFields, formatMs, formatTime } from '../terminal/output.js'
 import { describeApproval, describeSupport } from './approvals.js'
 import { createLabeller } from './node-names.js'
 import { describeKind } from './open-network.js'
@@ -167,7 +168,7 @@ function formatFacts(status: NodeStatus, labelPeers: (text: string) => string, d
     ['public key', status.publicKey],
     ['network id', status.fullNetworkId],
     ['contract id', status.contractId],
-    ['version', `${status.version}, up ${formatSeconds(status.uptimeS)}`]
+    ['version', `${status.version}, up ${describeSpan(status.uptimeS * 1000)}`]
   ]
   return formatFields(fields.filter(([, value]) => value.length > 0))
 }

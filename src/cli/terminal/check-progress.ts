@@ -4,7 +4,7 @@
  */
 import { formatCount } from '../../base/util/format.js'
 import { Progress } from '../debug/check/progress.js'
-import { formatSeconds, printable } from './output.js'
+import { printable } from './output.js'
 
 const TERMINAL_MS = 250
 const PIPE_MS = 15_000
@@ -38,7 +38,7 @@ export class CheckProgress {
     const { step, steps, about, done, total } = activity
     // Until the first step, the program's build may be printing.
     if (step === 0) return
-    const time = formatSeconds((performance.now() - this.#beganMs) / 1000)
+    const time = `${Math.floor((performance.now() - this.#beganMs) / 1000)} s`
     const spent = starts === 0 ? time : `${time}, ${formatCount(starts, 'start')}`
     const share = total === null || done === 0 ? '' : `: ${Math.min(done, total)} of ${total}`
     const head = `[step ${step} of ${steps}, ${spent}] ${printable(about)}`

@@ -75,16 +75,6 @@ export function formatTime(timeMs: number | null): string {
   return timeMs === null ? '-' : new Date(timeMs).toISOString().replace('T', ' ').replace('Z', ' UTC')
 }
 
-export function formatSeconds(seconds: number): string {
-  const whole = Math.floor(seconds)
-  if (whole < 60) return `${whole} s`
-  if (whole < 3600) return `${Math.floor(whole / 60)} min ${whole % 60} s`
-  const hours = Math.floor(whole / 3600)
-  return hours < 48
-    ? `${hours} h ${Math.floor((whole % 3600) / 60)} min`
-    : `${Math.floor(hours / 24)} d ${hours % 24} h`
-}
-
 export function formatMs(ms: number | null): string {
   return ms === null ? '-' : `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`
 }

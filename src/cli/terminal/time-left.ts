@@ -13,6 +13,6 @@ export class TimeLeft {
     if (this.#start === null || done < this.#start.done) this.#start = { done, atMs }
     const tookMs = atMs - this.#start.atMs
     if (tookMs < WARM_UP_MS || done === this.#start.done || done >= total) return ''
-    return `, about ${describeSpan(Math.max(1000, (tookMs * (total - done)) / (done - this.#start.done)))} left`
+    return `, about ${describeSpan((tookMs * (total - done)) / (done - this.#start.done))} left`
   }
 }

@@ -1,6 +1,7 @@
 /** What `hp-p2p client` says beside an answer that may be false or out of date. Notes go to stderr. */
+import { describeSpan } from '../../base/util/duration.js'
 import type { CutOff } from '../../client/node.js'
-import { formatSeconds, printNote } from '../terminal/output.js'
+import { printNote } from '../terminal/output.js'
 
 export interface TrustFlags {
   network?: string
@@ -26,7 +27,7 @@ export const unprovenMark = ({ network, verify = false }: TrustFlags): { proven?
   network === undefined ? {} : { proven: verify }
 
 export function noteCutOff({ seq, ageMs }: CutOff): void {
-  const age = formatSeconds(ageMs / 1000)
+  const age = describeSpan(ageMs)
   printNote(
     `hp-p2p: the node is cut off from its network: this answer is from the state after ledger ${seq}, and may be ${age} old`
   )

@@ -17,7 +17,7 @@ function adviseOnBackups(hasOne: boolean): string {
   return `${timer}; \`sudo systemctl start ${unit}\` makes one now`
 }
 
-const ago = (atMs: number): string => `${describeSpan(Math.max(0, Date.now() - atMs))} ago`
+const ago = (atMs: number): string => `${describeSpan(Date.now() - atMs)} ago`
 
 export function examineBackups({ last, failure }: BackupStatus): DoctorCheck {
   const found =

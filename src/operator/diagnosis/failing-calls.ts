@@ -56,7 +56,7 @@ export function examineCalls(node: NodeView, duty: 'requests' | 'reads'): Doctor
   const { lastDeploy } = node.chain.dates
   const from = isConfirmed ? '' : `, but only for ${addresses.join(' and ')}`
   const deploy = lastDeploy
-    ? `the last deploy was ${describeSpan(Math.max(0, node.clock.now() - lastDeploy.timeMs))} ago, in ledger ${lastDeploy.seq}`
+    ? `the last deploy was ${describeSpan(node.clock.now() - lastDeploy.timeMs)} ago, in ledger ${lastDeploy.seq}`
     : 'there has been no deploy'
   const quote = quoteLog(isOfReads ? readLogs : log, isOfReads)
   const cause = `${failed} of ${all} recent ${duty} have failed${from} (${error})${quote}; ${deploy}`

@@ -37,7 +37,7 @@ function examineOlder(
   if (isPaused) return raise('history-fetching', `${found}, and waits for a backup or an export`, PAUSED_ADVICE)
   // Until some have arrived, it is unknown whether any node has them.
   if (leftMs === null) return raise('history-fetching', found, WAITING_ADVICE)
-  return raise('history-fetching', `${found}, which should take ${describeSpan(Math.max(1000, leftMs))}`)
+  return raise('history-fetching', `${found}, which should take ${describeSpan(leftMs)}`)
 }
 
 export function examineOutputs({ older, missing, isStalled, lacksRoom, unchecked }: HistoryStatus): DoctorCheck[] {

@@ -8,13 +8,11 @@ import { raise } from './check.js'
 const LESS_LOAD = 'lower the load, or raise `minroundtime` if ledgers are short'
 const OTHERS = 'The other validators make room for a validator for about seven minutes'
 
-const about = (ms: number): string => describeSpan(Math.max(1000, ms))
-
 /** @param found begins the sentence */
 export function examineLag(found: string, { ms, activity, isGaining, leftMs }: LagStatus): DoctorCheck {
-  const behind = `${found}: it is ${about(ms)} behind`
+  const behind = `${found}: it is ${describeSpan(ms)} behind`
   if (activity === 'copying') {
-    const left = leftMs === null ? '' : `, for about ${about(leftMs)} more`
+    const left = leftMs === null ? '' : `, for about ${describeSpan(leftMs)} more`
     return raise(
       'catching-up',
       `${behind} and copies the state${left}. It then executes what has closed meanwhile`,
@@ -22,7 +20,8 @@ export function examineLag(found: string, { ms, activity, isGaining, leftMs }: L
     )
   }
   if (isGaining === null) return raise('catching-up', `${behind}; whether it gains is not known yet`)
-  if (isGaining) return raise('catching-up', `${behind} and gains, so it needs about ${about(leftMs ?? 0)}`, 'wait')
+  if (isGaining)
+    return raise('catching-up', `${behind} and gains, so it needs about ${describeSpan(leftMs ?? 0)}`, 'wait')
   const [why, means] =
     activity === 'fetching'
       ? ['ledgers arrive no faster than the network closes them', 'a faster link']

@@ -86,7 +86,7 @@ export function examineState(node: NodeView): DoctorCheck {
   const root = `root ${abbreviate(state.committedRoot)}`
   const { lastPass } = node.engine.status.stateRepair
   if (lastPass === null) return check('state', 'note', `${root}; its files have not been checked since startup`)
-  const ago = `${describeSpan(Math.max(0, Date.now() - lastPass.endMs))} ago`
+  const ago = `${describeSpan(Date.now() - lastPass.endMs)} ago`
   if (lastPass.isWhole) return check('state', 'ok', `${root}; its files were checked ${ago}`)
   const advice = 'the log names the file: check the disk for faults'
   return raise('state-damaged', `${root}; a file could not be read when they were checked ${ago}`, advice)

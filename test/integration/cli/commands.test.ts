@@ -332,7 +332,7 @@ describe('a running node is shown', () => {
     const { out } = await runCli(['status', dir])
     expect(out).toMatch(/^state +synced, validator$/m)
     expect(out).toContain('failed (exit code 1), ledger 30')
-    expect(out).toContain('1 h 1 min')
+    expect(out).toContain('1 hour 1 minute')
   })
 
   it('peers, with nothing of theirs that could steer the terminal', async () => {

@@ -73,7 +73,7 @@ describe('a validator without its journal', () => {
     await cluster.startAll()
     const found = await node.waitFor('the clocks to be noticed', (status) => status.timeAheadMs > 0)
     expect(found.timeAheadMs).toBeGreaterThan(29 * 86_400_000)
-    expect(warningsOf(found).join()).toMatch(/agreed time is (29|30) days ahead of the clocks/)
+    expect(warningsOf(found).join()).toMatch(/agreed time is (29|30) days.* ahead of the clocks/)
     const { checks } = await adminRequest(node.dir, '/v1/doctor', { timeoutMs: 60_000 })
     expect(checks).toContainEqual(expect.objectContaining({ name: 'agreed time', state: 'warning' }))
     await cluster.waitUntil('its votes', () => node.hasLogged(/this validator votes again/))

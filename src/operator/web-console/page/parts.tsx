@@ -1,6 +1,8 @@
 /** The components and formatting helpers that all views of the console share. */
+
 import type { ComponentChildren as Children } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import prettyMs from 'pretty-ms'
 
 export type Tone = 'good' | 'warn' | 'bad' | 'plain'
 
@@ -16,15 +18,7 @@ export function formatMoment(timeMs: number): string {
 }
 
 export function formatDuration(ms: number | null): string {
-  if (ms === null) return '–'
-  const units = [
-    ['d', 86_400_000],
-    ['h', 3_600_000],
-    ['min', 60_000],
-    ['s', 1000]
-  ] as const
-  const [unit, size] = units.find(([, each]) => Math.abs(ms) >= each) ?? ['ms', 1]
-  return `${Number((ms / size).toFixed(ms / size < 10 ? 1 : 0))} ${unit}`
+  return ms === null ? '–' : prettyMs(ms, { unitCount: 2, millisecondsDecimalDigits: Math.abs(ms) < 10 ? 1 : 0 })
 }
 
 /** Escapes control characters, and the marks with which foreign text could reverse the text around it. */
