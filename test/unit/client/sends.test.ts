@@ -184,15 +184,14 @@ it('a signed answer comes only as the result of its request', async () => {
 it.each([
   ['void', 'ledger_void'],
   ['failed', 'execution_failed']
-] as const)('a signed request in a %s ledger is settled as such', async (code, loss) => {
+] as const)('signed requests in a %s ledger raise one notice', async (code, loss) => {
   const node = await new PaperNodes().start(() => ({ status: 'not_executed', code, reason: 'no luck', seq: 7 }))
   const client = await connect([node], { notices: ['inputs_settled'] })
   const notices: unknown[] = []
   client.on('notice', (notice) => notices.push(notice))
   await Promise.allSettled([client.request('a'), client.request('b')])
   await client.close()
-  const ids = [expect.any(String), expect.any(String)]
-  expect(notices).toMatchObject([{ notice: loss }, { notice: 'inputs_settled', seq: 7, status: code, ids }])
+  expect(notices).toMatchObject([{ notice: loss, seq: 7 }])
 })
 
 describe('a slip that would pass silently', () => {
