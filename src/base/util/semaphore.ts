@@ -1,4 +1,4 @@
-/** First-in, first-out semaphores with abortable waits. */
+/** First-in, first-out semaphores with abortable waits. async-mutex can only cancel all waiters at once. */
 
 /** Grants at most `max` permits at a time, in order of arrival. */
 export class Semaphore {

@@ -1,6 +1,6 @@
 /**
- * NAT-PMP (RFC 6886) asks the router for its external address and for a forwarded TCP port. The existing libraries are
- * not used, because they accept datagrams from any sender and crash on short datagrams.
+ * NAT-PMP (RFC 6886) asks the router for its external address and for a forwarded TCP port. @achingbrain/nat-port-mapper 4.0.5
+ * accepts datagrams from any sender, and a short one ends the process with an uncaught exception.
  */
 import { createSocket } from 'node:dgram'
 import { backoffAfter } from '../../base/util/pause.js'

@@ -1,7 +1,6 @@
 /**
  * A minimal UPnP client that asks a router to forward TCP ports, by three SOAP actions that every version of the
- * service has. The existing libraries are not used, because they search on every network card and accept unbounded
- * answers, and the maintained ones need version 2.
+ * service has. @achingbrain/nat-port-mapper 4.0.5 is not used, because it reads an answer of any size.
  */
 
 import { randomInt } from 'node:crypto'

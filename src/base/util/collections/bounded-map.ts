@@ -10,6 +10,7 @@ const CURSOR_SETS = 64
 /**
  * A map that evicts its oldest entries when it exceeds its bounds. `set` and `touch` make an entry the newest, while `get`
  * and `has` leave the order alone. Iteration goes from the oldest entry to the newest.
+ * lru-cache would allocate each map's full capacity at once, and most of a node's maps stay nearly empty.
  */
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
   readonly #maxSize: number
