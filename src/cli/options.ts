@@ -22,7 +22,7 @@ import {
 import { CliError, EXIT, usageError } from './errors.js'
 import { DEV_NETWORK } from './project/build.js'
 import { isServiceDir, listServiceDirs } from './service/places.js'
-import { readPastedId, unwrap } from './terminal/pasted.js'
+import { readPastedId } from './terminal/pasted.js'
 
 export interface JsonOption {
   json?: boolean
@@ -101,7 +101,7 @@ export function onlyOnce(flag: string): (text: string, previous: string | undefi
 
 /** Converts any node address that hp.cfg accepts into a multiaddr. */
 export function nodeAddress(pasted: string): string {
-  const given = unwrap(pasted)
+  const given = pasted.trim()
   const address = given.startsWith('/') ? given : peerToMultiaddr(given)
   if (address !== null) return address
   const examples = '/ip4/10.0.0.2/tcp/22860/ws, or 10.0.0.2:22860'

@@ -36,7 +36,6 @@ import { collect, readNetworkId, seconds, wholeNumber } from '../options.js'
 import { writeClientPackage } from '../project/client-package.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showOnOneLine, showPlain } from '../terminal/lines.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
-import { readUrl } from '../terminal/pasted.js'
 import { noteCutOff, noteIfFile, noteUnproven, unprovenMark } from '../user/caveats.js'
 import { connectQuorum, connectUser } from '../user/connect.js'
 import { phraseOption, readPhraseFile, readPipedKey, type UserOptions } from '../user/key-pair.js'
@@ -294,7 +293,7 @@ async function runSubscription(urls: string[], options: ClientOptions): Promise<
 }
 
 function readAddress(given: string): string {
-  const url = toSocketUrl(readUrl(given))
+  const url = toSocketUrl(given.trim())
   if (url === null) throw usageError(withoutLogins(notAnAddress(given)))
   return url
 }

@@ -38,7 +38,6 @@ import { type OfflineLedgers, readLedger, readLedgers } from '../operator/node-a
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { isMarkedAsNoNode, type JsonOption, wholeNumber } from '../options.js'
 import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
-import { unwrap } from '../terminal/pasted.js'
 import { readPrefix } from '../terminal/prefix.js'
 import { formatTable } from '../terminal/table.js'
 import {
@@ -68,7 +67,7 @@ async function listOffline(ledgers: OfflineLedgers, options: ListOptions): Promi
 }
 
 export function readUser(text: string): string {
-  const digits = readPrefix(text) ?? unwrap(text).toLowerCase()
+  const digits = readPrefix(text) ?? text.trim().toLowerCase()
   if (/^[0-9a-f]{8,64}$/.test(digits)) return digits
   throw new InvalidArgumentError("It must be a user's public key, or at least its first 8 hex digits.")
 }
@@ -319,7 +318,7 @@ export function addLedgerCommands(program: Command): void {
     .action(runList)
   ledger
     .command('show')
-    .argument('<seq or hash>', 'the ledger: its number, its hash or "latest"', unwrap)
+    .argument('<seq or hash>', 'the ledger: its number, its hash or "latest"', (text) => text.trim())
     .argument('<dir>', 'the node directory')
     .description('Show one ledger with its users, inputs and certificate.')
     .option('--json', 'print JSON')

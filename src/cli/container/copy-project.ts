@@ -16,10 +16,10 @@ import { findSecretKey, isNodeKey } from '../../governance/programs/secret-keys.
 import { beginsLikeArchive } from '../../operator/backup/archive.js'
 import { hasPackedName } from '../../operator/backup/packed.js'
 import { CliError } from '../errors.js'
-import { findInvitation } from '../operator/invitation-line.js'
 import { CONTRACT_JSON, readContractJson } from '../project/contract-json.js'
 import { isPlainConfig } from '../project/node-keys.js'
 import { PUBLIC } from '../project/public-folder.js'
+import { INVITATION_PREFIX } from '../terminal/pasted.js'
 
 const HEAD_BYTES = 16 * 1024
 const AGE_IDENTITY = /^AGE-SECRET-KEY-[A-Z0-9-]{50,}/m
@@ -55,7 +55,8 @@ async function findKeyOrBackup(place: string, head: Buffer): Promise<string | nu
 function findOperatorFile(place: string, text: string): string | null {
   if (BACKUP_NAME.test(basename(place))) return 'a backup'
   if (AGE_IDENTITY.test(text)) return 'an age identity'
-  if (findInvitation(text) !== null) return 'an invitation'
+  // A mail may have wrapped the line, and a page may only name its prefix.
+  if (new RegExp(`${INVITATION_PREFIX}[\\w-]{20}`).test(text)) return 'an invitation'
   return isKeyFile(text) ? 'a secret key' : null
 }
 

@@ -1,7 +1,6 @@
 /**
  * Encodes and parses the line that `hp-p2p invite` prints: a prefix, followed by a protobuf message and its checksum in
- * base64url. People pass it on through chats and mails, so the parser tolerates line breaks, quotes and surrounding
- * words.
+ * base64url. The checksum catches a line that a chat or a mail has cut or wrapped.
  */
 import {
   bytesToHex,
@@ -24,7 +23,6 @@ import { INVITATION_PREFIX } from '../terminal/pasted.js'
 const CHECKSUM_BYTES = 4
 const BYTES_MAX = 4096
 const PREFIX_BYTES = 12
-const PASTED_CHARS_MAX = 8192
 const DATE_MAX_MS = 8.64e15
 export const ADDRESSES_MAX = 4
 export const SEED_BYTES = 32
@@ -45,7 +43,7 @@ export interface Invitation {
 const checksumOf = (body: Uint8Array): Buffer => Buffer.from(blake3Hex(body), 'hex').subarray(0, CHECKSUM_BYTES)
 
 export function isInvitation(text: string): boolean {
-  return findPieces(text) !== null
+  return text.includes(INVITATION_PREFIX)
 }
 
 export function formatInvitation({ networkId, inviter, seed, validators, ...rest }: Invitation): string {
@@ -60,47 +58,17 @@ export function networkIdIn({ networkId, validators }: Invitation): string {
   return validators === undefined ? networkId : formatNetworkId(networkId, validators)
 }
 
-/** Returns the runs of base64url after the prefix, or null without a prefix. A line break may split the prefix too. */
-function findPieces(text: string): string[] | null {
-  const runs = text.slice(0, PASTED_CHARS_MAX).match(/[\w-]+/g) ?? []
-  const at = runs.join('').toLowerCase().indexOf(INVITATION_PREFIX)
-  if (at < 0) return null
-  let skipped = at + INVITATION_PREFIX.length
-  return runs.flatMap((run) => {
-    const rest = run.slice(Math.max(0, skipped))
-    skipped -= run.length
-    return rest === '' ? [] : [rest]
-  })
-}
-
-/** The checksum tells where the invitation ends, and the words after it begin. */
+/** Returns null unless the text holds a whole invitation. */
 export function findInvitation(text: string): Invitation | null {
-  let digits = ''
-  for (const piece of findPieces(text) ?? []) {
-    digits += piece
-    const invitation = decode(Buffer.from(digits, 'base64url'))
-    if (invitation !== null) return invitation
-  }
-  return null
+  const digits = new RegExp(`${INVITATION_PREFIX}([\\w-]+)`).exec(text)?.[1]
+  return digits === undefined ? null : decode(Buffer.from(digits, 'base64url'))
 }
 
-/** Joins the arguments into which the shell has split an invitation with spaces. An incomplete one is left as it is. */
-export function joinInvitation(argv: string[]): string[] {
-  const first = argv.findIndex(isInvitation)
-  for (let end = first + 1; first >= 0 && end <= argv.length; end++) {
-    const text = argv.slice(first, end).join(' ')
-    if (findInvitation(text) !== null) return argv.toSpliced(first, end - first, text)
-  }
-  return argv
-}
-
-/**
- * Takes an invitation as it was pasted: with line breaks, quotes or words around it. Throws CliError if it is damaged or
- * has expired.
- */
+/** Throws CliError if the invitation is damaged or has expired. */
 export function parseInvitation(text: string): Invitation {
   const invitation = findInvitation(text)
-  if (invitation === null) throw usageError('the invitation is incomplete or mistyped: copy the whole line again')
+  if (invitation === null)
+    throw usageError('the invitation is incomplete or mistyped: copy the whole line again, without line breaks')
   if (invitation.expiresMs > Date.now()) return invitation
   throw new CliError(`the invitation expired at ${formatTime(invitation.expiresMs)}: \`hp-p2p invite\` makes a new one`)
 }

@@ -81,14 +81,13 @@ const loadContainerProgram = async () => (await import('../container/program.js'
 
 /** Runs one command line and gives its exit code; never throws. */
 export async function runProgram(given: string[], name = 'hp-p2p'): Promise<number> {
-  let argv = given
+  const argv = given
   const variables = takeVariables(process.env)
   useVariables(WITHOUT_VARIABLES.includes(argv[0] as string) ? {} : variables)
   try {
     if (argv.some((word) => word.includes(INVITATION_PREFIX)) && ['join', 'unl'].includes(argv[0] as string)) {
       // Every account can read a command line, and whoever has an unused invitation can enter the network.
       process.title = `${name} ${argv[0]}`
-      argv = (await import('../operator/invitation-line.js')).joinInvitation(argv)
     }
     const program = await (name === CONTAINER_NAME ? loadContainerProgram() : loadProgram(argv[0]))
     reportMistakes(program, argv)

@@ -1,13 +1,13 @@
 /** Lets the first digits of a key or hash stand for it, wherever the node knows the candidates. */
 import { APPROVAL_DIGITS_MIN } from '../../base/model/node-name.js'
 import { usageError } from '../errors.js'
-import { unwrap } from './pasted.js'
 
 const DIGITS_MIN = 6
 
 /** Returns the digits of a pasted beginning, also with the dots that tables print after it, or null. */
 export function readPrefix(text: string): string | null {
-  const digits = unwrap(text)
+  const digits = text
+    .trim()
     .replace(/\u2026$/, '')
     .toLowerCase()
   return /^[0-9a-f]+$/.test(digits) && digits.length >= DIGITS_MIN && digits.length < 64 ? digits : null

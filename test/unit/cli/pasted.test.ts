@@ -2,9 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { formatInvitation, joinInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
+import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
 import { nodeAddress } from '../../../src/cli/options.js'
-import { readHex32, readUrl } from '../../../src/cli/terminal/pasted.js'
+import { readHex32 } from '../../../src/cli/terminal/pasted.js'
 import { createContractDir } from '../../../src/config/index.js'
 import {
   AdminError,
@@ -25,15 +25,6 @@ const LINE = formatInvitation({
 })
 const wrap = (text: string, columns: number): string[] => text.match(new RegExp(`.{1,${columns}}`, 'g')) ?? []
 
-const DECORATIONS: [string, (text: string) => string][] = [
-  ['typographic quotes', (text) => `“${text}”`],
-  ['backticks and a full stop', (text) => `\`${text}\`.`],
-  ['angle brackets', (text) => `<${text}>`],
-  ['a list of JSON', (text) => `["${text}"],`],
-  ['a quoted mail', (text) => `> > ${wrap(text, 7).join(' \r\n> > ')}\r\n`],
-  ['invisible characters', (text) => `\ufeff${wrap(text, 9).join('\u200b\u00ad')}\u00a0`]
-]
-
 async function startNode(source: Partial<AdminSource> = {}): Promise<string> {
   const base = await mkdtemp(join(quickDir(), 'hp-pasted-'))
   const dir = join(base, 'node')
@@ -46,19 +37,15 @@ async function startNode(source: Partial<AdminSource> = {}): Promise<string> {
   return dir
 }
 
-it.each(DECORATIONS)('what is pasted with %s is understood', (_, decorate) => {
-  expect(formatInvitation(parseInvitation(decorate(LINE)))).toBe(LINE)
-  expect(readHex32(decorate(KEY.toUpperCase()))).toBe(KEY)
-  expect(nodeAddress(decorate('/dns4/node.example/tcp/1/ws'))).toBe('/dns4/node.example/tcp/1/ws')
-  expect(nodeAddress(decorate('[::1]:22860'))).toBe('/ip6/::1/tcp/22860/ws')
-  expect(readUrl(decorate('ws://localhost:8080'))).toBe('ws://localhost:8080')
+it('white space around a pasted value does not matter', () => {
+  const pad = (text: string) => `\ufeff ${text}\u00a0\r\n`
+  expect(formatInvitation(parseInvitation(pad(LINE)))).toBe(LINE)
+  expect(readHex32(pad(KEY.toUpperCase()))).toBe(KEY)
+  expect(nodeAddress(pad('[::1]:22860'))).toBe('/ip6/::1/tcp/22860/ws')
 })
 
-it('an invitation is found between words, behind escapes, and in several arguments', () => {
-  const message = `Here it is: H${LINE.slice(1).replaceAll('_', '\\_')} see you`
-  expect(formatInvitation(parseInvitation(message))).toBe(LINE)
-  const pieces = wrap(LINE, 50)
-  expect(joinInvitation(['join', 'n', ...pieces, '--no-start'])).toEqual(['join', 'n', pieces.join(' '), '--no-start'])
+it('an invitation that a mail has wrapped is refused with its cause', () => {
+  expect(() => parseInvitation(wrap(LINE, 76).join('\n'))).toThrow('without line breaks')
 })
 
 it('nothing is guessed', () => {
@@ -109,7 +96,7 @@ describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
       asked.push(request)
       return { outcome: 'pending', change: null, notes: [] }
     }
-    const { code, stderr } = await callCli(['unl', 'remove', await startNode({ config, wish: approve }), `“${HASH}”`])
+    const { code, stderr } = await callCli(['unl', 'remove', await startNode({ config, wish: approve }), ` ${HASH}\n`])
     expect([code, stderr, asked]).toMatchObject([
       0,
       expect.stringContaining('no quorum: `hp-p2p status`'),
