@@ -10,13 +10,8 @@ import type { OpenedDisk } from '../engine/replication/open.js'
 import { invitationOf } from '../governance/join/join-services.js'
 import type { Membership } from '../governance/open.js'
 import type { NetworkOptions } from '../network/index.js'
-import type { OwnNonVotingReasons } from '../operator/diagnosis/own-non-voting-reasons.js'
 
-export function networkOptions(
-  { stores, forPeers }: OpenedDisk,
-  { wire, guests }: Membership,
-  nonVotingReasons: OwnNonVotingReasons
-): NetworkOptions {
+export function networkOptions({ stores, forPeers }: OpenedDisk, { wire, guests }: Membership): NetworkOptions {
   const { config, networkId, genesis, ledgers, chain, log } = stores
   const { maxConnections, maxConnectionsPerAddress, maxPendingConnections, ...reach } = config.network
   for (const address of [...reach.peers, ...reach.relays]) configuredHosts.add(address.split('/')[2] ?? '')
@@ -27,7 +22,6 @@ export function networkOptions(
     node: {
       ...forPeers,
       validators: () => chain.agreed.unl,
-      describe: () => ({ ...forPeers.describe(), nonVotingReasons: nonVotingReasons.current }),
       oldestWire: (peer) => wire.oldestFor(peer),
       invitation: () => invitationOf(genesis, ledgers.tip().seq),
       isGuest: (peer) => guests.has(peer),

@@ -15,7 +15,6 @@ import { openGovernance, openMembership } from '../governance/open.js'
 import { checkStateBeforeFirstStart } from '../governance/programs/initial-state-secrets.js'
 import type { AdminSource } from '../operator/admin-api/index.js'
 import { Lateness } from '../operator/diagnosis/lateness.js'
-import { OwnNonVotingReasons } from '../operator/diagnosis/own-non-voting-reasons.js'
 import { serveOperator, watchQuorum } from '../operator/index.js'
 import type { NodeView } from '../operator/node-view.js'
 import { diskFullError } from '../storage/state/index.js'
@@ -48,15 +47,14 @@ export async function openNode(
     const integrations = await IntegrationStore.open(config.dir)
 
     // Network, to which no peer can connect yet
-    const nonVotingReasons = new OwnNonVotingReasons()
-    const network = await platform.openNetwork(networkOptions(disk, membership, nonVotingReasons))
+    const network = await platform.openNetwork(networkOptions(disk, membership))
     lifecycle.onStop('network', () => network.stop())
     const context = { ...disk.stores, network }
 
     // Governance, and the engine, which takes it as an argument
     const governance = await openGovernance(context, membership)
     const engine = await disk.openEngine(network, governance)
-    const replica = { ...context, ...governance, engine, integrations, nonVotingReasons, startedAtMs, strayErrors }
+    const replica = { ...context, ...governance, engine, integrations, startedAtMs, strayErrors }
 
     // Users
     const findCutOff = watchQuorum(replica)

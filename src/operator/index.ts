@@ -28,10 +28,7 @@ const RISKS_MS = 60_000
 
 type QuorumView = Omit<NodeView, keyof Users | 'lateness'>
 
-/**
- * Starts the judgements of the quorum that lower layers act on: which approvals are safe to propose, and why this node
- * does not vote. Returns the one that users are told, whether the node is cut off.
- */
+/** Has approvals judged before they are proposed. Returns what users are told: whether the node is cut off. */
 export function watchQuorum(node: QuorumView): () => CutOff | null {
   const gathering = new Gathering(node)
   node.approvals.guardWith(
@@ -40,7 +37,6 @@ export function watchQuorum(node: QuorumView): () => CutOff | null {
       gathering.check(approval) ??
       checkProposalSafety(node, approval, carried)
   )
-  node.nonVotingReasons.connect(node)
   const cutOff = new CutOffWatch(node)
   node.chain.follow('adopt', cutOff)
   return cutOff.find
@@ -54,7 +50,7 @@ export async function serveOperator(
 ): Promise<AdminSource> {
   const { config, lifecycle, log, signal } = node
   lifecycle.directory.watch((problem) => lifecycle.fail(problem))
-  const watches = [new StandstillWatch(node, log), new TimeWatch(node, log), node.nonVotingReasons]
+  const watches = [new StandstillWatch(node, log), new TimeWatch(node, log)]
   const timer = setInterval(() => {
     for (const watch of watches) watch.poll()
     node.lateness.poll(node)

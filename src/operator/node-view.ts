@@ -12,13 +12,11 @@ import type { IntegrationStore } from '../users/integrations/store.js'
 import type { Users } from '../users/open.js'
 import type { QuorumStatus } from './admin-api/index.js'
 import type { Lateness } from './diagnosis/lateness.js'
-import type { OwnNonVotingReasons } from './diagnosis/own-non-voting-reasons.js'
 
 /** The parts of a running node that operators see. */
 export interface NodeView extends NodeContext, Governance, Pick<Users, 'gateway' | 'reads' | 'webhooks'> {
   readonly engine: Engine
   readonly integrations: IntegrationStore
-  readonly nonVotingReasons: OwnNonVotingReasons
   readonly lateness: Lateness
   readonly startedAtMs: number
   readonly strayErrors: Pick<StrayErrors, 'count' | 'last'>

@@ -155,6 +155,8 @@ export interface GovernanceLayer {
     /** Installs the agreed program before an execution. Returns null if that is not here yet. */
     prepare(hash: Hash | undefined): Promise<Pick<Execution, 'program'> | null>
     eraseSeedData(): Promise<void>
+    /** Why the agreed program cannot be installed, or null. */
+    readonly problem: string | null
   }
   /** Wraps each execution, to record why a newly deployed program fails. */
   readonly trials: { watch(ledger: Ledger, execute: () => Promise<Run | null>): Promise<Run | null> }

@@ -11,6 +11,7 @@ import type { ProgramFault } from '../../base/model/program-fault.js'
 import type { FileLoss } from '../../base/system/watched-file.js'
 import type { AbstentionReason } from '../../consensus/abstention.js'
 import type { ContractRunner } from '../../contract/index.js'
+import type { NonVotingReason } from '../../network/index.js'
 import type { Hole } from '../../storage/ledger/index.js'
 import type { SyncProgress } from '../../storage/state/index.js'
 import type { Holdings } from '../peers/holdings.js'
@@ -30,6 +31,8 @@ export interface EngineFacts {
   quorum: number
   abstention: AbstentionReason | null
   abstentionCauses: AbstentionReason['cause'][]
+  /** All that keeps this node from voting, or would if it were a validator. Peers are told. */
+  nonVotingReasons: NonVotingReason[]
   /** The ledger that ended the abstention after a lost journal: 0 if none was lost, and null while it lasts. */
   abstentionEndedBy: number | null
   /** The time since the first proposal for the next ledger, if there is one. */

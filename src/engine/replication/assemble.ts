@@ -62,7 +62,12 @@ type Base = Disk & NodeContext & { users: UserInputs; delivered: DeliveredMark; 
 type Consensus = Awaited<ReturnType<typeof buildConsensus>>
 type Inputs = ReturnType<typeof buildInputs>
 type Execution = ReturnType<typeof buildExecution>
-export type Parts = Base & Consensus & Inputs & Execution & ReturnType<typeof buildUpkeep>
+export type Parts = Base &
+  Consensus &
+  Inputs &
+  Execution &
+  ReturnType<typeof buildUpkeep> &
+  Pick<GovernanceLayer, 'programs'>
 
 export async function assemble(base: Base, governance: GovernanceLayer): Promise<Parts> {
   const consensus = await buildConsensus(base, governance)
@@ -75,7 +80,7 @@ export async function assemble(base: Base, governance: GovernanceLayer): Promise
   base.users.batches.connect({ driver, proofs: pool.proofs })
   driver.connect({ source: inputs.source, time, flowControl: upkeep.flowControl, executor, catchUp })
 
-  const parts = { ...base, ...consensus, ...inputs, ...execution, ...upkeep }
+  const parts = { ...base, ...consensus, ...inputs, ...execution, ...upkeep, programs: governance.programs }
   orderStops(parts)
   followLedgers(parts)
   return parts

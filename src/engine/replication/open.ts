@@ -25,6 +25,7 @@ import { FileWatch } from './file-watch.js'
 import { withHistoryInForce } from './history/full-history.js'
 import { UserInputs } from './inputs/user-inputs.js'
 import { NetworkClock } from './network-clock.js'
+import { announceNonVotingReasons } from './own-non-voting-reasons.js'
 import { createEngine } from './verbs.js'
 
 export interface OpenedDisk {
@@ -64,6 +65,8 @@ export async function openStores(
   const stores = { config, networkId, genesis, signer, publicKey, ledgers, state, chain, clock, lifecycle, signal, log }
   const users = new UserInputs({ ...stores, tip: { ...disk.tip, knownFrom } })
   const description = describeNetwork(genesis)
+  // The network is built first, but no peer connects before the engine is open.
+  let engine: Engine | undefined
   return {
     stores,
     forPeers: {
@@ -75,6 +78,7 @@ export async function openStores(
         seq: ledgers.tip().seq,
         lcl: ledgers.tip().hash,
         fullHistory: keepsFullHistory(config, ledgers),
+        nonVotingReasons: engine?.status.nonVotingReasons ?? [],
         lacksWorld: disk.runner.lacksWorld,
         historyMs: durationMs(config.history) ?? 0
       }),
@@ -87,7 +91,13 @@ export async function openStores(
       const files = new platform.FileWatch({ config, disk, delivered, network, lifecycle, log })
       const peers = new PeerChoice(network, chain, log, signal)
       const parts = await assemble({ ...disk, ...stores, network, users, delivered, files, peers }, governance)
-      return { ...createEngine(parts), servePeers: () => servePeers(parts), start: () => startParts(parts) }
+      engine = createEngine(parts)
+      const { status } = engine
+      const start = (): void => {
+        startParts(parts)
+        announceNonVotingReasons(status, network, signal)
+      }
+      return { ...engine, servePeers: () => servePeers(parts), start }
     }
   }
 }

@@ -8,6 +8,7 @@ import { learnSettlement } from './execution/fast-forward.js'
 import { diffWithPeer } from './fetch/state-copy.js'
 import { drainInputs } from './inputs/drain.js'
 import { isHeldByLostVotes } from './recovery/forget-votes.js'
+import { findNonVotingReasons } from './own-non-voting-reasons.js'
 
 export function createEngine(parts: Parts): Engine {
   const { users, source, driver, executor, leases } = parts
@@ -57,7 +58,7 @@ export function createEngine(parts: Parts): Engine {
 function createFacts(parts: Parts): EngineFacts {
   const { driver, closes, peers, users, source, jobClock, backlog, executor, differences, runner } = parts
   const { delivered, stateRepair, catchUp, forks, restoreGate, ledgers, backfill, scrub, files } = parts
-  return withGetters<EngineFacts>({
+  const facts: EngineFacts = withGetters<EngineFacts>({
     tip: () => driver.tip,
     round: () => driver.round,
     isValidator: () => driver.isValidator,
@@ -65,6 +66,7 @@ function createFacts(parts: Parts): EngineFacts {
     quorum: () => driver.quorum,
     abstention: () => driver.abstention,
     abstentionCauses: () => driver.abstentionCauses,
+    nonVotingReasons: () => findNonVotingReasons(facts, parts.programs.problem === null),
     abstentionEndedBy: () => driver.abstentionEndedBy,
     decidingMs: () => driver.decidingMs,
     silenceMs: () => closes.silenceMs,
@@ -119,6 +121,7 @@ function createFacts(parts: Parts): EngineFacts {
     lostSeq: () => scrub.lost,
     files: () => ({ rescued: files.rescued, failures: files.failures, lostTables: files.lostTables })
   })
+  return facts
 }
 
 function createQueries({ users: { pending }, ...parts }: Parts): EngineQueries {

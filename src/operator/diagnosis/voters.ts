@@ -37,7 +37,7 @@ export interface UnlSize {
   quorum: number
 }
 
-export type VotersView = Pick<NodeView, 'chain' | 'engine' | 'nonVotingReasons' | 'network' | 'publicKey' | 'approvals'>
+export type VotersView = Pick<NodeView, 'chain' | 'engine' | 'network' | 'publicKey' | 'approvals'>
 
 /** A snapshot of the peers. It caches what it reads, so each evaluation needs a new instance. */
 export class Voters {
@@ -54,7 +54,7 @@ export class Voters {
 
   /** Returns why the node would not vote in a UNL of this size, or null if it probably would. */
   findObstacle(key: PublicKey, size: UnlSize): Obstacle | null {
-    if (key === this.#node.publicKey) return findNonVotingReason(this.#node.nonVotingReasons.current, size)
+    if (key === this.#node.publicKey) return findNonVotingReason(this.#node.engine.status.nonVotingReasons, size)
     const peer = this.peer(key)
     if (!peer.connected) return this.#votesThroughOthers(key) ? null : this.#explainAbsence(peer)
     if (!peer.isResponsive) return { cause: 'frozen' }

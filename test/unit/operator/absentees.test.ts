@@ -1,7 +1,5 @@
-import { expect, it, vi } from 'vitest'
-import type { LagStatus } from '../../../src/base/model/lag.js'
+import { expect, it } from 'vitest'
 import { findAbsentees } from '../../../src/operator/diagnosis/absentees.js'
-import { OwnNonVotingReasons } from '../../../src/operator/diagnosis/own-non-voting-reasons.js'
 import { examineQuorum } from '../../../src/operator/diagnosis/quorum.js'
 import { findSlow } from '../../../src/operator/diagnosis/slow-validators.js'
 import { createRig, key, SELF, synced, TIP, unlOf } from './operator-rig.js'
@@ -58,9 +56,9 @@ it('a long ledger makes nobody silent', async () => {
 })
 
 it('advises to forget votes only when ledgers stand and no return of a validator would help', async () => {
-  const { node, facts, peers, nonVotingReasons } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  const { node, facts, peers, status } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
   const remedy = (isStill: boolean) => findAbsentees(node, isStill).find(({ publicKey }) => publicKey === SELF)?.remedy
-  nonVotingReasons.current = ['journal-lost']
+  status.nonVotingReasons = ['journal-lost']
   expect(remedy(false)).toMatch(/^wait/)
   delete peers[key(3)]
   expect(remedy(true)).toMatch(/bring back the other validators/)
@@ -74,8 +72,8 @@ it('advises to forget votes only when ledgers stand and no return of a validator
 })
 
 it('tells a restored lone validator to forget its votes at once, unless later ledgers may come', async () => {
-  const { node, nonVotingReasons } = await createRig({ unl: unlOf(1) })
-  nonVotingReasons.current = ['journal-lost']
+  const { node, status } = await createRig({ unl: unlOf(1) })
+  status.nonVotingReasons = ['journal-lost']
   expect(findAbsentees(node, false)[0]?.remedy).toContain('`hp-p2p forget-votes /srv/node`')
   expect(findAbsentees(node, true, true)[0]?.remedy).not.toContain('forget-votes')
 })
@@ -117,41 +115,6 @@ it('tells distance by the shortest round trip beside that of the quorum, and onl
   expect(judge(10, { minLatencyMs: 240, relayed: true })).toMatch(/^note: .*forward its port/)
   expect(judge(10, { minLatencyMs: 11, latencyMs: 240 })).toMatch(/^warning: .*more CPU time/)
   expect(judge(230, { minLatencyMs: 240 })).toMatch(/^warning: .*more CPU time/)
-})
-
-it('a node notifies its peers when its reasons for not voting change, though no ledger closes', () => {
-  const parts = {
-    engine: {
-      status: {
-        abstentionCauses: [],
-        diverged: null as string | null,
-        lag: null as LagStatus | null,
-        isValidator: true,
-        isInAgreement: false
-      }
-    },
-    programs: { problem: null as string | null },
-    network: { updateSelf: vi.fn() }
-  }
-  const nonVotingReasons = new OwnNonVotingReasons()
-  nonVotingReasons.connect(parts)
-  nonVotingReasons.poll()
-  expect(parts.network.updateSelf).not.toHaveBeenCalled()
-  parts.engine.status.diverged = parts.programs.problem = 'words'
-  parts.engine.status.lag = { ms: 600, activity: 'executing', isGaining: null, leftMs: null }
-  nonVotingReasons.poll()
-  nonVotingReasons.poll()
-  expect(nonVotingReasons.current).toEqual(['no-state', 'no-program', 'backlog'])
-  expect(parts.network.updateSelf).toHaveBeenCalledOnce()
-})
-
-it('an observer counts as unable to vote until it has computed an agreed result', () => {
-  const status = { abstentionCauses: [], diverged: null, lag: null, isValidator: false, isInAgreement: false }
-  const reasons = new OwnNonVotingReasons()
-  reasons.connect({ engine: { status }, programs: { problem: null }, network: { updateSelf: vi.fn() } })
-  expect(reasons.current).toEqual(['unconfirmed'])
-  status.isInAgreement = true
-  expect(reasons.current).toEqual([])
 })
 
 it('a validator that has missed ledgers does not count before it proposes, although its hello reports nothing', async () => {

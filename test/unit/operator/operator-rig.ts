@@ -65,6 +65,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
   const validators = () => Object.keys(peers).filter((each) => agreed.unl.includes(each))
   const holes = { list: [] as Hole[], knownUntil: TIP, areExpected: false }
   const status = {
+    nonVotingReasons: [] as NonVotingReason[],
     isValidator: unl.includes(SELF),
     quorum: quorumOf(unl.length, threshold),
     tip: { seq: TIP, timeMs: Date.now() },
@@ -108,7 +109,6 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
       ...{ first: () => 1, earlier: () => [], older: { awaited: null }, firstSince: async () => TIP }
     },
     invitations: { revoke: async () => 0 },
-    nonVotingReasons: { current: [] as NonVotingReason[] },
     lateness: { persists: (): boolean => true },
     startedAtMs: 0,
     log: pino({ level: 'silent' })

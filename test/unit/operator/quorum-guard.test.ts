@@ -49,9 +49,9 @@ describe('a change counts only validators that will vote', () => {
   })
 
   it('validators that speak only because they are needed fall silent in a larger UNL, and so does this node', async () => {
-    const { node, facts, nonVotingReasons } = await createRig({ unl: unlOf(3), peers: synced(1, 2, 3) })
+    const { node, facts, status } = await createRig({ unl: unlOf(3), peers: synced(1, 2, 3) })
     facts[key(1)] = { nonVotingReasons: ['journal-lost'] }
-    nonVotingReasons.current = ['ledgers-lost']
+    status.nonVotingReasons = ['ledgers-lost']
     await expect(ask(node, add(3))).rejects.toThrow(/need 3 of \d validators to close a ledger, and only 2 would vote/)
   })
 

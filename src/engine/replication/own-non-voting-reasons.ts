@@ -1,0 +1,39 @@
+/**
+ * The reasons why this node cannot vote, such as a lost journal or a missing state. Peers receive them in every hello
+ * and status, so that their operators see why a validator abstains, and do not add an observer that could not vote.
+ * Their `FlowControl` also slows down for a validator that reports a backlog. No rule of consensus reads them.
+ */
+
+import type { Network, NonVotingReason } from '../../network/index.js'
+import type { EngineStatus } from '../api/status.js'
+
+const POLL_MS = 1000
+
+type Facts = Pick<EngineStatus, 'abstentionCauses' | 'diverged' | 'lag' | 'isValidator' | 'isInAgreement'>
+
+/** Finds what keeps this node from voting, or would if it were a validator. */
+export function findNonVotingReasons(status: Facts, hasProgram: boolean): NonVotingReason[] {
+  const reasons: NonVotingReason[] = [...status.abstentionCauses]
+  if (status.diverged !== null) reasons.push('no-state')
+  if (!hasProgram) reasons.push('no-program')
+  if (status.lag !== null) reasons.push('backlog')
+  // An observer whose contract fails, perhaps for lack of an interpreter, would void the executions of a small network.
+  if (!status.isValidator && !status.isInAgreement) reasons.push('unconfirmed')
+  return reasons
+}
+
+/** Sends peers a status when the reasons change. Each ledger sends one anyway, but they may be why no ledger closes. */
+export function announceNonVotingReasons(
+  status: Pick<EngineStatus, 'nonVotingReasons'>,
+  network: Pick<Network, 'updateSelf'>,
+  signal: AbortSignal
+): void {
+  if (signal.aborted) return
+  let announced = ''
+  const timer = setInterval(() => {
+    const current = status.nonVotingReasons.join()
+    if (current !== announced) network.updateSelf()
+    announced = current
+  }, POLL_MS)
+  signal.addEventListener('abort', () => clearInterval(timer))
+}
