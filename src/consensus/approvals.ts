@@ -91,14 +91,14 @@ export function chooseCarried(lists: ApprovalList[], own: ConfigApproval[], conf
   )
 }
 
-/** Returns each distinct approval (`wish`), with the number of validators that have given it. */
-export function countApprovals(supporters: Supporter[]): { wish: ConfigApproval; count: number }[] {
-  const carried = new Map<string, { wish: ConfigApproval; count: number }>()
+/** Returns each distinct approval, with the number of validators that have given it. */
+export function countApprovals(supporters: Supporter[]): { approval: ConfigApproval; count: number }[] {
+  const carried = new Map<string, { approval: ConfigApproval; count: number }>()
   for (const { approvals } of supporters) {
     for (const approval of approvals) {
       const name = nameOf(approval)
       const entry = carried.get(name)
-      if (entry === undefined) carried.set(name, { wish: approval, count: 1 })
+      if (entry === undefined) carried.set(name, { approval, count: 1 })
       else entry.count += 1
     }
   }
@@ -115,7 +115,7 @@ export function changeConfig(config: ConsensusConfig, candidate: Proposal[], quo
 }
 
 function applyAgreed(config: ConsensusConfig, supporters: Supporter[], quorum: number): ConsensusConfig {
-  const agreed = countApprovals(supporters).flatMap(({ wish: approval, count }) => (count >= quorum ? [approval] : []))
+  const agreed = countApprovals(supporters).flatMap(({ approval, count }) => (count >= quorum ? [approval] : []))
   return applyApprovals(config, agreed)
 }
 

@@ -125,16 +125,16 @@ export class Approvals {
   }
 
   /** Splits the candidate approvals into those that the next proposal carries and those that the guard holds back. */
-  #choose(): { carried: ConfigApproval[]; held: { wish: ConfigApproval; reason: string }[] } {
+  #choose(): { carried: ConfigApproval[]; held: { approval: ConfigApproval; reason: string }[] } {
     const carried = this.#own.filter((approval) => includes(this.#forced, approval))
-    const held: { wish: ConfigApproval; reason: string }[] = []
+    const held: { approval: ConfigApproval; reason: string }[] = []
     const targets = new Set(carried.map(targetOfApproval))
     const consider = (approval: ConfigApproval): void => {
       if (carried.length >= APPROVALS_MAX || targets.has(targetOfApproval(approval))) return
       targets.add(targetOfApproval(approval))
       const reason = this.#guard(approval, carried)
       if (reason === null) carried.push(approval)
-      else held.push({ wish: approval, reason })
+      else held.push({ approval, reason })
     }
     for (const approval of this.#own) consider(approval)
     for (const source of this.#sources) for (const approval of source.approvals(carried)) consider(approval)
@@ -243,7 +243,7 @@ export class Approvals {
     }
     const { carried, held } = this.#choose()
     for (const approval of carried) note(approval, self)
-    for (const { wish: approval, reason } of held)
+    for (const { approval, reason } of held)
       changes.set(JSON.stringify(approval), { wish: approval, supporters: [], own: true, heldBack: reason })
     for (const [validator, { approvals }] of this.#heard) {
       if (validator !== self) for (const approval of approvals) note(approval, validator)

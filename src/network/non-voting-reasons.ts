@@ -1,5 +1,5 @@
 /**
- * Encodes the reasons why a node cannot vote, for the field `handicaps` of hello and status messages. They serve
+ * Encodes the reasons why a node cannot vote, for hello and status messages. They serve
  * diagnosis and the guard on changes of the validators. They travel as a bit set, so that a peer cannot choose the text
  * that an operator reads.
  */

@@ -47,7 +47,7 @@ export function createOperations(node: NodeView): AdminOperations {
     previewRemoval: async (key) => ({
       notes: [...(await judgeLastCopies(node, key)).notes, ...(await describeBelongings(node, key))]
     }),
-    wish: (request) => approve(node, request),
+    approve: (request) => approve(node, request),
     addValidators: (request) => addValidators(node, request),
     deployments: () => viewDeployments(node),
     describeProgram: (hash, signal, fetch) => describeProgram(node, hash, signal, fetch),

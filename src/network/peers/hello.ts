@@ -77,7 +77,7 @@ export function encodeHello(info: HelloInfo): Uint8Array {
     relay: info.relay,
     recoveries: (info.recoveries ?? []).map(({ hash, seq }) => ({ hash: fromHex(hash), seq })),
     observed: info.observed,
-    handicaps: encodeNonVotingReasons(info.nonVotingReasons),
+    nonVotingReasons: encodeNonVotingReasons(info.nonVotingReasons),
     fullHistory: info.fullHistory,
     historyMs: info.historyMs,
     name: info.name ?? ''
@@ -113,7 +113,7 @@ export function decodeHello(body: Uint8Array, from: PublicKey): HelloInfo {
     relay: hello.relay,
     ...(hello.recoveries.length > 0 && { recoveries: hello.recoveries.map(readRecovery) }),
     observed: text('observed', hello.observed),
-    ...decodeNonVotingReasons(hello.handicaps),
+    ...decodeNonVotingReasons(hello.nonVotingReasons),
     fullHistory: hello.fullHistory,
     // A later release may allow more names, so one that breaks the rule is only dropped.
     ...(isNodeName(hello.name) && { name: hello.name }),

@@ -72,7 +72,7 @@ export function encodeStatus(status: PeerStatus, timeMs?: number): Uint8Array {
     unreached: unreached.slice(0, MAX_UNREACHED).map(fromHex),
     tellsRelays: relays !== undefined,
     relays: encodeRelayUses(relays ?? []),
-    handicaps: encodeNonVotingReasons(nonVotingReasons),
+    nonVotingReasons: encodeNonVotingReasons(nonVotingReasons),
     fullHistory,
     lacksWorld: status.lacksWorld === true
   })
@@ -86,7 +86,8 @@ export function decodeStatus(body: Uint8Array): PeerStatus {
     relays: MAX_REPORTED_RELAYS,
     relays$: { carries: MAX_RELAYED }
   })
-  const { seq, lcl, role, agent, addresses, relay, unreached, tellsRelays, relays, handicaps, fullHistory } = status
+  const { seq, lcl, role, agent, addresses, relay, unreached, tellsRelays, relays, nonVotingReasons, fullHistory } =
+    status
   return {
     seq: checkInteger(seq, 0, Number.MAX_SAFE_INTEGER, 'seq'),
     lcl: bytesToHex(lcl, 32, 'lcl'),
@@ -96,7 +97,7 @@ export function decodeStatus(body: Uint8Array): PeerStatus {
     relay,
     unreached: unreached.map((key) => bytesToHex(key, 32, 'unreached')),
     ...(tellsRelays && { relays: decodeRelayUses(relays) }),
-    ...decodeNonVotingReasons(handicaps),
+    ...decodeNonVotingReasons(nonVotingReasons),
     fullHistory,
     ...(status.lacksWorld && { lacksWorld: true })
   }

@@ -193,7 +193,7 @@ export interface StateDiffView {
  * operation throws `AdminError` 'refused' or 'bad-request' with the reason.
  */
 export interface AdminOperations extends RolloutOperations {
-  wish(request: ApprovalRequest): Promise<ApprovalResult>
+  approve(request: ApprovalRequest): Promise<ApprovalResult>
   addValidators(request: AdditionRequest): Promise<ApprovalResult[]>
   previewRemoval?(key: PublicKey): Promise<{ notes: string[] }>
   connectPeer(address: string): Promise<{ publicKey: PublicKey }>

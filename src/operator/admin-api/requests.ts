@@ -226,7 +226,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     '/v1/wishes',
     operation('Approves a change of the validators, a setting or the program.', APPROVAL, (source, request) =>
-      source.wish(request)
+      source.approve(request)
     )
   ],
   [

@@ -58,7 +58,7 @@ export function dryRunCommand(dir: string, signal: AbortSignal, stateBytes: () =
 }
 
 export class Reviews implements DeployReviews {
-  readonly #admin: Pick<AdminSource, 'config' | 'deployments' | 'describeProgram' | 'state' | 'wish'>
+  readonly #admin: Pick<AdminSource, 'config' | 'deployments' | 'describeProgram' | 'state' | 'approve'>
   readonly #self: PublicKey
   readonly #signal: AbortSignal
   readonly #command: DryRunCommand
@@ -114,13 +114,13 @@ export class Reviews implements DeployReviews {
     if (!kept?.review.isDone) throw new AdminError('refused', 'this deploy has not been reviewed: wait for its dry run')
     if (kept.review.refusal !== null) throw new AdminError('refused', kept.review.refusal)
     if (this.#isOutdated(kept)) throw new AdminError('refused', OUTDATED)
-    return await this.#admin.wish({ wish: { kind: 'program', hash } })
+    return await this.#admin.approve({ wish: { kind: 'program', hash } })
   }
 
   /** If the deploy had come into force meanwhile, an approval of the former program would be a vote to undo it. */
   async withdraw(hash: Hash): Promise<ApprovalResult> {
     if (!this.#find(hash)?.own) throw new AdminError('refused', 'this node has no pending approval of that program')
-    return await this.#admin.wish({ wish: { kind: 'program', hash: this.#inForce } })
+    return await this.#admin.approve({ wish: { kind: 'program', hash: this.#inForce } })
   }
 
   #isOutdated({ stateRoot, validUntilMs }: KeptReview): boolean {

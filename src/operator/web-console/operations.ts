@@ -55,7 +55,7 @@ const READS = new Map<string, Read>([
 ])
 
 const CHANGES = new Map<string, Change>([
-  ['/v1/wishes', ({ admin }, body) => admin.wish({ wish: parseBody(APPROVAL, body).wish })],
+  ['/v1/wishes', ({ admin }, body) => admin.approve({ wish: parseBody(APPROVAL, body).wish })],
   ['/v1/ledgers/search', ({ admin }, body) => searchLedgers(admin, parseBody(SEARCH, body))],
   ['/v1/ledgers/requests', ({ admin }, body) => searchRequests(admin, parseBody(REQUEST_SEARCH, body))],
   [

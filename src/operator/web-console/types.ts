@@ -157,7 +157,7 @@ export interface ConsoleSource {
     | 'searchLedgers'
     | 'searchRequests'
     | 'query'
-    | 'wish'
+    | 'approve'
     | 'previewRemoval'
     | 'connectPeer'
     | 'banPeer'

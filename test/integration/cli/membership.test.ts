@@ -56,21 +56,21 @@ const CHANGE: PendingChangeView = {
   own: true
 }
 
-function answering(result: Partial<ApprovalResult>): { asked: ApprovalRequest[]; wish: AdminSource['wish'] } {
+function answering(result: Partial<ApprovalResult>): { asked: ApprovalRequest[]; approve: AdminSource['approve'] } {
   const asked: ApprovalRequest[] = []
-  const approve: AdminSource['wish'] = async (request) => {
+  const approve: AdminSource['approve'] = async (request) => {
     asked.push(request)
     return { outcome: 'pending', change: CHANGE, notes: [], ...result }
   }
-  return { asked, wish: approve }
+  return { asked, approve }
 }
 
 const SET = ['config', 'set']
 
 describe('an approval by the command line', () => {
   it('is told with who approves it and who does not yet', async () => {
-    const { asked, wish: approval } = answering({})
-    const dir = await startNode('a', { wish: approval })
+    const { asked, approve } = answering({})
+    const dir = await startNode('a', { approve })
     const { code, out, err } = await callCli([...SET, dir, 'roundtime', '500'])
     expect([code, err]).toEqual([0, ''])
     expect(out).toBe(`roundtime 500: pending, 1 of 3 needed approvals; not yet from ${HASH}, ${OTHER}\n`)
@@ -105,7 +105,7 @@ describe('an approval by the command line', () => {
     const refuse = async () => {
       throw new AdminError('refused', 'the network would halt')
     }
-    const third = await startNode('c', { wish: refuse })
+    const third = await startNode('c', { approve: refuse })
     const bad = await callCli([...SET, ...dirs, third, 'roundtime', '500', '--json'])
     expect(bad.code).toBe(1)
     expect(bad.err).toBe('hp-p2p: the network would halt (--force does it anyway)\n')
@@ -364,7 +364,7 @@ it('speaks of a missing quorum only while the change still waits, and advises no
   const agreed = { ...CONFIG.agreed }
   const quorum = { needed: 2, present: 1, validators: 2, missing: [OTHER] }
   const dir = await startNode('a', {
-    wish: answering({}).wish,
+    approve: answering({}).wish,
     config: () => ({ ...CONFIG, agreed, quorum, reachesQuorum: false })
   })
   const { err } = await callCli([...SET, dir, 'roundtime', '500'])

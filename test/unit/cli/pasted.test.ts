@@ -85,18 +85,18 @@ describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
 
   it('points to `status`, and not to --force', async () => {
     const approve = () => Promise.reject(new AdminError('refused', 'the network would halt'))
-    const { stderr } = await callCli(['unl', 'remove', await startNode({ config, wish: approve }), HASH])
+    const { stderr } = await callCli(['unl', 'remove', await startNode({ config, approve }), HASH])
     expect(stderr).toContain('no quorum: `hp-p2p status`')
     expect(stderr).not.toContain('--force')
   })
 
   it('says so too if the approval is taken', async () => {
     const asked: ApprovalRequest[] = []
-    const approve: AdminSource['wish'] = async (request) => {
+    const approve: AdminSource['approve'] = async (request) => {
       asked.push(request)
       return { outcome: 'pending', change: null, notes: [] }
     }
-    const { code, stderr } = await callCli(['unl', 'remove', await startNode({ config, wish: approve }), ` ${HASH}\n`])
+    const { code, stderr } = await callCli(['unl', 'remove', await startNode({ config, approve }), ` ${HASH}\n`])
     expect([code, stderr, asked]).toMatchObject([
       0,
       expect.stringContaining('no quorum: `hp-p2p status`'),

@@ -75,7 +75,7 @@ const server = await createAdminServer({
       observers: UNL.validators.map((row) => ({ ...row, publicKey: STATUS.publicKey })),
       pending: [REMOVAL]
     }),
-    wish: async () => ({ outcome: 'pending', change: REMOVAL, notes: [] }),
+    approve: async () => ({ outcome: 'pending', change: REMOVAL, notes: [] }),
     banPeer: ({ peer }) => {
       banned.push(peer)
       return { publicKey: peer, untilMs: 0 }

@@ -3,8 +3,8 @@ import { Status } from '../../../src/base/codec/pb/network.js'
 import { encodeNonVotingReasons } from '../../../src/network/non-voting-reasons.js'
 import { decodeStatus } from '../../../src/network/protocols/status-exchange.js'
 
-const decoded = (handicaps: number) =>
-  decodeStatus(Status.encode({ lcl: new Uint8Array(32), handicaps })).nonVotingReasons
+const decoded = (nonVotingReasons: number) =>
+  decodeStatus(Status.encode({ lcl: new Uint8Array(32), nonVotingReasons })).nonVotingReasons
 
 it('distinguishes a node that can vote from a release that reports no reasons', () => {
   expect(decoded(encodeNonVotingReasons([]))).toEqual([])

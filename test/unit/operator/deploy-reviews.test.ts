@@ -21,12 +21,12 @@ function setUp({
     agreed: { program: OLD },
     pending: [{ wish: { kind: 'program', hash: NEW }, supporters, own: supporters.includes(SELF) }]
   }
-  const wish = vi.fn(async () => ({ outcome: 'pending' }))
+  const approve = vi.fn(async () => ({ outcome: 'pending' }))
   const state = { root: OLD }
   const admin = {
     state: () => state,
     config: () => config,
-    wish,
+    approve,
     describeProgram: async () => ({ settings }),
     deployments: async () => ({ grants: { sandboxnetwork: 'none' } })
   }
@@ -43,17 +43,17 @@ function setUp({
   }
   const reviews = new Reviews(admin as unknown as AdminSource, node as unknown as NodeView, command)
   const review = () => expect.poll(() => reviews.review(NEW, false).isDone).toBe(true)
-  return { reviews, review, config, state, wish, command }
+  return { reviews, review, config, state, approve, command }
 }
 
 describe('a deploy in the console', () => {
   it('is approved after one review, and never forced', async () => {
-    const { reviews, review, wish, command } = setUp()
+    const { reviews, review, approve, command } = setUp()
     await expect(reviews.approve(NEW)).rejects.toThrow('has not been reviewed')
     await review()
     await reviews.approve(NEW)
     expect(command).toHaveBeenCalledTimes(2)
-    expect(wish.mock.calls).toEqual([[{ wish: { kind: 'program', hash: NEW } }]])
+    expect(approve.mock.calls).toEqual([[{ wish: { kind: 'program', hash: NEW } }]])
   })
 
   it.each([
@@ -73,10 +73,10 @@ describe('a deploy in the console', () => {
     [{ isCompared: false }, 'could not be compared'],
     [{ settings: ['sandboxnetwork=host'] }, 'more than this node grants']
   ])('is refused with %j', async (options, words) => {
-    const { reviews, review, wish } = setUp(options)
+    const { reviews, review, approve } = setUp(options)
     await review()
     await expect(reviews.approve(NEW)).rejects.toThrow(words)
-    expect(wish).not.toHaveBeenCalled()
+    expect(approve).not.toHaveBeenCalled()
   })
 
   it('is approved without a dry run on a node that has no sandbox', async () => {
@@ -111,10 +111,10 @@ describe('a deploy in the console', () => {
   })
 
   it('is withdrawn only while it is pending', async () => {
-    const { reviews, config, wish } = setUp({ supporters: [SELF] })
+    const { reviews, config, approve } = setUp({ supporters: [SELF] })
     await reviews.withdraw(NEW)
     config.pending = []
     await expect(reviews.withdraw(NEW)).rejects.toThrow('no pending approval')
-    expect(wish.mock.calls).toEqual([[{ wish: { kind: 'program', hash: OLD } }]])
+    expect(approve.mock.calls).toEqual([[{ wish: { kind: 'program', hash: OLD } }]])
   })
 })

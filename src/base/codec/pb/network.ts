@@ -35,14 +35,14 @@ export interface Hello {
   relay: boolean
   observed: string
   newestVersion: number
-  handicaps: number
+  nonVotingReasons: number
   recoveries: AcceptedRecovery[]
   fullHistory?: boolean
   historyMs?: number
   name: string
 }
 
-export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: '', networkId: NO_BYTES, contractId: '', unlHash: NO_BYTES, configHash: NO_BYTES, genesisStateRoot: NO_BYTES, threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, limitsHash: NO_BYTES, role: 0, publicKey: NO_BYTES, addresses: [], seq: 0, lcl: NO_BYTES, timeMs: 0, instance: NO_BYTES, alone: false, relay: false, observed: '', newestVersion: 0, handicaps: 0, recoveries: [], name: '' }), [
+export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: '', networkId: NO_BYTES, contractId: '', unlHash: NO_BYTES, configHash: NO_BYTES, genesisStateRoot: NO_BYTES, threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, limitsHash: NO_BYTES, role: 0, publicKey: NO_BYTES, addresses: [], seq: 0, lcl: NO_BYTES, timeMs: 0, instance: NO_BYTES, alone: false, relay: false, observed: '', newestVersion: 0, nonVotingReasons: 0, recoveries: [], name: '' }), [
   [1, 'protocolVersion', 'uint32'],
   [2, 'agent', 'string'],
   [3, 'networkId', 'bytes'],
@@ -65,7 +65,7 @@ export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: 
   [20, 'relay', 'bool'],
   [21, 'observed', 'string'],
   [22, 'newestVersion', 'uint32'],
-  [23, 'handicaps', 'uint32'],
+  [23, 'nonVotingReasons', 'uint32'],
   [24, 'recoveries', AcceptedRecovery, 'repeated'],
   [25, 'fullHistory', 'bool', 'optional'],
   [26, 'historyMs', 'uint64', 'optional'],
@@ -142,7 +142,7 @@ export interface Status {
   addresses: string[]
   relay: boolean
   unreached: Uint8Array[]
-  handicaps: number
+  nonVotingReasons: number
   fullHistory?: boolean
   timeMs?: number
   tellsRelays: boolean
@@ -150,7 +150,7 @@ export interface Status {
   lacksWorld: boolean
 }
 
-export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, role: 0, agent: '', addresses: [], relay: false, unreached: [], handicaps: 0, tellsRelays: false, relays: [], lacksWorld: false }), [
+export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, role: 0, agent: '', addresses: [], relay: false, unreached: [], nonVotingReasons: 0, tellsRelays: false, relays: [], lacksWorld: false }), [
   [1, 'seq', 'uint64'],
   [2, 'lcl', 'bytes'],
   [3, 'role', 'uint32'],
@@ -158,7 +158,7 @@ export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, ro
   [5, 'addresses', 'string', 'repeated'],
   [6, 'relay', 'bool'],
   [7, 'unreached', 'bytes', 'repeated'],
-  [8, 'handicaps', 'uint32'],
+  [8, 'nonVotingReasons', 'uint32'],
   [9, 'fullHistory', 'bool', 'optional'],
   [10, 'timeMs', 'uint64', 'optional'],
   [11, 'tellsRelays', 'bool'],

@@ -289,7 +289,7 @@ describe('operations', () => {
       }
     await start({
       source: createFakeSource({
-        wish: note(Promise.resolve({ outcome: 'pending' as const, change: null, notes: [] })),
+        approve: note(Promise.resolve({ outcome: 'pending' as const, change: null, notes: [] })),
         connectPeer: note(Promise.resolve({ publicKey: HASH })),
         banPeer: note({ publicKey: HASH, untilMs: 7 }),
         unbanPeer: note({ publicKey: HASH, wasBanned: false }),
@@ -318,7 +318,7 @@ describe('operations', () => {
     const approve = async () => {
       throw new AdminError('refused', 'not while it rains')
     }
-    const { path } = await start({ source: createFakeSource({ wish: approve }) })
+    const { path } = await start({ source: createFakeSource({ approve }) })
     await expect(adminPost(dir, '/v1/wishes', APPROVAL)).rejects.toMatchObject({
       code: 'refused',
       message: 'not while it rains'
@@ -349,7 +349,7 @@ describe('operations', () => {
       approvals++
       return { outcome: 'pending' as const, change: null, notes: [] }
     }
-    const { path } = await start({ source: createFakeSource({ wish: approve }) })
+    const { path } = await start({ source: createFakeSource({ approve }) })
     const answer = await post(path, posted)
     expect(answer.message).toMatch(words)
     expect(answer.status).toBe(status)

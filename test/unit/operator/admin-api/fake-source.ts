@@ -167,7 +167,7 @@ export function createFakeSource(change: Partial<AdminSource> = {}): AdminSource
     guests: () => [],
     admitGuest: async () => ({ publicKey: KEY }),
     expelGuest: async () => ({ publicKey: KEY }),
-    wish: async () => ({ outcome: 'pending', change: null, notes: [] }),
+    approve: async () => ({ outcome: 'pending', change: null, notes: [] }),
     addValidators: async ({ keys }) => keys.map(() => ({ outcome: 'pending', change: null, notes: [] })),
     connectPeer: async () => ({ publicKey: KEY }),
     banPeer: () => ({ publicKey: KEY, untilMs: 0 }),

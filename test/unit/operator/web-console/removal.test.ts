@@ -10,8 +10,8 @@ it.each([
   { notes: [LOSS], isConfirmed: true, approvals: 1 },
   { notes: [], isConfirmed: false, approvals: 1 }
 ])('the page asks before a removal that may lose history: %j', async ({ notes, isConfirmed, approvals }) => {
-  const wish = vi.fn(async () => ({ outcome: 'in-force', change: null, notes }))
-  const source = { admin: { wish, previewRemoval: async () => ({ notes }) } } as unknown as ConsoleSource
+  const approve = vi.fn(async () => ({ outcome: 'in-force', change: null, notes }))
+  const source = { admin: { approve, previewRemoval: async () => ({ notes }) } } as unknown as ConsoleSource
   const confirm = vi.fn((_question: string) => isConfirmed)
   onTestFinished(() => void vi.unstubAllGlobals())
   vi.stubGlobal('confirm', confirm)
@@ -22,5 +22,5 @@ it.each([
   })
   await sendApproval({ kind: 'remove-validator', key: 'ab'.repeat(32) })
   expect(confirm.mock.calls).toEqual(notes.map((note) => [expect.stringContaining(note)]))
-  expect(wish).toHaveBeenCalledTimes(approvals)
+  expect(approve).toHaveBeenCalledTimes(approvals)
 })
