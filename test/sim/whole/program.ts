@@ -77,8 +77,8 @@ const OLDER_RELEASES: Replacement[] = [
 /** limits.ts counts the collections of all parts. A hook for that in src would let any layer reach into the engine. */
 const COUNTED_PARTS: Replacement = {
   file: 'engine/replication/open.ts',
-  from: '...createEngine(parts),',
-  to: '...createEngine(parts), debugCollections: () => parts,'
+  from: '{ ...engine, servePeers',
+  to: '{ ...engine, debugCollections: () => parts, servePeers'
 }
 
 const drawFraction = (): number => runningProcess().machine.random.fraction()

@@ -1,11 +1,4 @@
-/**
- * Assembles the service that takes a batch of signed requests from a client and resolves with its outcome. A submission
- * passes through four layers, each of which wraps the next:
- * - `VerifyAhead` has the signatures of a crowd verified on another thread.
- * - `NoEffectProofs` adds validators' signatures to the outcome "not executed".
- * - `Outcomes` searches the stored ledgers if the batch is too old for the deduplication log.
- * - `RequestService` queues the batch, waits for its ledger and its answers, and adds receipts.
- */
+/** Takes a batch of signed requests from a client, and resolves with its outcome. `submit` has each step in its order. */
 
 import { VerifierThread } from '../../../base/crypto/verifier-thread.js'
 import type { Ledger } from '../../../base/model/index.js'
@@ -13,13 +6,13 @@ import type { TimeProof } from '../../../base/model/no-effect-proof.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { Engine, LedgerListener, UserLayer } from '../../../engine/api/engine.js'
 import { judgeAnswer, type RecentCalls } from '../../server/recent-calls.js'
-import type { Requests } from '../types.js'
+import type { Outcome, Requests, Submission } from '../types.js'
 import { LedgerProofs } from './ledger-proofs.js'
 import { LedgerResults, type LedgerResultsOptions } from './ledger-results.js'
 import { NextLedger, type NextLedgerOptions } from './next-ledger.js'
 import { NoEffectProofs, type NoEffectProofsOptions } from './no-effect-proofs.js'
 import { OldBatches, type SearchedLedgers } from './old-batches.js'
-import { Outcomes } from './outcomes.js'
+import { isTooOldToTell, Outcomes } from './outcomes.js'
 import { RequestService } from './request-service.js'
 import { VerifyAhead } from './verify-ahead.js'
 
@@ -50,32 +43,32 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
   const proofs = new LedgerProofs(parts.ledgers)
   const service = new RequestService({ ...parts, results, proofs, nextLedger })
   const outcomes = new Outcomes(service, parts.engine, new OldBatches(parts))
-  const requests = new NoEffectProofs({ ...parts, outcomes, proofs })
+  const noEffectProofs = new NoEffectProofs({ ...parts, outcomes, proofs })
   const thread = new VerifierThread((error) =>
     parts.log.warn(`signatures are verified on the main thread: ${messageOf(error)}`)
   )
   parts.signal.addEventListener('abort', () => thread.stop())
-  const verified = new VerifyAhead(requests, thread)
+  const verifyAhead = new VerifyAhead(service, thread)
   const recent = parts.gateway.recentRequests
+
+  async function submit(submission: Submission): Promise<Outcome> {
+    const reason = parts.programs.refusal
+    if (reason !== null) return { status: 'refused', code: 'not_updated', reason }
+    // A crowd's signatures are verified on another thread. The service queues the batch, and waits for its answers.
+    let outcome = await verifyAhead.submit(submission)
+    if (isTooOldToTell(outcome)) outcome = await outcomes.search(submission)
+    if (outcome.status === 'not_executed' && submission.wantsNoEffectProof === true)
+      outcome = await noEffectProofs.addTo(outcome, submission)
+    recent.noteOutcome(submission.origin, outcome)
+    return outcome
+  }
+
   return {
-    requests: {
-      submit: (submission) => {
-        const reason = parts.programs.refusal
-        if (reason !== null) return Promise.resolve({ status: 'refused', code: 'not_updated', reason })
-        const { origin } = submission
-        const outcome = verified.submit(submission)
-        // A rejection is the caller's to handle.
-        outcome.then(
-          (ended) => recent.noteOutcome(origin, ended),
-          () => {}
-        )
-        return outcome
-      }
-    },
+    requests: { submit },
     inputsAnswered: (origin, error, output) => recent.note(origin, error ? { error } : judgeAnswer(output)),
     results,
-    proveTime: () => requests.proveTime(),
-    serve: async () => void (await Promise.all([nextLedger.serve(), requests.serve()])),
+    proveTime: () => noEffectProofs.proveTime(),
+    serve: async () => void (await Promise.all([nextLedger.serve(), noEffectProofs.serve()])),
     ledgerClosed: (ledger: Ledger) => {
       nextLedger.ledgerClosed(ledger)
       service.ledgerClosed()

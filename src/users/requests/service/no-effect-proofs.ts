@@ -28,7 +28,7 @@ import { quorumOf, safeFaults } from '../../../consensus/quorum.js'
 import type { AgreedChain } from '../../../engine/api/engine.js'
 import type { EngineStatus } from '../../../engine/api/status.js'
 import { type Network, RequestError } from '../../../network/index.js'
-import type { NotExecuted, Outcome, Requests, Submission } from '../types.js'
+import type { NotExecuted, Outcome, Submission } from '../types.js'
 import type { LedgerProofs } from './ledger-proofs.js'
 import type { Outcomes } from './outcomes.js'
 
@@ -49,7 +49,7 @@ export const NO_EFFECT_PROOF_LIMITS = {
 }
 
 export interface NoEffectProofsOptions {
-  outcomes: Pick<Outcomes, 'submit' | 'inquire' | 'debugCollections'>
+  outcomes: Pick<Outcomes, 'inquire' | 'debugCollections'>
   proofs: Pick<LedgerProofs, 'proveValidators'>
   networkId: Hash
   signer: Pick<Signer, 'publicKey' | 'sign'>
@@ -66,7 +66,7 @@ const busy = (reason: string, { seq }: NotExecuted): Outcome => ({
   ...(seq !== undefined && { seq })
 })
 
-export class NoEffectProofs implements Requests {
+export class NoEffectProofs {
   readonly #options: NoEffectProofsOptions
   /** The client address of each proof that is being gathered. */
   readonly #gathering: string[] = []
@@ -86,9 +86,8 @@ export class NoEffectProofs implements Requests {
     })
   }
 
-  async submit(submission: Submission): Promise<Outcome> {
-    const outcome = await this.#options.outcomes.submit(submission)
-    if (outcome.status !== 'not_executed' || submission.wantsNoEffectProof !== true) return outcome
+  /** Returns the outcome with its proof, or without one if too few validators sign. */
+  async addTo(outcome: NotExecuted, submission: Submission): Promise<Outcome> {
     const origin = addressGroupOf(submission.origin)
     const own = this.#gathering.filter((other) => other === origin).length
     if (own >= NO_EFFECT_PROOF_LIMITS.ofOrigin || this.#gathering.length >= NO_EFFECT_PROOF_LIMITS.atOnce)

@@ -1,5 +1,5 @@
 /**
- * Extends `RequestService` to batches that the deduplication log no longer covers, and to inquiries by id alone, which
+ * Finds the outcomes of batches that the deduplication log no longer covers, and answers inquiries by id alone, which
  * validators need in order to sign a proof of no effect.
  *
  * If the service cannot tell what became of a batch, this searches the stored ledgers (`OldBatches`). The service then
@@ -11,7 +11,7 @@ import type { Hash } from '../../../base/model/index.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
 import type { IdempotentBatch } from '../../../engine/api/data.js'
 import type { Engine } from '../../../engine/api/engine.js'
-import type { Outcome, Requests, Submission } from '../types.js'
+import type { Outcome, Submission } from '../types.js'
 import { NOT_FETCHED_YET } from './ledger-results.js'
 import type { OldBatches } from './old-batches.js'
 import type { Inquiry, RequestService } from './request-service.js'
@@ -22,16 +22,18 @@ const SEARCHING: Outcome = {
   reason: 'this node is busy looking for other old requests: ask again soon'
 }
 
-export class Outcomes implements Requests {
+/** True if the deduplication log does not reach back to the batch, so that only the stored ledgers can tell. */
+export const isTooOldToTell = (outcome: Outcome): boolean =>
+  outcome.status === 'unknown' && outcome.code === 'forgotten' && outcome.seq === undefined
+
+export class Outcomes {
   constructor(
     private readonly service: RequestService,
     private readonly engine: Pick<Engine, 'findBatch'>,
     private readonly old: Pick<OldBatches, 'find'>
   ) {}
 
-  async submit(submission: Submission): Promise<Outcome> {
-    const outcome = await this.service.submit(submission)
-    if (outcome.status !== 'unknown' || outcome.code !== 'forgotten' || outcome.seq !== undefined) return outcome
+  async search(submission: Submission): Promise<Outcome> {
     const { id, batch } = openBatch(submission.user, submission.content, submission.signature)
     const idempotent = batch.claim !== undefined && { idempotent: { id, nonce: batch.nonce } }
     return await this.#search(submission, { id: loggedIdOf({ id, batch }), ...idempotent }, batch.expiryMs)

@@ -29,7 +29,7 @@ async function startValidators(known: (Outcome | null)[]) {
   const nodes = signersOf(paper.config).map(
     (signer, index) =>
       new NoEffectProofs({
-        outcomes: { submit: async () => EXPIRED, inquire: async () => known[index] },
+        outcomes: { inquire: async () => known[index] },
         proofs: new LedgerProofs(paper),
         networkId: paper.id,
         signer,
@@ -45,7 +45,7 @@ async function startValidators(known: (Outcome | null)[]) {
   for (const node of nodes) await node.serve()
   const { content } = paper.batch(USER, ['a'])
   const batch = { user: USER, content, signature: new Uint8Array(64), wantsReceipts: true, wantsNoEffectProof: true }
-  const submit = () => nodes[0]!.submit({ ...batch, origin: '198.51.100.1', signal })
+  const submit = () => nodes[0]!.addTo(EXPIRED as NotExecuted, { ...batch, origin: '198.51.100.1', signal })
   const check = ({ verdict }: NotExecuted) => checkNoEffectProof(verdict, batch, { network: paper.id })
   const ask = (request: Uint8Array) => [...handlers.values()][0]!(request, 'peer', signal)
   return { submit, check, ask, handlers, network: paper.id, proveTime: () => nodes[0]!.proveTime() }
