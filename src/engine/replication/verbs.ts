@@ -7,8 +7,8 @@ import type { Parts } from './assemble.js'
 import { learnSettlement } from './execution/fast-forward.js'
 import { diffWithPeer } from './fetch/state-copy.js'
 import { drainInputs } from './inputs/drain.js'
-import { isHeldByLostVotes } from './recovery/forget-votes.js'
 import { findNonVotingReasons } from './own-non-voting-reasons.js'
+import { isHeldByLostVotes } from './recovery/forget-votes.js'
 
 export function createEngine(parts: Parts): Engine {
   const { users, source, driver, executor, leases } = parts
