@@ -364,7 +364,7 @@ it('speaks of a missing quorum only while the change still waits, and advises no
   const agreed = { ...CONFIG.agreed }
   const quorum = { needed: 2, present: 1, validators: 2, missing: [OTHER] }
   const dir = await startNode('a', {
-    approve: answering({}).wish,
+    approve: answering({}).approve,
     config: () => ({ ...CONFIG, agreed, quorum, reachesQuorum: false })
   })
   const { err } = await callCli([...SET, dir, 'roundtime', '500'])
