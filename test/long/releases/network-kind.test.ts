@@ -53,7 +53,7 @@ it.for(['open', 'closed'])(
       return node
     }
     const project = join(base, 'project')
-    await runOld('init', project, '--template', 'node')
+    await succeed('init', project, '--template', 'node')
     await writeFile(join(project, 'bin/contract.mjs'), CONTRACT)
     await runOld('new', join(base, 'a'), '--binary', project, ...(isOpen ? [] : ['--closed']))
     const a = await startOld('a')

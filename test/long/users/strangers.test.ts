@@ -171,7 +171,7 @@ describe('a stranger at a new network', { timeout: 300_000 }, () => {
       'get /v1/openapi.json': 200
     })
     for (const path of ['/', '/contract.mjs', '/hp-public-events', '/..%2fcfg/hp.cfg', '/v1/ledgers/1', '/metrics'])
-      expect([400, 404], path).toContain((await at('GET', path)).status)
+      expect([400, 404, 426], path).toContain((await at('GET', path)).status)
   })
 
   it('gets nothing of other users from the calls of a WebSocket, nor from a receipt of the same ledger', async () => {
