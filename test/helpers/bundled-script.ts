@@ -25,7 +25,7 @@ export function useBundledScript(entry: URL): () => string {
       bundle: true,
       format: 'esm',
       platform: 'node',
-      external: ['classic-level', '@napi-rs/blake-hash', 'koffi'],
+      external: ['classic-level', '@napi-rs/blake-hash', 'jsonc-parser', 'koffi'],
       // Bundled CommonJS packages still require the modules of Node.js.
       banner: { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" },
       logLevel: 'error'
