@@ -68,7 +68,10 @@ const MEMBERSHIP = /'(join|invite|unl|deploy)'/
 
 export const AREAS: Area[] = [
   // The tests that follow a page name it, and are found that way.
-  area('docs/ README.md CONTRIBUTING.md SECURITY.md protocols/', 'samples references manual installed-package'),
+  area(
+    'docs/ README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md protocols/',
+    'samples references manual installed-package'
+  ),
   area('.github/ .ci/ LICENSE .gitignore .dependency-cruiser.cjs biome.json scripts/lint'),
   area('scripts/bench/ scripts/reference/ scripts/release/ scripts/test-changed.ts scripts/generate-docs.ts'),
   area('scripts/record-release.ts scripts/gallery.ts scripts/console-picture.ts scripts/web-pictures.ts'),

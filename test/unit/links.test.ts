@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
-const PAGES = ['README.md', 'SECURITY.md', ...filesIn(['docs', 'protocols', 'src'], /\.md$/)]
+const PAGES = ['README.md', 'CHANGELOG.md', 'SECURITY.md', ...filesIn(['docs', 'protocols', 'src'], /\.md$/)]
 const SOURCES = filesIn(
   ['src', 'scripts', 'test', 'cfg', 'examples', 'protocols'],
   /\.([cm]?[jt]s|proto|service|ya?ml|py|go)$/
