@@ -8,26 +8,13 @@ import { buildSync } from 'esbuild'
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 const CACHE = join(ROOT, 'node_modules/.cache/hp-p2p/releases')
 
-/**
- * The commits of the earlier releases. Release 0.1 (dc49976) needs libraries that are gone, so
- * the last commit of its wire version stands in for it.
- */
-export const OLD_RELEASES = [
-  { name: 'release 0.1', wire: 2, format: 1, commit: 'e1ad5caa144ad207c66d5debda597e60ce2251b8' },
-  { name: 'release 0.2', wire: 5, format: 2, commit: 'b526a7df6444ee4557a9b9ca8b2feffd8e75f4b6' },
-  { name: 'release 0.3', wire: 6, format: 3, commit: '070e5fb3f142ead030faaa788ea5856df35f27d9' },
-  { name: 'release 0.4', wire: 7, format: 4, commit: '691931059767151e1c90fb3cee9e18d9f9d0d14c' },
-  { name: 'release 0.5', wire: 8, format: 5, commit: '8efa9abd16dc16ff7747897c60145d459086da92' },
-  { name: 'release 0.6', wire: 9, format: 6, commit: '8d8a89fe157545541fe5ac4976f740cbd14665d9' },
-  { name: 'release 0.7', wire: 9, format: 6, commit: 'd4724c876998ac615417fe76dcbf856f3b09f5ec' },
-  { name: 'release 0.8', wire: 9, format: 6, commit: '09bd261a71f847f273dede54547ec7ef757731a8' },
-  { name: 'release 0.9', wire: 10, format: 6, commit: 'e7d63a2f9a65d5c151d74945a524edac9baa879d' },
-  { name: 'release 0.10', wire: 10, format: 6, commit: '2621d276e1320ff5f934a11873fafe74988c8afa' },
-  { name: 'release 0.11', wire: 10, format: 6, commit: '5118f68b61e44b01cba70cd3380f6cbf4ab9b7be' },
-  { name: 'release 0.12', wire: 10, format: 6, commit: 'de7320a765cabbf63e1319d9aff1ece512042023' }
-]
-
-export const PREVIOUS_RELEASE = OLD_RELEASES.at(-1) as (typeof OLD_RELEASES)[number]
+/** The only release that must run beside this one. The data of all releases is in test/fixtures/releases. */
+export const PREVIOUS_RELEASE = {
+  name: 'release 0.12',
+  wire: 10,
+  format: 6,
+  commit: 'de7320a765cabbf63e1319d9aff1ece512042023'
+}
 
 export function hasCommit(commit: string): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0

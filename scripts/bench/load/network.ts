@@ -5,7 +5,7 @@ import { parseConfigText, readConfigText, writeConfig } from '../../../dist/conf
 import { HOST, userUrls } from '../../../src/cli/devnet/ports.js'
 import { loadBuild, OWN_BUILD } from '../../../test/chaos/build.js'
 import { NodeProcess } from '../../../test/helpers/node-process.js'
-import { buildRelease, OLD_RELEASES } from '../../../test/helpers/old-release.js'
+import { buildRelease, PREVIOUS_RELEASE } from '../../../test/helpers/old-release.js'
 
 const VALIDATORS = 4
 const START_MS = 120_000
@@ -23,10 +23,10 @@ export interface LoadNetwork {
   stop(): Promise<void>
 }
 
-/** @param name `this`, the number of a release, which is then built in `workDir`, or the folder of a built copy */
+/** @param name `this`, the number of the previous release, which is then built in `workDir`, or the folder of a built copy */
 export async function findBuild(name: string, workDir: string): Promise<Build> {
-  const release = OLD_RELEASES.find((each) => each.name === `release ${name}`)
-  if (release !== undefined)
+  const release = PREVIOUS_RELEASE
+  if (release.name === `release ${name}`)
     return { name, main: buildRelease(release.commit, join(workDir, name)), wireVersion: release.wire }
   const { main, wireVersion } = name === 'this' ? OWN_BUILD : await loadBuild(name)
   return { name, main, wireVersion }

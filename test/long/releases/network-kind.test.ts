@@ -10,7 +10,7 @@ import { makeTempDir, onCleanup } from '../../helpers/cluster.js'
 import { readEventStream } from '../../helpers/event-stream.js'
 import { onFreePorts } from '../../helpers/node-dir.js'
 import { MAIN, type NodeProcess } from '../../helpers/node-process.js'
-import { buildRelease, hasCommit, OLD_RELEASES } from '../../helpers/old-release.js'
+import { buildRelease, hasCommit, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
 import { HOST } from '../../helpers/ports.js'
 import { succeed } from '../../helpers/project-network.js'
 import { lacking } from '../../helpers/rolling-update.js'
@@ -23,7 +23,7 @@ serve(({ text }, ledger) => {
 })`
 const PATIENCE_MS = 180_000
 /** The last release whose networks were open by default. */
-const { commit } = OLD_RELEASES.find(({ name }) => name === 'release 0.12')!
+const { commit } = PREVIOUS_RELEASE
 
 async function restart(node: NodeProcess, main: string): Promise<void> {
   if (node.isRunning) await node.stop()
