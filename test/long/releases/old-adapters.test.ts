@@ -21,7 +21,7 @@ const SERVER = "require('http').createServer((_, response) => response.end('serv
 async function startOn(release: string, name: string, json: object, files: Record<string, string>) {
   const project = writeTree(join(network.dir, `${name}-project`), { 'contract.json': JSON.stringify(json), ...files })
   const dir = join(network.dir, name)
-  await succeed('new', dir, '--binary', project)
+  await succeed('new', dir, '--binary', project, '--unsignedinputs', 'on')
   appendFileSync(join(dir, 'bin/hp-adapter.mjs'), `//! hp-p2p adapter, version ${release}\n`)
   const node = await network.start(dir)
   const deploy = (...words: string[]) => callCli(['deploy', dir, ...words, '--wait', '200'])
