@@ -15,18 +15,25 @@ const POLL_MS = 500
 const changeOf = ({ pending }: ConfigView, key: PublicKey) =>
   pending.find(({ wish: approval }) => approval.kind === 'add-validator' && approval.key === key) ?? null
 
-/** Returns the directories whose approvals count. */
-async function approveOn(dirs: string[], keys: PublicKey[], force: boolean): Promise<string[]> {
+/** Returns the directories whose approvals count, and the first failure. The other nodes may still make a quorum. */
+async function approveOn(dirs: string[], keys: PublicKey[], force: boolean) {
   const counted: string[] = []
+  let failure: AdminError | undefined
   for (const dir of dirs) {
-    const results = await adminPost(dir, '/v1/unl/add', { keys, force })
-    if (results.some(({ outcome }) => outcome === 'not-counted')) {
-      if (dirs.length > 1) printNote(`${dir}: ${NOT_COUNTED}`)
-    } else counted.push(dir)
-    for (const note of results.flatMap(({ notes }) => notes)) printNote(`forced, although ${printable(note)}`)
+    try {
+      const results = await adminPost(dir, '/v1/unl/add', { keys, force })
+      if (results.some(({ outcome }) => outcome === 'not-counted')) {
+        if (dirs.length > 1) printNote(`${dir}: ${NOT_COUNTED}`)
+      } else counted.push(dir)
+      for (const note of results.flatMap(({ notes }) => notes)) printNote(`forced, although ${printable(note)}`)
+    } catch (error) {
+      if (!(error instanceof AdminError)) throw error
+      if (dirs.length > 1) printNote(`${dir}: ${printable(error.message)}`)
+      failure ??= error
+    }
   }
-  if (counted.length === 0) throw new CliError(NOT_COUNTED)
-  return counted
+  if (counted.length === 0) throw failure ?? new CliError(NOT_COUNTED)
+  return { counted, failure }
 }
 
 /** The node's view of each key: that of a node on which it is not a validator yet, if there is one. */
@@ -48,7 +55,7 @@ function describe({ key, inForce, change }: Standing, names: NodeNames): string 
 export async function addValidators(dirs: string[], keys: PublicKey[], options: ApprovalOptions): Promise<void> {
   for (const dir of dirs) await requireContractDir(dir)
   const endMs = Date.now() + waitMsOf(options)
-  const counted = await approveOn(dirs, keys, options.force ?? false)
+  const { counted, failure } = await approveOn(dirs, keys, options.force ?? false)
   const reported = new Set<PublicKey>()
   const report = async (standings: Standing[]): Promise<void> => {
     const fresh = options.json ? [] : standings.filter(({ key }) => !reported.has(key))
@@ -71,6 +78,7 @@ export async function addValidators(dirs: string[], keys: PublicKey[], options: 
   await report(standings)
   const left = standings.filter(({ inForce }) => !inForce)
   if (options.json) printValue({ inForce: left.length === 0, validators: standings })
+  if (failure !== undefined) throw failure
   if (left.length === 0 || options.wait === undefined) return
   const others = left.filter(({ change }) => change !== null && change.needed > counted.length).map(({ key }) => key)
   const remedy =

@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { EXIT } from '../../../src/cli/errors.js'
 import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
 import { nodeAddress } from '../../../src/cli/options.js'
 import { readHex32 } from '../../../src/cli/terminal/pasted.js'
@@ -73,6 +74,21 @@ describe('an error repeats no secret', { timeout: 60_000 }, () => {
     expect([code === 0, stderr]).toEqual([false, expect.stringMatching(/^hp-p2p: .*\((hidden|an invitation)\)/)])
     for (const piece of wrap(secret, 12).slice(0, -1)) expect(stderr).not.toContain(piece)
   })
+})
+
+it('`unl add` of several keys asks the other nodes although one is down', { timeout: 60_000 }, async () => {
+  const asked: string[][] = []
+  const addValidators: AdminSource['addValidators'] = async ({ keys }) => {
+    asked.push(keys)
+    return keys.map(() => ({ outcome: 'pending', change: null, notes: [] }))
+  }
+  const up = await startNode({ addValidators })
+  const down = join(up, '../down')
+  await createContractDir(down)
+  const { code, stdout, stderr } = await callCli(['unl', 'add', down, up, KEY, HASH])
+  expect(asked).toEqual([[KEY, HASH]])
+  expect(stdout).toContain(`add validator ${HASH}`)
+  expect([code, stderr]).toEqual([EXIT.notReachable, expect.stringContaining(down)])
 })
 
 describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
