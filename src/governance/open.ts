@@ -32,7 +32,7 @@ export async function openMembership({ config, publicKey, ledgers, chain, signal
   const joinedId = await JoinedId.open(ledgers, log)
   const approvals = await Approvals.load(ledgers, chain.agreed, log)
   const wire = new WireUpgrade(chain, publicKey, log)
-  const lists = await GuestLists.open({ self: publicKey, ledgers, chain })
+  const lists = await GuestLists.open({ self: publicKey, ledgers, chain }, approvals.additions)
   const guests = new Guests({ lists, chain, isClosed: config.network.restrict, signal, log })
   return { joinedId, approvals, wire, guests }
 }

@@ -44,10 +44,14 @@ export async function admitGuest(node: NodeView, publicKey: PublicKey): Promise<
 }
 
 /**
- * Removes a guest. It throws if that node can still connect by other means, so that no script assumes it is shut out.
+ * Removes a guest, and the operator's approval of it as a validator, which would otherwise count as soon as anybody admits
+ * it again. It throws if that node can still connect by other means, so that no script assumes it is shut out.
  */
 export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<{ publicKey: PublicKey }> {
   const revoked = await node.invitations.revoke(publicKey)
+  const { agreed } = node.chain
+  // For a node that is no validator, the opposite approval only withdraws.
+  if (!agreed.unl.includes(publicKey)) await node.approvals.add({ kind: 'remove-validator', key: publicKey }, agreed)
   const wasCandidate = await node.guests.setCandidates([publicKey], false)
   const wasGuest = (await node.guests.setObserver(publicKey, false)) || wasCandidate || revoked > 0
   if (wasGuest) node.log.info({ peer: publicKey }, `the operator has expelled node ${publicKey}`)

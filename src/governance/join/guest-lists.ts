@@ -92,11 +92,13 @@ export class GuestLists implements LedgerListener {
     this.#options = options
   }
 
-  static async open(options: GuestListsOptions): Promise<GuestLists> {
+  /** @param approved the nodes that the operator still approves as validators. Approvals are stored apart from the guests. */
+  static async open(options: GuestListsOptions, approved: readonly PublicKey[] = []): Promise<GuestLists> {
     const { ledgers, chain } = options
     const lists = new GuestLists(options)
     lists.#observers = (await readStored(ledgers, META.own, v.array(v.string()))) ?? []
-    lists.#candidates = (await readStored(ledgers, META.candidates, v.array(v.string()))) ?? []
+    const candidates = (await readStored(ledgers, META.candidates, v.array(v.string()))) ?? []
+    lists.#candidates = candidates.filter((key) => approved.includes(key))
     lists.#inviter = await readStored(ledgers, META.inviter, INVITER)
     for (const validator of chain.agreed.unl) {
       const guests = await readStored(ledgers, META.of(validator), v.array(GUEST))

@@ -1,6 +1,7 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
+import { Approvals } from '../../../src/governance/approvals.js'
 import { Guests } from '../../../src/governance/guests.js'
 import { Invitations } from '../../../src/governance/invitations.js'
 import { type ClaimStage, createClaim, encodeClaim, encodeIntroduction } from '../../../src/governance/join/claims.js'
@@ -41,6 +42,7 @@ class Node {
     dates: new ConfigDates(GENESIS.config),
     isValidator: (key: string): boolean => this.chain.agreed.unl.includes(key)
   }
+  approvals!: Approvals
   guests!: Guests
   invitations!: Invitations
   #life = new AbortController()
@@ -59,7 +61,8 @@ class Node {
       on: this.listeners.set.bind(this.listeners),
       reviewGuests: () => {}
     } as unknown as Network
-    const lists = await GuestLists.open({ self: key, ledgers, chain })
+    this.approvals = await Approvals.load(ledgers, chain.agreed)
+    const lists = await GuestLists.open({ self: key, ledgers, chain }, this.approvals.additions)
     this.guests = new Guests({ lists, chain, isClosed, signal: this.#life.signal, log: pino({ level: 'silent' }) })
     this.invitations = await Invitations.open({ networkId, ledgers, chain, network })
     await this.guests.connect(network, this.invitations)
@@ -68,14 +71,14 @@ class Node {
 
   /** What the operator's commands see of this node. */
   get view(): NodeView {
-    const { guests, invitations, chain, key } = this
+    const { approvals, guests, invitations, chain, key } = this
     const config = { network: { restrict: true, observers: [] }, contract: {} }
     const parts = {
       network: { connected: () => [] },
       programs: { settingsOr: () => [] },
       log: pino({ level: 'silent' })
     }
-    return { ...parts, guests, invitations, chain, config, publicKey: key } as unknown as NodeView
+    return { ...parts, approvals, guests, invitations, chain, config, publicKey: key } as unknown as NodeView
   }
 
   stop(): void {
@@ -205,6 +208,36 @@ it('admits a future validator until its invitation expires, also while its host 
   expect(other.guests.has(ann)).toBe(true)
   await pass(601)
   expect(other.guests.has(ann)).toBe(false)
+})
+
+describe('a node that the operator approves as a validator', () => {
+  async function approveBoth() {
+    const pair = await createPair('validator')
+    await pair.host.approvals.addValidators([ann, bob], false)
+    await pair.host.guests.setCandidates([ann, bob], true)
+    return pair
+  }
+
+  it('loses the approval when it is expelled, so that it is not promoted once it is admitted as an observer', async () => {
+    const { host, admitting } = await approveBoth()
+    await expelGuest(host.view, ann)
+    expect(admitting(ann)).toEqual([false, false])
+    expect(host.approvals.own).toEqual([{ kind: 'add-validator', key: bob }])
+  })
+
+  it('is not proposed for removal if it is expelled after it has become a validator', async () => {
+    const { host, unl } = await approveBoth()
+    host.skipTo([...unl, ann])
+    await expect(expelGuest(host.view, ann)).rejects.toThrow('it is a validator')
+    expect(host.approvals.own).not.toContainEqual({ kind: 'remove-validator', key: ann })
+  })
+
+  it('is shut out at the next start if only the approval was withdrawn, as by a crash or by release 0.12', async () => {
+    const { host } = await approveBoth()
+    await host.approvals.add({ kind: 'remove-validator', key: ann }, host.chain.agreed)
+    await host.start()
+    expect([host.guests.has(ann), host.guests.has(bob)]).toEqual([false, true])
+  })
 })
 
 it('admits an observer until it is expelled, and never proposes it', async () => {
