@@ -38,7 +38,11 @@ export class Gathering {
 
   /** Returns whether the candidate is ready. Only its first readiness counts, so it cannot prolong the wait at will. */
   #observe(key: PublicKey, nowMs: number): boolean {
-    if (!this.#node.network.peer(key).connected) return false
+    if (!this.#node.network.peer(key).connected) {
+      // A node does not catch up while it is away, and days may pass between its `join` and its first start.
+      if (this.#seen.get(key)?.untilMs === undefined) this.#seen.delete(key)
+      return false
+    }
     const seen = this.#seen.get(key) ?? { connectedMs: nowMs }
     this.#seen.set(key, seen)
     const isReady = isReadyToVote(this.#node, key)

@@ -155,7 +155,7 @@ const findChange = (node: NodeView, wanted: ConfigApproval): PendingChangeView |
 
 /**
  * Approves all of these new validators or none, and lets them into a closed network. Each approval is held back until its
- * node has caught up. Returns a result for each key.
+ * node has caught up. Naming a validator withdraws the approval of its removal. Returns a result for each key.
  */
 export async function addValidators(
   node: NodeView,
@@ -163,10 +163,11 @@ export async function addValidators(
 ): Promise<ApprovalResult[]> {
   const additionOf = (key: PublicKey): ConfigApproval => ({ kind: 'add-validator', key })
   const fresh = [...new Set(keys)].filter((key) => !node.chain.isValidator(key))
+  const takenBack = new Set<PublicKey>()
   const resultOf = (key: PublicKey, outcome: ApprovalResult['outcome'], notes: string[] = []): ApprovalResult =>
     fresh.includes(key)
       ? { outcome, change: outcome === 'pending' ? findChange(node, additionOf(key)) : null, notes }
-      : { outcome: 'in-force', change: null, notes }
+      : { outcome: takenBack.has(key) ? 'taken-back' : 'in-force', change: null, notes }
   if (!node.engine.status.isValidator) return keys.map((key) => resultOf(key, 'not-counted'))
   const overridden = new Map<PublicKey, string>()
   for (const key of fresh) {
@@ -181,6 +182,9 @@ export async function addValidators(
   const guests = node.config.network.restrict ? fresh : []
   if (!node.guests.lists.hasRoomFor(...guests))
     throw new AdminError('refused', `this node may have ${OBSERVERS_MAX} guests: \`hp-p2p peers expel\` some first`)
+  const { agreed } = node.chain
+  for (const key of keys.filter((each) => agreed.unl.includes(each)))
+    if ((await node.approvals.add(additionOf(key), agreed)) === 'taken-back') takenBack.add(key)
   await node.approvals.addValidators(fresh, force).catch((error: unknown) => {
     throw error instanceof CodecError ? new AdminError('bad-request', error.message) : error
   })

@@ -60,6 +60,25 @@ it('a node that took long to catch up gives the others as long again', async () 
   expect(node.approvals.own).toEqual([add(1)])
 })
 
+it('the time between a join and the first run does not count as catching up', async () => {
+  const { node, peers } = await found({ [key(1)]: 0 })
+  delete peers[key(1)]
+  expect(node.approvals.own).toEqual([])
+  vi.advanceTimersByTime(1000 * GATHER_MS)
+  peers[key(1)] = TIP
+  expect(node.approvals.own).toEqual([])
+  vi.advanceTimersByTime(GATHER_MS)
+  expect(node.approvals.own).toEqual([add(1)])
+})
+
+it('naming a validator among several keys withdraws the approval of its removal', async () => {
+  const { node } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3, 4) })
+  await approve(node, { wish: remove(1) })
+  const results = await addValidators(node, { keys: [1, 2, 4].map(key) })
+  expect(results.map(({ outcome }) => outcome)).toEqual(['taken-back', 'in-force', 'pending'])
+  expect(node.approvals.own).toEqual([add(4)])
+})
+
 it('withdrawing an approval shuts its node out, and ends the wait for it', async () => {
   const { node, candidates } = await found(synced(1, 2))
   expect(await approve(node, { wish: remove(3) })).toMatchObject({ outcome: 'taken-back' })
