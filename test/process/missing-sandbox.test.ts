@@ -2,6 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { openNetwork } from '../../src/cli/devnet/network.js'
 import { runCli, runJson } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { NEEDS_LINUX } from '../helpers/needs.js'
@@ -53,6 +54,36 @@ describe('without a working sandbox', NEEDS_LINUX, () => {
     await node.stop()
   })
 
+  it('`join` names the command that goes on, which works once the remedy is applied', async () => {
+    forbidSandbox()
+    await editConfig(dir, { sandbox: 'off', restrict: false })
+    const founder = await onFreePorts(dir)
+    onTestFinished(async () => void (await founder.kill()))
+    await founder.start()
+    await founder.waitFor('its ledgers', ({ seq }) => seq > 0)
+    const joined = join(base, 'joined')
+    const address = `/ip4/127.0.0.1/tcp/${founder.ports.peerport}/ws`
+    vi.stubEnv('HP_P2P_CFG_IP', '127.0.0.1')
+    vi.stubEnv('HP_P2P_CFG_UPNP', 'off')
+    const { code, stderr } = await runCli([
+      'join',
+      joined,
+      address,
+      '--pubport',
+      `${port}`,
+      '--peerport',
+      `${port + 1}`
+    ])
+    expect([code, stderr]).toEqual([1, expect.stringMatching(REFUSAL)])
+    expect(stderr).toContain(`go on with \`hp-p2p run ${joined}\``)
+    vi.stubEnv('HP_P2P_CFG_SANDBOX', 'off')
+    const node = await onFreePorts(joined)
+    onTestFinished(async () => void (await node.kill()))
+    await node.start()
+    await node.waitFor('the network', ({ seq, sync }) => seq > 0 && sync === 'synced')
+    await Promise.all([node.stop(), founder.stop()])
+  })
+
   it('`devnet` and `check` run and say so, and the network keeps no such setting', async () => {
     forbidSandbox()
     const network = join(base, 'network')
@@ -65,5 +96,16 @@ describe('without a working sandbox', NEEDS_LINUX, () => {
     expect(await runCli(['replay', join(network, 'node1')])).toMatchObject({ code: 0 })
     const { code, stdout, stderr } = await runCli(['check', project])
     expect([code, stdout + stderr]).toEqual([0, expect.stringMatching(/without a sandbox.*Permission denied/)])
+  })
+
+  it('`devnet` does not turn the sandbox off if any node demands it, or listens beyond the loopback', async () => {
+    forbidSandbox()
+    const options = { dir: join(base, 'reachable'), nodes: 2, contract: 'echo-node', basePort: port }
+    const findLack = async () => (await openNetwork({ ...options, signal: new AbortController().signal })).sandboxLack
+    expect(await findLack()).toContain('Permission denied')
+    for (const keys of [{ sandbox: 'on' }, { sandbox: undefined, ip: '0.0.0.0' }]) {
+      await editConfig(join(options.dir, 'node2'), keys)
+      expect(await findLack()).toBeNull()
+    }
   })
 })

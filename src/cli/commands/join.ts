@@ -245,6 +245,13 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
         await followAdmission(() => current as RunningNode, joined.publicKey)
       })
     }
+  }).catch((error: unknown) => {
+    // The error's remedy does not say which command comes next, and `join` cannot be repeated.
+    if (current === null)
+      printNote(
+        `The node has joined, but cannot start. Remove the cause, and go on with \`hp-p2p run ${shellWord(dir)}\`:`
+      )
+    throw error
   })
 }
 

@@ -312,15 +312,20 @@ async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Pr
   return { ...current, dir, isNew: false, nodeDirs, note }
 }
 
-/** A local network has throwaway keys and listens on the loopback, so it runs on any machine, unless hp.cfg decides. */
-async function findLackOf(dir: string): Promise<string | null> {
-  const { sandbox } = parseConfigText((await readConfigText(dir)).text)
-  return sandbox === 'on' || sandbox === 'off' ? null : await findSandboxLack(dir)
+/**
+ * A local network has throwaway keys, so it runs on any machine, but only while no other machine can reach it and no
+ * hp.cfg demands the sandbox.
+ */
+async function findLackOf({ dir, nodeDirs }: OpenedNetwork): Promise<string | null> {
+  const all = await Promise.all(nodeDirs.map(async (each) => parseConfigText((await readConfigText(each)).text)))
+  const confined = all.filter(({ sandbox }) => sandbox !== 'off')
+  const mayTurnOff = confined.length > 0 && confined.every(({ ip, sandbox }) => ip === HOST && sandbox !== 'on')
+  return mayTurnOff ? await findSandboxLack(nodeDir(dir, 0)) : null
 }
 
 /** Opens the network that lies in a directory, or makes a new one there. */
 export async function openNetwork(options: NetworkOptions): Promise<Network> {
   const record = await readRecord(options.dir)
   const network = await (record === null ? createNetwork(options) : reopenNetwork(options, record))
-  return { ...network, sandboxLack: await findLackOf(nodeDir(options.dir, 0)) }
+  return { ...network, sandboxLack: await findLackOf(network) }
 }
