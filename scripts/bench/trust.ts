@@ -81,7 +81,7 @@ async function withNetwork<T>(packageDir: string, layout: Layout, work: (connect
     }
     for (const path of ['/v1/request', '/v1/read'])
       await Promise.all(NODES.map((node) => ask(node, path, { method: 'POST', body: 'get' })))
-    const { network } = (await (await ask(0, '/v1/info')).json()) as { network: string }
+    const { fullNetworkId: network } = (await (await ask(0, '/v1/info')).json()) as { fullNetworkId: string }
     await devnet.checkDelay?.()
     if (layout.down !== undefined) await devnet.kill(layout.down)
     return await work((node, isTrusted) => {

@@ -1,5 +1,5 @@
 /** The options of a client, with their defaults and their validation. */
-import { NETWORK_ID_RULE, parseNetworkId } from '../base/model/network-id.js'
+import { BARE_ID_PROVES_NOTHING, NETWORK_ID_RULE, parseNetworkId } from '../base/model/network-id.js'
 import { HotPocketClientError } from './errors.js'
 import { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
 import { type OpenWebSocket, openGlobalWebSocket } from './web-socket.js'
@@ -94,7 +94,10 @@ export function withDefaults(options: ClientOptions): Settings {
   settings.lastConnectTimeoutMs = options.connectTimeoutMs ?? settings.lastConnectTimeoutMs
   if (settings.network === undefined) return settings
   const network = String(settings.network).trim().toLowerCase()
-  if (parseNetworkId(network) === null) throw new HotPocketClientError('wrong_network', NETWORK_ID_RULE)
+  const id = parseNetworkId(network)
+  if (id === null) throw new HotPocketClientError('wrong_network', NETWORK_ID_RULE)
+  if (id.named === null && settings.validators === undefined)
+    throw new HotPocketClientError('wrong_network', BARE_ID_PROVES_NOTHING)
   if (settings.sign === false) throw new TypeError('`network` needs signed requests: leave out `sign: false`')
   return { ...settings, network, sign: true }
 }

@@ -72,7 +72,12 @@ const ADDRESSES: Record<string, Scene> = {
   'nobody listens': { ...NO_ADDRESS, nodes: ['dead'] },
   'a proxy demands a login': { ...NO_ADDRESS, nodes: [{ status: 401 }] },
   "a network's id as it is pasted": { ...ADD, network: ` ${network.toUpperCase()}\n` },
-  'the id of another network': { ...ADD, network: 'ab'.repeat(32), sees: failure('wrong_network'), runs: 0 }
+  'the id of another network': {
+    ...ADD,
+    network: 'ab'.repeat(32) + network.slice(64),
+    sees: failure('wrong_network'),
+    runs: 0
+  }
 }
 
 const ANSWERS: Record<string, Seen> = {

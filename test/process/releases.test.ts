@@ -586,7 +586,8 @@ describe('the bank that release 0.3 has stored', needsLanguage('python'), () => 
       const network = await carryOver(dir, project)
       const id = (await readFile(join(base, 'network.id'), 'utf8')).trim()
       const keyPair = await loadOrCreateKeyFile(join(base, 'user.key'))
-      const client = await HotPocketClient.connect(network.userUrls, { keyPair, network: id })
+      const validators = parseConfigText((await readConfigText(join(dir, 'node1'))).text).unl as string[]
+      const client = await HotPocketClient.connect(network.userUrls, { keyPair, network: id, validators })
       onCleanup(() => client.close())
       expect(await client.request('audit')).toBe(auditOf(160, 3))
       expect(await client.request('pay 5 2 40')).toBe('payment 4')

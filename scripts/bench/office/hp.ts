@@ -82,7 +82,7 @@ export async function startHp(site: Site, packageDir: string): Promise<Server> {
     devnet.start(node)
     for (;;) {
       const response = await fetch(new URL('/v1/info', devnet.urlOf(node).replace('ws', 'http'))).catch(() => null)
-      if (response?.ok) return ((await response.json()) as { network: string }).network
+      if (response?.ok) return ((await response.json()) as { fullNetworkId: string }).fullNetworkId
       await delay(50, null, { signal: site.ended })
     }
   }

@@ -92,7 +92,7 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
   return proven
 }
 
-/** Also takes a bare id, for a client that checks a receipt from a node that it trusts. */
+/** Also takes a bare id, for a client that was given no id, and so believes its node. */
 export function checkReceipt(receipt: unknown, options: VerifyOptions): Proven {
   const trustedId = parseNetworkId(options?.network)
   if (trustedId === null)

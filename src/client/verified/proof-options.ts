@@ -1,7 +1,7 @@
 /**
  * Decides whose signatures a proof from an untrusted node needs.
  *
- * Most networks begin with one validator. An id from that time, or a bare one, would let the founder prove anything for
+ * Most networks begin with one validator. An id from that time would let the founder prove anything for
  * ever. So a proof that one key could have made does not count, and a trusted node can tell the client a newer id.
  */
 import { parseNetworkId } from '../../base/model/network-id.js'

@@ -144,6 +144,9 @@ export class LibraryCaller implements Caller {
 
 export const httpUrlOf = (node: NodeProcess): string => node.userUrl.replace(/^ws/, 'http')
 
+export const fullIdAt = async (node: NodeProcess): Promise<string> =>
+  (await node.waitFor('its id', ({ fullNetworkId }) => typeof fullNetworkId === 'string')).fullNetworkId as string
+
 /** The table "Errors" of docs/http.md. */
 const KIND_OF_EFFECT: Record<string, Outcome['kind']> = { none: 'no effect', refused: 'not taken' }
 

@@ -12,7 +12,7 @@ import { drawRound, type FaultKind, type FaultPlan, type Manifest, SILENCING } f
 import { ChaosNetwork } from '../network.js'
 import { Timeline } from '../timeline.js'
 import { Watch } from '../watch.js'
-import { type Caller, HttpCaller, httpUrlOf, LibraryCaller } from './callers.js'
+import { type Caller, fullIdAt, HttpCaller, httpUrlOf, LibraryCaller } from './callers.js'
 import { type Dialect, PLAIN, speaking, WEB } from './dialects.js'
 import { askFinals, createAsker } from './finals.js'
 import type { Call, History } from './history.js'
@@ -375,8 +375,7 @@ class HistoryRun implements Run {
     const connect = async (): Promise<Caller | null> => {
       try {
         if (index % 3 === 0) return await LibraryCaller.connect(`js${index}`, this.build, urls, random)
-        const info = await fetch(`${httpUrlOf(this.network.node(0))}/v1/info`)
-        const { network } = (await info.json()) as { network: string }
+        const network = await fullIdAt(this.network.node(0))
         return await LibraryCaller.connect(`proven${index}`, this.build, urls, random, network)
       } catch (error) {
         failure = error

@@ -6,7 +6,7 @@ import type { RequestRow } from '../../../src/operator/admin-api/request-list.js
 import type { NodeProcess } from '../../helpers/node-process.js'
 import type { Random } from '../../sim/random.js'
 import type { Build } from '../build.js'
-import { httpUrlOf } from './callers.js'
+import { fullIdAt } from './callers.js'
 import type { Call } from './history.js'
 import type { Finding } from './model.js'
 import { CELLS, messageOf, type Write } from './register.js'
@@ -32,8 +32,7 @@ export class Witness {
   ) {}
 
   async begin(node: NodeProcess): Promise<void> {
-    const info = await fetch(`${httpUrlOf(node)}/v1/info`)
-    this.#network = ((await info.json()) as { network: string }).network
+    this.#network = await fullIdAt(node)
     await this.#at(node, (client) => client.request('listen witness', { timeoutMs: this.timeoutMs }))
   }
 

@@ -243,7 +243,7 @@ describe('a client that knows its network', () => {
       earlier ??= answered
       return earlier === answered ? answered : forge(answered, earlier)
     })
-    const options = { network: nodes.network.id }
+    const options = { network: nodes.network.firstId }
     const alone = await connect([liar], options)
     expect([await alone.request('a'), await codeOf(alone.request('a'))]).toEqual(['A', code])
     expect(await (await connect([liar, await nodes.start()], options)).request('a')).toBe('A')
@@ -254,7 +254,7 @@ describe('a client that knows its network', () => {
     const nodes = new PaperNodes()
     const [other, old] = [await nodes.start(undefined, { networkId: 'ab'.repeat(32) }), await startServer()]
     onTestFinished(() => old.server.stop())
-    const options = { network: nodes.network.id }
+    const options = { network: nodes.network.firstId }
     expect(await codeOf(connect([other], options))).toBe('wrong_network')
     expect(await codeOf(connect([old], options))).toBe('unsupported')
     expect(await codeOf((await connect([old], { sign: true })).request('a'))).toBe('unsupported')
@@ -304,7 +304,7 @@ describe('a QuorumClient', () => {
 
   it('takes one verified receipt for enough', async () => {
     const nodes = new PaperNodes()
-    const client = await connectTo(nodes, [silence, silence, nodes.run], { network: nodes.network.id })
+    const client = await connectTo(nodes, [silence, silence, nodes.run], { network: nodes.network.firstId })
     expect(await client.request('a')).toBe('A')
   })
 })

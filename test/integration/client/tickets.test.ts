@@ -36,7 +36,7 @@ describe('a ticket', () => {
     const { carry, signal } = abortWhenHeard((batch) => nodes.run(batch).then(silence))
     const client = await connect([await nodes.start(carry)])
     const errors = await Promise.all(['a', 'no', 'c'].map((text) => errorOf(client.request(text, { signal }))))
-    const heir = await connect([await nodes.start()], { network: nodes.network.id })
+    const heir = await connect([await nodes.start()], { network: nodes.network.firstId })
     const outcomes = errors.map(({ ticket }) => heir.outcome(`${ticket}\r\n`).catch(({ code }) => code))
     expect([await Promise.all(outcomes), nodes.executed]).toEqual([['A', 'contract_error', 'C'], [['a', 'no', 'c']]])
   })
@@ -107,7 +107,7 @@ describe('a ticket', () => {
       await expect(client.outcome(ticket.slice(0, end))).rejects.toThrow(TypeError)
     expect(await errorOf(client.outcome(ticket))).toMatchObject({ code: 'unknown_outcome', ticket })
     const others = new PaperNodes(new PaperNetwork(configOf(SIGNERS.slice(0, 1))))
-    const stranger = await connect([await others.start()], { network: others.network.id })
+    const stranger = await connect([await others.start()], { network: others.network.firstId })
     expect(await errorOf(stranger.outcome(ticket))).toMatchObject({ code: 'wrong_network' })
   })
 
@@ -209,7 +209,7 @@ describe('a client that knows its network', () => {
     'gets the answer to a request that a node has run, and of which it says $code',
     async (lie) => {
       const nodes = new PaperNodes()
-      const options = { network: nodes.network.id }
+      const options = { network: nodes.network.firstId }
       const liar = await nodes.start((batch) => nodes.run(batch).then(() => lie))
       const { code, ticket = '' } = await errorOf((await connect([liar], options)).request('a'))
       const client = await connect([liar, await nodes.start()], options)
@@ -220,7 +220,7 @@ describe('a client that knows its network', () => {
 
   it('does not call a request refused because all nodes of a QuorumClient are busy', async () => {
     const nodes = new PaperNodes()
-    const client = await QuorumClient.connect([(await nodes.start(() => BUSY)).url], { network: nodes.network.id })
+    const client = await QuorumClient.connect([(await nodes.start(() => BUSY)).url], { network: nodes.network.firstId })
     onTestFinished(() => client.close())
     expect(await errorOf(client.request('a'))).toMatchObject({ code: 'unknown_outcome', ticket: expect.any(String) })
   })

@@ -30,7 +30,7 @@ let browser: Browser
 /** The fixtures sign a request for this node, and verify its receipt. */
 async function startNode(): Promise<void> {
   const nodes = new PaperNodes()
-  const node = { url: (await nodes.start()).url, network: nodes.network.id }
+  const node = { url: (await nodes.start()).url, network: nodes.network.firstId }
   await writeFile(join(app, 'node.mjs'), `export const node = ${JSON.stringify(node)}`)
 }
 

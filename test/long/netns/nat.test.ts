@@ -69,7 +69,7 @@ describeLab('nodes behind NAT', () => {
     await network.start()
     await network.waitUntilReady()
     await network.waitUntilMeshed()
-    const id = (await network.statuses())[0]?.networkId as string
+    const id = (await network.statuses())[0]?.fullNetworkId as string
     for (const [index, { process }] of network.nodes.entries()) {
       const client = await HotPocketClient.connect(process.userUrl, { network: id, trust: [] })
       onTestFinished(() => client.close())

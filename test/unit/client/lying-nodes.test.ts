@@ -13,7 +13,7 @@ const codeOf = (call: Promise<unknown>) => call.catch(({ code }) => code)
 
 describe('a client that knows its network', () => {
   it('neither signs for nor believes another one that the node names next', async () => {
-    const network = new PaperNodes().network.id
+    const { id: network, firstId } = new PaperNodes().network
     const forgers = new PaperNodes(new PaperNetwork(configOf(SIGNERS.slice(0, 1))))
     const node = await forgers.start()
     const openWebSocket = (url: string) => {
@@ -25,7 +25,7 @@ describe('a client that knows its network', () => {
         socket.emit('message', Buffer.from(String(data).replace(forgers.network.id, network)), false)
       })
     }
-    const client = await connect([node], { network, openWebSocket })
+    const client = await connect([node], { network: firstId, openWebSocket })
     expect(await codeOf(client.request('a'))).toBe('bad_answer')
     expect(new Set(node.got.map(({ content }) => decodeRequestBatch(content).networkId))).toEqual(new Set([network]))
   })
@@ -42,7 +42,9 @@ describe('a client that knows its network', () => {
       return socket
     }
     return async (accepted: string[]) =>
-      codeOf((await connect([node], { network: nodes.network.id, recoveries: accepted, openWebSocket })).request('a'))
+      codeOf(
+        (await connect([node], { network: nodes.network.firstId, recoveries: accepted, openWebSocket })).request('a')
+      )
   }
 
   it('believes no branch that its recovery gave up', async () => {

@@ -12,7 +12,12 @@ import {
 } from '../../../src/base/model/confirmation.js'
 import { formatNetworkId, prefixOf } from '../../../src/base/model/network-id.js'
 import { CLOCK_ID, signedBytesOf } from '../../../src/base/model/no-effect-proof.js'
-import type { ClientOptions, HotPocketClient, SubscribeOptions } from '../../../src/client/node.js'
+import {
+  type ClientOptions,
+  type HotPocketClient,
+  QuorumClient,
+  type SubscribeOptions
+} from '../../../src/client/node.js'
 import { refusalOf } from '../../../src/users/confirm/service/answer-signer.js'
 import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
 import { encodeNotice } from '../../../src/users/websocket/protocol.js'
@@ -60,7 +65,7 @@ const claiming = (marker: string, fields: object) => (url: string) => {
 
 async function visit(conduct: Parameters<Site['open']>[1] = {}, options: ClientOptions = {}, site = new Site()) {
   const node = await site.open(0, conduct)
-  return { site, node, client: await connect([node], { network: site.network.id, trust: [], ...options }) }
+  return { site, node, client: await connect([node], { network: site.network.firstId, trust: [], ...options }) }
 }
 
 function idOf({ network }: Site, since: number, signers: typeof SIGNERS): string {
@@ -237,7 +242,7 @@ describe('a read at an untrusted node', () => {
     const site = new Site()
     const confirm: Cheat = (call) => call.refuse('failed', '')
     const [first, second] = [await site.open(0, { confirm }), await site.open(1, { confirm })]
-    const client = await connect([first, second], { network: site.network.id, trust: [] })
+    const client = await connect([first, second], { network: site.network.firstId, trust: [] })
     const { challenge } = client
     expect([await codeOf(client.read('price')), client.challenge]).toEqual(['unproven', challenge])
     delete second.conduct.confirm
@@ -253,7 +258,7 @@ describe('a read at an untrusted node', () => {
     }
     const nodes = [await site.open(0, { confirm }), await site.open(1)]
     const openWebSocket = vi.fn((url: string) => new WebSocket(url))
-    const client = await connect(nodes, { network: site.network.id, trust: [], openWebSocket })
+    const client = await connect(nodes, { network: site.network.firstId, trust: [], openWebSocket })
     const answers = await Promise.all(Array.from({ length: 10 }, () => client.read('price')))
     expect(new Set(answers)).toEqual(new Set(['price at 1']))
     // The first connection, the second opinion, and the move.
@@ -264,7 +269,7 @@ describe('a read at an untrusted node', () => {
     const site = new Site()
     const confirm: Cheat = (call) => call.refuse('failed', '')
     const nodes = [await site.open(0, { confirm }), await site.open(1, { confirm }), await site.open(2)]
-    const client = await connect(nodes, { network: site.network.id, trust: [] })
+    const client = await connect(nodes, { network: site.network.firstId, trust: [] })
     expect([await codeOf(client.read('price')), await client.read('price')]).toEqual(['unproven', 'price at 1'])
   })
 
@@ -277,7 +282,7 @@ describe('a read at an untrusted node', () => {
     ]
     const { signal } = stop
     const client = await connect(nodes, {
-      network: site.network.id,
+      network: site.network.firstId,
       trust: [],
       ...(cause === 'its client' && { signal })
     })
@@ -303,7 +308,7 @@ describe('a read at an untrusted node', () => {
       await site.paper.start(),
       await site.open(1)
     ]
-    expect(await (await connect(nodes, { network: site.network.id, trust: [] })).read('price')).toBe('price at 1')
+    expect(await (await connect(nodes, { network: site.network.firstId, trust: [] })).read('price')).toBe('price at 1')
   })
 })
 
@@ -430,7 +435,7 @@ describe('an untrusted node', () => {
     const site = new Site()
     const [cheat, honest] = [await site.open(0), await site.open(1)]
     const openWebSocket = (url: string) => (url === cheat.url ? claiming('"notice"', terms)(url) : new WebSocket(url))
-    const client = await connect([cheat, honest], { network: site.network.id, trust: [], openWebSocket })
+    const client = await connect([cheat, honest], { network: site.network.firstId, trust: [], openWebSocket })
     const startMs = Date.now()
     expect(await client.request('a', { timeoutMs: 25_000 })).toBe('A')
     for (const { content } of [...cheat.got, ...honest.got])
@@ -445,7 +450,7 @@ describe('an untrusted node', () => {
       socket = url === cheat.url ? claiming('"notice"', { batchBytes: 0 })(url) : new WebSocket(url)
       return socket
     }
-    const client = await connect([cheat, honest], { network: site.network.id, trust: [], openWebSocket })
+    const client = await connect([cheat, honest], { network: site.network.firstId, trust: [], openWebSocket })
     await client.request('a')
     socket?.terminate()
     await expect.poll(() => client.url, WAIT).toBe(cheat.url)
@@ -489,10 +494,20 @@ describe("a network's only founder", () => {
     return { ...lineage, signatures: [Buffer.from(signature).toString('base64')] }
   }
 
-  it.for(['a bare id', 'the id of its time'])('proves no read or answer with %s', async (kind) => {
+  it('is not believed with a bare id, which the client takes only together with validators', async () => {
     const site = startAlone()
-    const network = kind === 'a bare id' ? site.network.id : idOf(site, 0, FOUNDER)
-    const { client } = await visit({}, { network }, site)
+    const [node, network] = [await site.open(), site.network.id]
+    const refusal = { code: 'wrong_network', message: expect.stringContaining('use the whole word') }
+    for (const trust of [undefined, [], [node.url]])
+      await expect(connect([node], { network, trust })).rejects.toMatchObject(refusal)
+    await expect(QuorumClient.connect([node.url], { network })).rejects.toMatchObject(refusal)
+    expect(await (await connect([node], { network, validators: site.keys })).request('a')).toBe('A')
+    const validators = FIRMS.map(({ publicKey }) => publicKey)
+    expect(await codeOf((await connect([node], { network, validators })).request('a'))).toBe('bad_answer')
+  })
+
+  it('proves no read or answer with the id of its time', async () => {
+    const { client } = await visit({}, {}, startAlone())
     await expect(client.read('price')).rejects.toMatchObject({ code: 'unproven', message: LONE })
     await expect(client.request('a')).rejects.toMatchObject({ ticket: expect.any(String), message: LONE })
     expect(client.seenSeq).toBe(0)
@@ -513,7 +528,7 @@ describe("a network's only founder", () => {
     const timeMs = Date.now() + 3_600_000
     const prove = vi.fn(async () => ({ timeMs, verdict: await signAlone(site, { id: CLOCK_ID, expiryMs: timeMs }) }))
     const node = await site.paper.start(undefined, { timeMs }, prove)
-    await codeOf((await connect([node], { network: site.network.id, trust: [] })).request('a'))
+    await codeOf((await connect([node], { network: site.network.firstId, trust: [] })).request('a'))
     expect(prove).toHaveBeenCalled()
     expect(decodeRequestBatch(node.got[0]!.content).expiryMs).toBeLessThan(timeMs)
   })
@@ -529,7 +544,7 @@ describe("a network's only founder", () => {
     const site = startAlone()
     const node = await site.open()
     for (const options of [{ trust: [], validators: site.keys }, { trust: [node.url] }, {}]) {
-      const client = await connect([node], { network: site.network.id, ...options })
+      const client = await connect([node], { network: site.network.firstId, ...options })
       expect(await client.read('price')).toBe('price at 1')
       expect(await client.request('a', { receipt: true })).toHaveProperty('answer', 'A')
     }
@@ -555,7 +570,7 @@ describe("a network's only founder", () => {
       home = new WebSocket(url)
       return home
     }
-    const given = kind === 'is older' ? current : network.id
+    const given = kind === 'is older' ? current : old
     const client = await connect([own, other], { network: given, trust, openWebSocket })
     await codeOf(client.read('price'))
     home?.terminate()
@@ -572,7 +587,7 @@ describe('a trusted node', () => {
     const site = new Site()
     const [other, own] = [await site.open(0), await site.open(1)]
     const client = await connect([other, own], {
-      network: site.network.id,
+      network: site.network.firstId,
       trust: [`${own.url.replace('ws', 'HTTP')}/`]
     })
     expect([await client.read('price'), await client.request('a')]).toEqual(['price at 1', 'A'])
@@ -589,7 +604,7 @@ describe('a trusted node', () => {
     site.close('news 1\n')
     const seen: number[] = []
     for (const options of [{ trust: [own.url] }, {}]) {
-      const client = await connect([own], { network: site.network.id, ...options })
+      const client = await connect([own], { network: site.network.firstId, ...options })
       await listen(client)
       seen.push(client.seenSeq)
     }
@@ -606,7 +621,7 @@ describe('a trusted node', () => {
       if (url === own.url) home.dials++
       return new WebSocket(url === own.url && !home.isUp ? DEAD_URL : url)
     }
-    const client = await connect([other], { network: site.network.id, trust: [own.url], openWebSocket })
+    const client = await connect([other], { network: site.network.firstId, trust: [own.url], openWebSocket })
     return { site, other, own, home, client }
   }
 
@@ -650,7 +665,7 @@ describe('a trusted node', () => {
       home = claiming('"calls"', { timeMs: Date.now() - 3_600_000 })(url)
       return home
     }
-    const client = await connect([own, other], { network: site.network.id, trust: [own.url], openWebSocket })
+    const client = await connect([own, other], { network: site.network.firstId, trust: [own.url], openWebSocket })
     await client.read('price')
     home?.terminate()
     await expect.poll(() => client.url, WAIT).toBe(other.url)

@@ -31,7 +31,7 @@ describe('a client that insists on signatures, and whose clock is behind', () =>
     const timeMs = Date.now() + LAG_MS
     const prove = vi.fn(() => proofOf(nodes.network, timeMs))
     const node = await nodes.start(undefined, { timeMs }, prove)
-    const client = await connect([node], option === 'sign' ? { sign: true } : { network: nodes.network.id })
+    const client = await connect([node], option === 'sign' ? { sign: true } : { network: nodes.network.firstId })
     await Promise.all([client.request('a'), client.requestRaw('b')])
     await client.request('c')
     expect([nodes.executed, node.got.map(correctionOf)]).toEqual([

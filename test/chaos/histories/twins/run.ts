@@ -24,7 +24,7 @@ import type { Manifest } from '../../manifest.js'
 import type { ChaosNetwork } from '../../network.js'
 import { Timeline } from '../../timeline.js'
 import { Watch } from '../../watch.js'
-import { HttpCaller, httpUrlOf, LibraryCaller, post } from '../callers.js'
+import { fullIdAt, HttpCaller, LibraryCaller, post } from '../callers.js'
 import { PLAIN } from '../dialects.js'
 import { askFinals } from '../finals.js'
 import type { History } from '../history.js'
@@ -138,8 +138,7 @@ export class TwinsRun implements Run {
     this.#watch.start()
     await this.#untilHealed()
     this.#partition(HONEST, false)
-    const info = await fetch(`${httpUrlOf(network.node(0))}/v1/info`)
-    this.#networkId = ((await info.json()) as { network: string }).network
+    this.#networkId = await fullIdAt(network.node(0))
     for (let user = 0; user < this.options.users; user++) {
       const home = this.#homeOf(user).url
       const urls = [home, ...this.#gateways.slice(HONEST.length).map(({ url }) => url)]

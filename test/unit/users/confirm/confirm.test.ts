@@ -18,7 +18,7 @@ const USER = createKeyPair()
 const QUERY = ConfirmQuery.decode(new Uint8Array())
 
 const visit = async (site: Site, options: ClientOptions = {}) =>
-  connect([await site.open()], { network: site.network.id, trust: [], ...options })
+  connect([await site.open()], { network: site.network.firstId, trust: [], ...options })
 
 /** Returns the gaps and the values from the genesis up to the value `end`. */
 async function replay(site: Site, options?: ClientOptions, cursor = '0'): Promise<unknown[]> {
@@ -115,7 +115,7 @@ describe('a gateway', () => {
     const question = JSON.stringify({ user: USER.publicKey, after: 0, topics: ['news'], cursor: '0' })
     const confirm: Cheat = async (call, _, ask) =>
       call.answer(await ask(Buffer.from(`${'\0'.repeat(65)}${question}\n`)))
-    const stranger = await connect([await site.open(0, { confirm })], { network: site.network.id, trust: [] })
+    const stranger = await connect([await site.open(0, { confirm })], { network: site.network.firstId, trust: [] })
     await expect(stranger.read('')).rejects.toThrow('the question is malformed')
   })
 
