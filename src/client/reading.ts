@@ -4,7 +4,7 @@
  */
 import { type ClientErrorCode, HotPocketClientError } from './errors.js'
 import { type ConnectionReads, type CutOff, isUnavailable, READ_BLAMED } from './reads.js'
-import { Search } from './search.js'
+import { Search, SHORT_STAY_MS } from './search.js'
 import type { InDoubtBatches } from './signed/in-doubt-batches.js'
 import { StaleAnswers, staleError } from './stale-answers.js'
 import type { Transfers } from './transfers.js'
@@ -60,9 +60,6 @@ const UNANSWERED = new Set<ClientErrorCode>([
   'no_agreement'
 ])
 
-/** A caller who refuses stale data has no use for a node that is cut off, so the search for another resumes this soon. */
-const STRICT_STAY_MS = 3000
-
 /** Runs a client's reads. It tries the other nodes if one is silent, is cut off, or lacks the state for a read. */
 export class Reader {
   readonly #search: Search
@@ -82,7 +79,7 @@ export class Reader {
   async readCurrent(content: Uint8Array, after: number, ending: Ending): Promise<Uint8Array> {
     let mark: CutOff | null = null
     for (;;) {
-      this.#search.resumeIfDue(STRICT_STAY_MS)
+      this.#search.resumeIfDue(SHORT_STAY_MS)
       const { bytes, cutOff } = await this.read(content, after, ending).catch((error: unknown) => {
         throw mark !== null && (error as HotPocketClientError).code === 'timeout' ? staleError(mark) : error
       })

@@ -1,5 +1,7 @@
 /** When no node is better than the others, the client stays with one for this long before it looks again. */
 const STAY_MS = 60_000
+/** The same for a node that gives the caller nothing to use. */
+export const SHORT_STAY_MS = 3000
 
 /**
  * Bounds a client's search for a node that is up to date. In a network that has halted, every node is behind, and an

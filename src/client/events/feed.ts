@@ -9,7 +9,7 @@ import type { Calls, Refusal } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
 import { type ClientErrorCode, HotPocketClientError } from '../errors.js'
 import { encodeMessage } from '../frames.js'
-import { Search } from '../search.js'
+import { Search, SHORT_STAY_MS } from '../search.js'
 import type { Confirmer } from '../verified/confirmer.js'
 import { followVerified } from '../verified/events.js'
 import { decodeMessages, type StreamMessage, SUBSCRIBE_CALL } from './messages.js'
@@ -160,7 +160,8 @@ export class Feed {
       },
       retry: (reason) => {
         if (this.#search.isExhausted) this.#reportUnproven(reason)
-        this.#search.resumeIfDue()
+        // The search may have ended here, after a node that is behind but would at least let the feed begin.
+        this.#search.resumeIfDue(this.#hasBegun ? undefined : SHORT_STAY_MS)
         if (!this.#isEnded) this.#retry(reason, Math.min(++this.#failures, RETRY_MS.factorMax))
       },
       loss: this.#lose

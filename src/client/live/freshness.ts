@@ -49,7 +49,11 @@ export class Freshness {
 
   /** For the reads. Whoever has `onStale` accepts stale data, and hears of it before it is shown. */
   get onCutOff(): ReadOptions['onCutOff'] {
-    return this.onStale && (({ ageMs }) => this.#isStopped || this.#report(this.#beginDoubt(describeCutOff(ageMs), 0)))
+    return this.onStale && (({ ageMs }) => this.reportCutOff(describeCutOff(ageMs)))
+  }
+
+  reportCutOff(reason = 'the node is cut off from its network'): void {
+    if (!this.#isStopped) this.#report(this.#beginDoubt(reason, 0))
   }
 
   /** Call this after the messages have been applied, so that old rows never pass for current ones. */

@@ -143,6 +143,7 @@ export class LiveList<Row extends ListRow = ListRow> {
     return this.#host.follow({
       topics: withRereads([`${this.#name}/*`, `${this.#name}:*`, ...(this.#options.rereadOn ?? [])]),
       read,
+      acceptsStale: this.#options.onStale !== undefined,
       take: (messages, _, age) => {
         for (const message of messages) this.#take(message, read !== null)
         this.#settle()
@@ -172,6 +173,7 @@ export class LiveList<Row extends ListRow = ListRow> {
     if (this.#phase === 'closed' || message.type === 'behind') return
     if (message.type === 'gap') this.#restart()
     if (message.type === 'state' || !hasRead) this.#phase = 'following'
+    if (message.type === 'state' && message.cutOff !== undefined) this.#freshness.reportCutOff()
     if (message.type === 'state') this.#takeState(message.value)
     else if (message.type === 'event') this.#takeEvent(message)
     else if (message.type === 'progress') this.#judge(message.cursor)

@@ -611,6 +611,41 @@ describe('a trusted node', () => {
     expect(seen).toEqual([2, 0])
   })
 
+  /** The own node is cut off, and the other proves nothing. */
+  async function openInOutage() {
+    const site = new Site()
+    const [own, other] = [await site.open(0), await site.open(1, { confirm: (call) => call.refuse('busy', '') })]
+    Object.assign(site.at(0), { isBehind: true, contract: () => '[{"id":1}]' })
+    return { own, other, options: { network: site.network.id, trust: [own.url] } }
+  }
+
+  it('gives a live list its stale rows while it is cut off, after the mark', async () => {
+    const { own, options } = await openInOutage()
+    const client = await connect([own], options)
+    const story: unknown[] = []
+    client.liveList('rows', {
+      read: 'rows',
+      onStale: (why) => story.push(why),
+      onChange: ({ rows }) => story.push(rows)
+    })
+    await expect.poll(() => story, WAIT).toEqual(['the node is cut off from its network', [{ id: 1 }]])
+  })
+
+  it('is preferred while it is cut off to a node that proves nothing', async () => {
+    const { own, other, options } = await openInOutage()
+    // The own node is left before it has served the list, as it is when another subscription finds it behind.
+    own.conduct.subscribe = (call) => {
+      delete own.conduct.subscribe
+      call.refuse('busy', '')
+    }
+    const client = await connect([own, other], options)
+    hurry()
+    const startMs = performance.now()
+    const shown = await new Promise((onChange) => client.liveList('rows', { read: 'rows', onStale() {}, onChange }))
+    expect(shown).toMatchObject({ rows: [{ id: 1 }] })
+    expect(performance.now() - startMs).toBeLessThan(30_000)
+  })
+
   /** The client begins at the other node, and counts its attempts to reach its own. */
   async function displace() {
     hurry()

@@ -46,17 +46,23 @@ export class Validator {
     const { hub, log } = this.events
     const stopping = new AbortController()
     onTestFinished(() => stopping.abort())
+    const findCutOff = () => (this.isBehind ? { seq: log.head.seq, ageMs: 1, reason: 'it lags' } : null)
     this.reads = {
       isEnabled: true,
       toldSeq: 0,
       arrived: () => {},
-      readWithSeq: async (_user, content, _signal, { after = 0 } = {}) => {
+      get cutOff() {
+        return findCutOff()
+      },
+      readWithSeq: async (_user, content, _signal, { after = 0, acceptsStale } = {}) => {
         const { seq } = log.head
+        if (this.isBehind && !acceptsStale) throw new ReadError('unavailable', 'it is cut off')
         if (after > seq) throw new ReadError('unavailable', 'it is behind')
         this.readCount++
         const text = Buffer.from(content).toString().trim()
         const payload = Buffer.from(await this.contract(text, seq))
-        return { seq, outputs: [encodeFrame({ id: NO_ID, kind: text === 'no' ? 'error' : 'text', payload })] }
+        const kind = text === 'no' ? 'error' : text === 'rows' ? 'json' : 'text'
+        return { seq, outputs: [encodeFrame({ id: NO_ID, kind, payload })] }
       }
     }
     this.calls = new ConfirmCalls({
