@@ -5,6 +5,8 @@ export interface ProgramFault {
   /** It may hold the program's own text. */
   found: string
   remedy: string
+  /** Set if the program has skipped a migration, so that its deploy must not count as a success. */
+  skipsStep?: true
 }
 
 export const describeProgramFault = ({ found, remedy }: ProgramFault): string => `${found}: ${remedy}`

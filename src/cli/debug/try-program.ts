@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ConsensusConfig, Hash } from '../../base/model/index.js'
-import type { ProgramFault } from '../../base/model/program-fault.js'
+import { describeProgramFault, type ProgramFault } from '../../base/model/program-fault.js'
 import { WIRE, wireOf } from '../../base/model/wire.js'
 import { whileSpare } from '../../base/system/disk-reserve.js'
 import type { NodeConfig } from '../../config/index.js'
@@ -96,6 +96,8 @@ async function runTwice(
       if (run.outcome.nplMessages > 0 && run.status === 'failed') return { ...facts, verdict: 'unknown' }
       if (run.status === 'failed')
         return { ...facts, verdict: 'failed', reason: run.result.parts.failure, lines: printed.split('\n') }
+      const skip = run.outcome.faults?.find(({ skipsStep }) => skipsStep)
+      if (skip !== undefined) return { ...facts, verdict: 'failed', reason: describeProgramFault(skip) }
       await run.result.save(scratch.state.stateDir)
       runs.push(run)
     }

@@ -55,7 +55,7 @@ import { awaitFirstRun, awaitTrial } from './await-execution.js'
 import { describeChanges, findChanges } from './changes.js'
 import { type ConfirmOptions, confirmDefaults } from './confirm-defaults.js'
 import { finishDryRun, showTextChanges, tryOnCopy } from './dry-run.js'
-import { warnOfProgramFaults } from './faults.js'
+import { refuseSkippedStep, warnOfProgramFaults } from './faults.js'
 import { refuseUndone } from './undone.js'
 
 export interface DeployOptions extends ApprovalOptions, CommandOptions, ConfirmOptions, Pick<GrantOptions, 'deny'> {
@@ -190,7 +190,10 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   if (options.wait === undefined) return
   const made = (await adminRequest(dir, '/v1/programs')).deployments.findLast((each) => each.hash === hash)
   await (made?.trial === undefined ? awaitFirstRun(dirs, waitMsOf(options)) : awaitTrial(dirs, made, waitMsOf(options)))
-  warnOfProgramFaults((await adminRequest(dir, '/v1/status')).lastExecution?.faults)
+  const faults = (await adminRequest(dir, '/v1/status')).lastExecution?.faults
+  // A script would answer a failed rollback with another one.
+  if (hash === inForce || !hasRun(deployments, hash)) refuseSkippedStep(faults)
+  warnOfProgramFaults(faults)
   if (!options.json) printLine(`program ${nameProgram(hash)}: in force`)
 }
 

@@ -53,6 +53,7 @@ export function findProgramFaults(printed: string, ledger: Hash): ProgramFault[]
   if (edited !== undefined)
     faults.push({
       kind: 'migration',
+      skipsStep: true,
       found: `migration ${edited} has changed since it ran, or another step has taken its place, and what stands there now is skipped`,
       remedy:
         'list the steps that have run first, as they were, and new ones after them (see "Migrations" in docs/data.md)'

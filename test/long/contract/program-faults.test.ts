@@ -1,10 +1,11 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { HotPocketClient } from '../../../src/client/node.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { runCli } from '../../helpers/cli.js'
 import { Cluster } from '../../helpers/cluster.js'
+import { unpackRelease } from '../../helpers/release.js'
 import { waitUntil } from '../../helpers/wait.js'
 
 const cluster = await Cluster.start({ contract: 'echo.sh', nodes: 1 })
@@ -44,6 +45,19 @@ it('a deploy that would skip a migration is rolled back, and says how to accept 
   // The later tests go on with the first list, so the accepting step runs only on a copy.
   writeContract(`${edited.slice(0, -1)}, ${refusal.exec(ended.stderr)?.[1]}]`)
   expect(await callCli(['deploy', dir, project, '--dry-run'])).toMatchObject({ code: 0 })
+})
+
+it('a deploy fails if the library of release 0.12 skips a migration', async () => {
+  const [old, library] = [join(cluster.dir, 'release'), join(project, 'bin/hp-contract.mjs')]
+  await unpackRelease('12', old)
+  const current = readFileSync(library)
+  onTestFinished(() => writeFileSync(library, current))
+  copyFileSync(join(old, 'project/bin/hp-contract.mjs'), library)
+  writeContract(SOUND.replace('tax', 'vat'))
+  const tried = await callCli(['deploy', dir, project, '--dry-run'])
+  for (const each of [tried, await deploy()])
+    expect(each).toMatchObject({ code: 1, stderr: expect.stringContaining('migration 1 has changed since it ran') })
+  expect(await callCli(['deploy', dir, 'previous', '--wait', '200'])).toMatchObject({ code: 0 })
 })
 
 it('status names a failed job across a crash, and jobs run without a request', async () => {
