@@ -18,6 +18,9 @@ export class CliError extends Error {
   }
 }
 
+/** Not all lines of a script are done. Its exit code holds even if a signal has ended the command. */
+export class ScriptFailure extends CliError {}
+
 export function usageError(message: string): CliError {
   return new CliError(message, EXIT.usage)
 }

@@ -218,8 +218,10 @@ async function runCalls(
     throw new CliError(message, exitCodeOf(verdicts))
   } finally {
     void client.close()
-    await receipts?.close()
-    await tickets?.close()
+    // A network file system reports a failed write only now, when the requests have run.
+    await Promise.all([receipts?.close(), tickets?.close()]).catch((error: unknown) => {
+      throw new CliError(messageOf(error), EXIT.inDoubt)
+    })
   }
 }
 

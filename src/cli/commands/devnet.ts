@@ -132,7 +132,7 @@ async function pipe(cluster: Cluster, options: DevnetOptions): Promise<void> {
     const session = new UserSession(client, showPlain, lineEndOf(cluster))
     const sending = session.learnRate().then(() => sendLines(session, process.stdin, options.timeout * 1000))
     sending.catch(() => {})
-    await Promise.race([sending, cluster.waitForInterrupt()])
+    await Promise.race([sending, cluster.waitForInterrupt().then(() => session.conclude())])
   } finally {
     process.stdin.destroy()
     await client.close()

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { formatCount } from '../../base/util/format.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { variableOf } from '../../config/index.js'
-import { CliError } from '../errors.js'
+import { CliError, ScriptFailure } from '../errors.js'
 import { onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { exitNow } from '../start/exit.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
@@ -131,7 +131,7 @@ export async function runCluster(
     await serve()
     if (options.once && cluster.died !== null) throw new CliError(cluster.died)
   } catch (error) {
-    if (!cluster.signal.aborted) throw error
+    if (!cluster.signal.aborted || (error instanceof ScriptFailure && !isLeft)) throw error
     if (options.once && !isLeft) throw new CliError('interrupted')
   } finally {
     await differences.settled(cluster.signal)

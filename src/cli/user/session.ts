@@ -17,7 +17,7 @@ import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Outpu
 import { NOT_TAKEN, RawOutputs } from '../../client/signed/raw-inputs.js'
 import { Terms } from '../../client/signed/terms.js'
 import { isWellFormed, toJson } from '../../sdk/node/exact-json.js'
-import { CliError, EXIT } from '../errors.js'
+import { CliError, EXIT, ScriptFailure } from '../errors.js'
 import { answersFrames, type LineAnswer, LineAnswers } from './line-answers.js'
 import { exitCodeOf, type Verdict } from './verdicts.js'
 
@@ -227,7 +227,7 @@ export class UserSession {
       inDoubt > 0 && `do not repeat the ${inDoubt} in doubt`,
       done > 0 && `do not repeat the ${done} done`
     ]
-    throw new CliError(facts.filter((fact) => fact !== false).join('; '), exitCode)
+    throw new ScriptFailure(facts.filter((fact) => fact !== false).join('; '), exitCode)
   }
 
   get #signs(): boolean {

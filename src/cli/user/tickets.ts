@@ -62,10 +62,13 @@ export async function readTickets(given: string): Promise<string[]> {
 
 /** Says how to learn the outcome of a ticket's request. */
 export async function adviseOn(ticket: string): Promise<string> {
-  let word = ticket
-  if (ticket.length > SHOWN_LENGTH) {
-    word = join(await makeUniqueDir(join(tmpdir(), 'hp-ticket-')), 'ticket')
-    await writeFile(word, `${ticket}\n`, { mode: 0o600 })
-  }
+  // A full disk must cost neither the ticket nor the exit code.
+  const word = ticket.length > SHOWN_LENGTH ? await saveTicket(ticket).catch(() => ticket) : ticket
   return `do not repeat it, but learn its outcome with --outcome ${word}`
+}
+
+async function saveTicket(ticket: string): Promise<string> {
+  const path = join(await makeUniqueDir(join(tmpdir(), 'hp-ticket-')), 'ticket')
+  await writeFile(path, `${ticket}\n`, { mode: 0o600 })
+  return path
 }

@@ -40,6 +40,24 @@ describe('devnet', () => {
     expect(code).toBe(1)
     for (const word of words) expect(stderr).toMatch(word)
   })
+  it('does not report a success if it is stopped while a piped line is open', async () => {
+    const contract = await writeProgram(join(await makeTempDir(), 'slow.sh'), [
+      '#!/bin/bash',
+      `input=$(sed -n '/^ "user": {/,$p' | grep -m1 -xE ' +[0-9]+,' | tr -dc 0-9)`,
+      '[[ -n $input ]] && grep -q hello <&"$input" && echo running >&2 && exec sleep 600',
+      'exit 0'
+    ])
+    const child = spawn(process.execPath, [MAIN, 'devnet', '-n', '1', '--logs', 'all', '--contract', contract])
+    const ended = once(child, 'close')
+    child.stdout.resume()
+    child.stdin.write('hello\n')
+    let said = ''
+    child.stderr.on('data', (chunk) => {
+      said += chunk
+      if (said.includes('running') && !child.killed) child.kill('SIGINT')
+    })
+    expect([await ended, said]).toEqual([[3, null], expect.stringContaining('do not repeat the 1 in doubt')])
+  })
   it.each(['who reads it has gone', 'its terminal is closed'])('removes what it made when %s', async (why) => {
     const tmpdir = await makeTempDir()
     const args = [MAIN, 'devnet', '-n', '1', ...(why.startsWith('who') ? ['--once'] : [])]
