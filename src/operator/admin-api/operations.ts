@@ -91,6 +91,8 @@ export interface BackupResult {
   lacksProgram?: boolean | undefined
   /** A hash of the names and sizes of the original program's files, and their total size. */
   originalProgram?: { digest: string; bytes: number } | undefined
+  /** Short hashes of its recipients, and of the names of its private files and its integrations' public keys. */
+  secrets?: { for: string[]; has: string[] } | undefined
   /** What was left out, in words. */
   notes: string[]
   /** How many backups are kept, if the disk has room for fewer than `keep`. */

@@ -1,7 +1,8 @@
 /**
  * A backup's label says which ledgers it has, as in `1to500`, or with a gap `1to20_340to500`. It stands unencrypted in
  * the file's first bytes, because a node cannot decrypt its backups, and operators' scripts rely on their names.
- * It ends with the outline of the original program, as in `_bin0123456789abx4096`, which release 0.12 ignores.
+ * Then come the outline of the original program, as in `_bin0123456789abx4096`, and the hashes of secrets.ts:
+ * those of the recipients after `_for`, and the others after `_has`. Release 0.12 ignores all that.
  */
 import type { KeptRange } from '../../storage/ledger/index.js'
 import type { Outline } from './original-outline.js'
@@ -9,6 +10,8 @@ import type { Outline } from './original-outline.js'
 /** The label, and whether the keys follow, are within so many bytes. */
 export const HEAD_BYTES = 1024
 const RANGES_MAX = 4
+export const HASHES_MAX = { for: 8, has: 40 }
+export const HASH_DIGITS = 8
 const RANGE = /(\d{1,16})to(\d{1,16})/g
 
 /** Names only the longest ranges. */
@@ -26,6 +29,12 @@ export function parseOutline(label: string): Outline | null {
   const [, digest, bytes] = /_bin([0-9a-f]+)x(\d{1,16})/.exec(label) ?? []
   return digest === undefined ? null : { digest, bytes: Number(bytes) }
 }
+
+export const formatHashes = (list: 'for' | 'has', hashes: string[]): string =>
+  hashes.length === 0 ? '' : `_${list}${hashes.join('')}`
+
+export const parseHashes = (list: 'for' | 'has', label: string): string[] =>
+  new RegExp(`_${list}([0-9a-f]+)`).exec(label)?.[1]?.match(new RegExp(`.{${HASH_DIGITS}}`, 'g')) ?? []
 
 /** Finds the label in a manifest or a header of age. Returns '' for a backup from before release 0.11. */
 export const findLabel = (head: string): string =>

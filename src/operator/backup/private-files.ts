@@ -125,6 +125,15 @@ export class PrivateFiles {
     return [...this.#given.keys(), ...this.#files.map(({ path }) => path)]
   }
 
+  get nonEmptyPaths(): string[] {
+    return [...this.#given.keys(), ...this.#files.filter(({ bytes }) => bytes > 0).map(({ path }) => path)]
+  }
+
+  /** The content from `replace`, if any. */
+  givenAt(path: string): Buffer | undefined {
+    return this.#given.get(path)
+  }
+
   /** Files, folders and links. */
   get count(): number {
     return this.#outline.length + this.#files.length + this.#given.size

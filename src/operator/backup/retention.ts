@@ -12,11 +12,11 @@
  */
 import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../storage/ledger/index.js'
 import type { BackupResult } from '../admin-api/operations.js'
-import { formatLabel, parseLabel, parseOutline } from './label.js'
+import { formatLabel, parseHashes, parseLabel, parseOutline } from './label.js'
 import { readMark } from './names.js'
 import type { Outline } from './original-outline.js'
 
-export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore' | 'lacksProgram' | 'originalProgram'>
+export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore' | 'lacksProgram' | 'originalProgram' | 'secrets'>
 
 /** Returns null for a backup without a label. */
 type RangesOf = (name: string) => KeptRange[] | null
@@ -38,6 +38,10 @@ export interface Place {
 const UNLABELLED = 'it has no label that says which ledgers it has: delete it by hand once you do not need it'
 const OTHER_PROGRAM =
   'files of the original program have changed or vanished since: if that is intended, delete it by hand'
+const LOST_SECRET =
+  "it has a private file or an integration's key that the newer backups lack, or another recipient: if that is intended, delete it by hand"
+/** A contract may keep renaming its private files, which must not fill the disk with backups. */
+const FOR_SECRETS_MAX = 4
 
 /** Reading a backup takes long, and the rule may ask about one several times. */
 export function askOnce<T>(ask: (name: string) => Promise<T>): (name: string) => Promise<T> {
@@ -69,8 +73,12 @@ export async function findSpared(
   const all = [...newest, ...outdated]
   const ranges = new Map([[made.name, made.ledgers ? parseLabel(formatLabel(made.ledgers.ranges)) : null]])
   const ofOtherProgram: (Outline & { name: string })[] = []
+  const secrets = new Map<string, string[]>()
   for (const name of all) {
     const label = await place.readLabel(name)
+    // An unencrypted backup opens for all former recipients.
+    const recipients = made.secrets?.for.length ? parseHashes('for', label ?? '') : []
+    secrets.set(name, [...recipients, ...parseHashes('has', label ?? '')])
     const outline = parseOutline(label ?? '')
     if (outline && made.originalProgram && outline.digest !== made.originalProgram.digest)
       ofOtherProgram.push({ name, ...outline })
@@ -90,6 +98,10 @@ export async function findSpared(
   if (ofOtherProgram.some(({ name }) => outdated.includes(name)))
     for (const ranked of [ofOtherProgram, ofOtherProgram.toSorted((a, b) => b.bytes - a.bytes)])
       spare(await pick(ranked.map(({ name }) => name)), OTHER_PROGRAM)
+  // A node of release 0.12 lists none.
+  if (made.secrets !== undefined)
+    for (const name of await findLastHolders([...made.secrets.for, ...made.secrets.has], secrets, outdated, pick))
+      if (!spared.has(name)) spare(name, LOST_SECRET)
   const kept = [made.name]
   const adds = (name: string) => findExtra(made, rangesOf, kept, name).answers.length > 0
   if (outdated.some(adds))
@@ -105,6 +117,33 @@ export async function findSpared(
     kept.push(best)
   }
   return spared
+}
+
+/**
+ * Returns the newest good backup for each secret that the new one lacks and an outdated one has.
+ *
+ * @param secrets those of each older backup, beginning with the newest backup
+ */
+async function findLastHolders(
+  present: string[],
+  secrets: Map<string, string[]>,
+  outdated: string[],
+  pick: (ranked: string[]) => Promise<string | undefined>
+): Promise<string[]> {
+  const saved = new Set(present)
+  // The likeliest secrets come first in a label. Among equals, the earlier loss wins, so that later ones never displace it.
+  const lost = outdated
+    .toReversed()
+    .flatMap((name) => secrets.get(name)?.map((hash, place) => ({ hash, place })) ?? [])
+    .sort((a, b) => a.place - b.place)
+  const holders: string[] = []
+  for (const { hash } of lost) {
+    if (saved.has(hash) || holders.length === FOR_SECRETS_MAX) continue
+    const holder = (await pick([...secrets.keys()].filter((name) => secrets.get(name)?.includes(hash)))) as string
+    for (const each of secrets.get(holder) ?? []) saved.add(each)
+    if (outdated.includes(holder)) holders.push(holder)
+  }
+  return holders
 }
 
 export const describeSpared = (spared: Map<string, string>, show: (name: string) => string): string[] =>

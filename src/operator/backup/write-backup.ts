@@ -24,7 +24,7 @@ import type { BackupResult } from '../admin-api/index.js'
 import { type ArchiveTarget, type ArchiveWriter, VERSIONS, writeArchive } from './archive.js'
 import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
-import { formatLabel, formatOutline } from './label.js'
+import { formatHashes, formatLabel, formatOutline } from './label.js'
 import { findLastSound, type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
 import { OBSERVERS_MAX, savedMetas } from './metas.js'
 import { type ProgramCheck, requireProgram } from './needed-programs.js'
@@ -33,6 +33,7 @@ import { checkBackupFolder } from './place.js'
 import { PrivateFiles } from './private-files.js'
 import type { Contents } from './retention.js'
 import { readSavedSettings } from './saved-settings.js'
+import { hashRecipients, hashSecrets } from './secrets.js'
 import { writeState } from './state-entries.js'
 
 /** This many ledgers below the tip are searched for the state's root. */
@@ -171,7 +172,6 @@ async function writePinned(
   const earlier = await findEarlier(ledgers, options.signal)
   const ranges = [...earlier.ranges, ...(first <= last ? [{ first, last }] : [])]
   const originalProgram = await outlineOriginal(dir)
-  const label = formatLabel(ranges) + formatOutline(originalProgram)
   const contents: Contents = {
     originalProgram,
     ledgers: { ranges, prunedBefore: await ledgers.older.findPrunedBefore(), lacksOutputs },
@@ -185,6 +185,11 @@ async function writePinned(
   // They are listed before the file exists, which may come to lie among them.
   const privateFiles = await PrivateFiles.list(config, options.signal)
   if (running?.integrations) privateFiles.replace(INTEGRATIONS, Buffer.from(running.integrations))
+  const { recipients = [] } = options
+  const secrets = { for: hashRecipients(recipients), has: keys ? await hashSecrets(dir, privateFiles) : [] }
+  contents.secrets = secrets
+  const hashes = formatHashes('for', secrets.for) + formatHashes('has', secrets.has)
+  const label = formatLabel(ranges) + formatOutline(originalProgram) + hashes
   const write = async (archive: ArchiveWriter): Promise<string[]> => {
     const observers = (options.observers ?? []).slice(0, OBSERVERS_MAX)
     const manifest: Manifest = {
@@ -239,7 +244,6 @@ async function writePinned(
   }
   const privateEntries = keys ? privateFiles.count : 0
   const version = privateEntries > 0 ? VERSIONS.privateFiles : VERSIONS.plain
-  const { recipients = [] } = options
   const encryption = recipients.length > 0 ? { recipients, holdsKeys: keys, label } : undefined
   const { sha256, ...written } = await writeArchive(target, 'backup', write, { nodeDir: dir, version, encryption })
   const place = { seq, timeMs, hasOpenInputs: hasWork(header), tip: last }

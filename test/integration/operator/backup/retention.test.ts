@@ -60,6 +60,7 @@ class Site {
   ledgers!: LedgerStore
   state!: StateStore
   history: number | 'full' = 'full'
+  recipients = recipients
   /** No `history` that this directory has had and left asks for the ledgers before this one. */
   givenUpBefore = 1
   roomBytes = 2 ** 30
@@ -186,7 +187,7 @@ class Site {
   }
 
   #backUp(keep: number) {
-    const { kind, folder, dir, far } = this
+    const { kind, folder, dir, far, recipients } = this
     const order = { keep, prune: kind === 'folder', isProgramWhole, ...(kind === 'rclone' && { recipients }) }
     const write = () => backUp(this, folder, order)
     if (kind === 'folder') return write()
@@ -467,4 +468,65 @@ it.for(KINDS)('deletes no backup for one that lacks the program: %s', async (kin
   expect(site.list()).toEqual(names)
   fs.writeFileSync(program, '')
   expect([names[2], await site.night(1)]).toEqual(site.list())
+})
+
+const integrationsOf = (...keys: string[]) =>
+  JSON.stringify({ integrations: keys.map((key) => ({ publicKey: key.repeat(64) })) }, null, 2)
+
+it.for(KINDS)("keeps the last backup with a private file, or with an integration's key: %s", async (kind) => {
+  const site = await new Site(kind).create()
+  const write = (path: string, text: string) => fs.writeFileSync(join(site.dir, path), text)
+  write('signing.key', 'secret')
+  write('cfg/integrations.json', integrationsOf('a', 'b', 'c'))
+  await site.night(1)
+  const withFile = await site.night(1)
+  write('signing.key', '')
+  const withKey = await site.night(1)
+  write('cfg/integrations.json', integrationsOf('a', 'd'))
+  // `integration remove` loses no key.
+  write('cfg/removed-integration-cc.json', integrationsOf('c'))
+  await site.night(1)
+  const newest = await site.night(1)
+  expect(site.list()).toEqual([withFile, withKey, newest])
+  expect(site.notes.join()).toMatch(new RegExp(`${withFile}.* is kept, because it has a private file`))
+  write('signing.key', 'secret')
+  write('cfg/integrations.json', integrationsOf('a', 'b', 'd'))
+  expect([await site.night(1)]).toEqual(site.list())
+})
+
+it('keeps the last backup that a former recipient can open', async () => {
+  const site = await new Site('rclone').create()
+  const last = await site.night(1)
+  site.recipients = [await identityToRecipient(await generateIdentity())]
+  await site.night(1)
+  expect([last, await site.night(1)]).toEqual(site.list())
+})
+
+it('keeps few backups for private files that come and go, and the one with a lost key among them', async () => {
+  const site = await new Site('folder').create()
+  const nightWith = async (path: string) => {
+    fs.writeFileSync(join(site.dir, path), 'data')
+    const name = await site.night(1)
+    fs.rmSync(join(site.dir, path))
+    return name
+  }
+  for (const day of [1, 2, 3]) await nightWith(`app-2027-01-0${day}.log`)
+  expect(site.list()).toHaveLength(1)
+  fs.writeFileSync(join(site.dir, 'cfg/tls.key'), 'secret')
+  let withKey = ''
+  for (const name of 'abcdef') withKey = await nightWith(name)
+  fs.rmSync(join(site.dir, 'cfg/tls.key'))
+  for (const name of 'ghijkl') await nightWith(name)
+  expect(site.list()).toHaveLength(5)
+  expect(site.list()).toContain(withKey)
+})
+
+it('has room for the longest label in the head of an encrypted backup, and of a plain one', async () => {
+  for (const kind of ['folder', 'rclone'] as const) {
+    const site = await new Site(kind).create()
+    site.recipients = await Promise.all([...'012345678'].map(async () => identityToRecipient(await generateIdentity())))
+    for (let index = 0; index < 100; index++) fs.writeFileSync(join(site.dir, `cfg/${index}`), 'secret')
+    await site.night(1)
+    expect([await site.night(1)]).toEqual(site.list())
+  }
 })
