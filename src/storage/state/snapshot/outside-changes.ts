@@ -119,7 +119,9 @@ export class OutsideChanges {
 
   #boundsOfAdded(): Bounds {
     const disk = measureSizedDisk(path.dirname(this.#file))
-    return { entries: ADDED.entries, bytes: disk === null ? BYTES_MAX : disk.totalBytes * ADDED.shareOfDisk }
+    // A disk may have less room than that share.
+    const bytes = disk === null ? BYTES_MAX : Math.min(disk.totalBytes * ADDED.shareOfDisk, disk.freeBytes)
+    return { entries: ADDED.entries, bytes }
   }
 
   async #move({ file, rel }: Stranger, folder: string): Promise<void> {

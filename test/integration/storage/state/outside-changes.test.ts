@@ -248,11 +248,14 @@ describe('a change of the state directory from outside', { timeout: 120_000 }, (
     expect(site.aside).toMatchObject({ 'state-added-1/media/file': 'file - mine' })
   })
 
-  it('leaves most of the disk free if a script rewrites one file again and again', async () => {
+  it.each([
+    ['an empty disk', { blocks: 1000, bavail: 1000 }],
+    ['a disk that is nearly full', { blocks: 10_000, bavail: 100 }]
+  ])('leaves room on %s if a script rewrites one file again and again', async (_, room) => {
     const { statfsSync } = fs
-    const statfs = vi.spyOn(fs, 'statfsSync').mockImplementation((at) => ({ ...statfsSync(at), blocks: 1000 }))
+    const statfs = vi.spyOn(fs, 'statfsSync').mockImplementation((at) => ({ ...statfsSync(at), ...room }))
     onTestFinished(() => statfs.mockRestore())
-    const size = measureDisk(site.box.dir).totalBytes / 25
+    const size = (40 * measureDisk(site.box.dir).totalBytes) / room.blocks
     for (let index = 0; index < 24; index++) {
       site.box.write('export', makeBytes(size, index))
       await site.store.undoOutsideChanges(site.store.committedRoot)
