@@ -3,23 +3,30 @@
  * volume was lost or not mounted, so the directory records its network in cfg/, beside the key that has voted there.
  *
  * The mark is written only after the genesis is on disk. So a mark without a genesis always means a loss.
+ * A read-only cfg/ gets no mark, and so founds no network at all.
  */
 
-import { readFile } from 'node:fs/promises'
+import { access, constants, readFile } from 'node:fs/promises'
 import type { Hash } from '../base/model/index.js'
-import { replaceFile } from '../base/util/durable-file.js'
-import { ifThere, listIfThere } from '../base/util/files.js'
+import { isReadOnly, replaceFile } from '../base/util/durable-file.js'
+import { exists, listIfThere } from '../base/util/files.js'
 import { NodeError } from '../base/util/node-error.js'
 import { contractPaths } from './paths.js'
 
-/** Returns null without a mark, and '' for a damaged one, which still shows that the directory has had a network. */
+/** Returns null without a mark, and '' for a damaged or unreadable one, which still shows that the directory has had a network. */
 async function readMark(dir: string): Promise<string | null> {
-  const text = await ifThere(readFile(contractPaths(dir).networkMark, 'utf8'))
-  return text === null ? null : (/^[0-9a-f]{64}$/.exec(text.trim())?.[0] ?? '')
+  const { networkMark } = contractPaths(dir)
+  if (!(await exists(networkMark))) return null
+  // Configuration management may have given the file to root.
+  const text = await readFile(networkMark, 'utf8').catch(() => '')
+  return /^[0-9a-f]{64}$/.exec(text.trim())?.[0] ?? ''
 }
 
 export async function markNetwork(dir: string, networkId: Hash): Promise<void> {
-  if ((await readMark(dir)) !== networkId) await replaceFile(contractPaths(dir).networkMark, `${networkId}\n`)
+  if ((await readMark(dir)) === networkId) return
+  await replaceFile(contractPaths(dir).networkMark, `${networkId}\n`).catch((error: unknown) => {
+    if (!isReadOnly(error)) throw error
+  })
 }
 
 export const LOST_HISTORY_REMEDY =
@@ -28,18 +35,29 @@ export const LOST_HISTORY_REMEDY =
 const describeLoss = (dir: string): string =>
   `${contractPaths(dir).hist} has no ledgers, but this directory already belongs to a network, and would found a second one`
 
+/** Other checks explain a directory that this user cannot read. */
+async function lacksGenesis(dir: string): Promise<boolean> {
+  const names = await listIfThere(contractPaths(dir).hist).catch(() => null)
+  return names !== null && !names.includes('ledgers') && !names.includes('ledgers.genesis')
+}
+
 /** Returns the cause if hist/ has lost both the ledgers and the copy of the genesis. It opens no store. */
 export async function findLostHistory(dir: string): Promise<string | null> {
-  // Other checks explain a directory that this user cannot read.
-  const names = await listIfThere(contractPaths(dir).hist).catch(() => null)
-  if (names === null || names.includes('ledgers') || names.includes('ledgers.genesis')) return null
-  return (await readMark(dir).catch(() => null)) === null ? null : describeLoss(dir)
+  return (await lacksGenesis(dir)) && (await readMark(dir).catch(() => null)) !== null ? describeLoss(dir) : null
+}
+
+async function requireFirstFounding(dir: string): Promise<void> {
+  if ((await readMark(dir)) !== null) throw new NodeError(`${describeLoss(dir)}: ${LOST_HISTORY_REMEDY}`)
+  const { cfg, hist } = contractPaths(dir)
+  if (await access(cfg, constants.W_OK).then(() => false, isReadOnly))
+    throw new NodeError(
+      `${hist} has no ledgers, and ${cfg} is read-only, so nothing shows whether this directory already belongs to a network. If it is new, make that folder writable for the first start. Otherwise the ledgers are missing: ${LOST_HISTORY_REMEDY}`
+    )
 }
 
 /** Call this before anything is written into hist/, which may be the mount point of a missing volume. @throws NodeError */
 export async function refuseLostHistory(dir: string): Promise<void> {
-  const cause = await findLostHistory(dir)
-  if (cause !== null) throw new NodeError(`${cause}: ${LOST_HISTORY_REMEDY}`)
+  if (await lacksGenesis(dir)) await requireFirstFounding(dir)
 }
 
 /**
@@ -47,10 +65,9 @@ export async function refuseLostHistory(dir: string): Promise<void> {
  * @throws NodeError if the directory is marked with another network
  */
 export async function requireMarkedNetwork(dir: string, stored: Hash | null): Promise<void> {
+  if (stored === null) return await requireFirstFounding(dir)
   const marked = await readMark(dir)
-  if (marked === null) return
-  if (stored === null) throw new NodeError(`${describeLoss(dir)}: ${LOST_HISTORY_REMEDY}`)
-  if (marked === '' || marked === stored) return
+  if (!marked || marked === stored) return
   const { hist, networkMark } = contractPaths(dir)
   throw new NodeError(
     `${hist} has the ledgers of network ${stored}, but ${networkMark} names ${marked}: mount this node's own volume, or delete that file if these are its ledgers`

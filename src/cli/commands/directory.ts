@@ -22,7 +22,7 @@ import { CliError, usageError } from '../errors.js'
 import { readPlainHistory } from '../operator/history-option.js'
 import { identify } from '../operator/identity.js'
 import { untilSignal } from '../operator/long-task.js'
-import { adviseOnEntry, adviseOnKey, loadRekey, readAgreed, refuseLossOfValidator } from '../operator/new-key.js'
+import { adviseOnEntry, adviseOnKey, keepOldKey, loadRekey, readAgreed } from '../operator/new-key.js'
 import { describeOwnName, nameOption } from '../operator/node-names.js'
 import { describeKind, warnIfExposed } from '../operator/open-network.js'
 import { findContract, findImportsBehind } from '../operator/own-program.js'
@@ -222,12 +222,14 @@ async function runRekey(dir: string, options: JsonOption & { force?: boolean }):
   await requireContractDir(dir)
   const agreed = await readAgreed(dir)
   await withCommandLock(dir, async () => {
-    if (!options.force) await refuseLossOfValidator(dir, agreed)
+    const keptIn = options.force ? null : await keepOldKey(dir, agreed)
     // The directory is usually a fresh copy, and `cp` syncs nothing.
     await makeDurable(await realpath(dir))
     const result = await (await loadRekey()).rekeyContractDir(dir)
     const config = await loadConfig(dir, { checkFiles: false })
     const id = identify(config)
+    if (keptIn !== null)
+      printNote(printable(`note: the old key is kept in ${keptIn}: delete that file once you do not need it`))
     if (result.linkedTo !== undefined)
       printNote(
         printable(
@@ -298,8 +300,8 @@ export function addDirectoryCommands(program: Command): void {
     .action(runNew)
   program
     .command('rekey <dir>')
-    .description('Give a stopped node or a copied directory a new key, and drop the old key and its journal.')
-    .option('--force', "drop a validator's key too, as in a copy of its directory")
+    .description('Give a stopped node or a copied directory a new key, and drop the journal of the old one.')
+    .option('--force', "destroy the old key, even a validator's, as in a copy of its directory")
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  cp -r node1 node2 && hp-p2p rekey ./node2 --force')
     .action(runRekey)

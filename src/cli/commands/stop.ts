@@ -6,6 +6,7 @@ import { findNodeProcess } from '../../base/system/directory-lock.js'
 import { closedError, hasLedgers } from '../../base/system/directory-owner.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import { adminRequest, type NodeStatus } from '../../operator/admin-api/index.js'
+import { WITHOUT_INTEGRATIONS } from '../../operator/admin-api/key-words.js'
 import { SECOND_RELAY } from '../../operator/admin-api/resilience-words.js'
 import { CliError } from '../errors.js'
 import { orOffline } from '../operator/node-api.js'
@@ -38,18 +39,20 @@ export function askBeforeStop(dir: string, timeoutS = STATUS_WAIT_S): Promise<No
   return adminRequest(dir, '/v1/status', { timeoutMs }).catch(() => null)
 }
 
-/** A key that probably still exists, as on a closed volume, is no `problem`, and gets only `warnOfMissingKeys`. */
+const listKeyLosses = (status: NodeStatus | null) =>
+  status?.conditions.filter(({ code, cause }) => code === 'key-missing' && !cause.endsWith(WITHOUT_INTEGRATIONS)) ?? []
+
+/** It also refuses what `status` only warns of, because a deleted key file looks like one on a closed volume. */
 export function refuseLossOfKey(status: NodeStatus | null): void {
-  const loss = status?.conditions.find(({ code, severity }) => code === 'key-missing' && severity === 'problem')
+  const [loss] = listKeyLosses(status)
   if (loss === undefined) return
   throw new CliError(
     `${printable(loss.cause)}, and the running node may have the only copy of its keys: first follow "A lost key" in docs/recovery.md. If you have a copy, use \`hp-p2p stop --force\``
   )
 }
 
-export function warnOfMissingKeys(status: NodeStatus | null): void {
-  for (const { code, cause } of status?.conditions ?? []) {
-    if (code !== 'key-missing') continue
+function warnOfMissingKeys(status: NodeStatus | null): void {
+  for (const { cause } of listKeyLosses(status)) {
     printNote(
       `warning: ${printable(cause)}. After the stop, you need the original file or a backup to use its keys again: see "A lost key" in docs/recovery.md`
     )

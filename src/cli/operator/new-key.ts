@@ -4,7 +4,9 @@
  */
 
 import { lstat, realpath } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { ConsensusConfig } from '../../base/model/index.js'
+import { replaceFile } from '../../base/util/durable-file.js'
 import { isWithin } from '../../base/util/is-within.js'
 import {
   contractPaths,
@@ -25,19 +27,27 @@ export async function readAgreed(dir: string): Promise<ConsensusConfig | null> {
 }
 
 /**
- * Nothing tells a copy of a directory from the original, which may have the only copy of its key. To keep the old key in
- * the directory instead would hand it to whoever gets the copy.
+ * Keeps `rekey` from destroying the only copy of a key. Nothing tells a copy of a directory from the original, and a key
+ * that stays in a copy goes to whoever gets that. So an observer's key is kept, and a validator's is refused. A key that
+ * has never run, and that shares its `unl` with no other, is worth no more than the new one.
  *
- * @throws CliError if `rekey` would destroy a key that is, or may be, a validator's
+ * @returns the file that now holds the key, if any
+ * @throws CliError if the key is, or may be, a validator's
  */
-export async function refuseLossOfValidator(dir: string, agreed: ConsensusConfig | null): Promise<void> {
-  const { seckey, pubkey } = parseConfigText((await readConfigText(dir)).text)
+export async function keepOldKey(dir: string, agreed: ConsensusConfig | null): Promise<string | null> {
+  const { seckey, pubkey, unl } = parseConfigText((await readConfigText(dir)).text)
   // `rekey` leaves a key file alone, and a linked hp.cfg that lies elsewhere.
-  const { config } = contractPaths(dir)
+  const { cfg, config } = contractPaths(dir)
   const isShared = (await lstat(config)).isSymbolicLink() && !isWithin(await realpath(config), await realpath(dir))
-  if (typeof seckey !== 'string' || isShared) return
+  if (typeof seckey !== 'string' || isShared) return null
   const key = String(pubkey).toLowerCase()
-  if (agreed === null ? (await findLostHistory(dir)) === null : !agreed.unl.includes(key)) return
+  if (agreed !== null && !agreed.unl.includes(key)) {
+    const path = join(cfg, `old-key-${key.replace(/\W/g, '').slice(0, 16)}`)
+    await replaceFile(path, `${seckey}\n`)
+    return path
+  }
+  const hasCofounders = Array.isArray(unl) && unl.length > 1 && unl.includes(pubkey)
+  if (agreed === null && !hasCofounders && (await findLostHistory(dir)) === null) return null
   const role =
     agreed === null ? 'may be a validator' : agreed.unl.length === 1 ? 'is the only validator' : 'is a validator'
   throw new CliError(

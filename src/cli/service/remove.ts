@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { asUser } from '../../base/system/credentials.js'
 import { exists } from '../../base/util/files.js'
-import { askBeforeStop, refuseLossOfKey, warnOfMissingKeys, warnOfStandstill } from '../commands/stop.js'
+import { askBeforeStop, refuseLossOfKey, warnOfStandstill } from '../commands/stop.js'
 import { CliError } from '../errors.js'
 import { printLine, printNote } from '../terminal/output.js'
 import { findBackupSettings, formatBackupFlags } from './backups.js'
@@ -36,7 +36,6 @@ async function plan(service: Service): Promise<Step[]> {
   // The node's socket could be a link to one that only root may use.
   const status = (await exists(NODES)) ? await asUser(await findOwner(NODES), () => askBeforeStop(service.dir)) : null
   refuseLossOfKey(status)
-  warnOfMissingKeys(status)
   warnOfStandstill(status)
   return [...steps, { says: 'reload systemd', run: () => runTool('systemctl', 'daemon-reload') }]
 }

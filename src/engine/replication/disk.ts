@@ -11,7 +11,6 @@ import type { Logger } from 'pino'
 import { networkIdOf } from '../../base/codec/index.js'
 import type { Genesis, Hash } from '../../base/model/index.js'
 import { clearSetgid } from '../../base/system/setgid.js'
-import { isReadOnly } from '../../base/util/durable-file.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { SetAside } from '../../base/util/set-aside.js'
 import { contractPaths, markNetwork, type NodeConfig, requireMarkedNetwork } from '../../config/index.js'
@@ -109,7 +108,7 @@ export async function openDisk(
   // The genesis is stored last. A node that is killed earlier starts as a new node, and does not conclude that it lost
   // its journal.
   if (isFirstStart) await ledgers.putGenesis(genesis)
-  if (hasCfg) await markIfWritable(config.dir, networkId, log)
+  if (hasCfg) await markNetwork(config.dir, networkId)
   await ledgers.older.noteSetting(config.history)
   const agreed = await ledgers.configAt(ledgers.tip().seq + 1)
   if (agreed === null) throw new NodeError('the config in force is not in the ledger store')
@@ -123,16 +122,6 @@ export async function openDisk(
   if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', mayVoteFrom: knownFrom })
   const opened = { aside, ledgers, chain, recoveries, state, runner, genesis, networkId, restartWithoutVotes }
   return { ...opened, journal, journalFile: file, journalRecords: records, tip, knownFrom, abstentionReasons }
-}
-
-/** Configuration management may keep cfg/ read-only, and must then supply the mark too. */
-async function markIfWritable(dir: string, networkId: Hash, log: Logger): Promise<void> {
-  await markNetwork(dir, networkId).catch((error: unknown) => {
-    if (!isReadOnly(error)) throw error
-    log.warn(
-      `${contractPaths(dir).networkMark} cannot be written: put ${networkId} into it, so that the node founds no second network if hist/ is lost`
-    )
-  })
 }
 
 function logKeyAccess({ contract }: NodeConfig, log: Logger): void {

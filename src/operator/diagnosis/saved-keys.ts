@@ -16,6 +16,7 @@ import { errorCodeOf } from '../../base/util/thrown.js'
 import { contractPaths, keyFileOf, type NodeConfig, parseConfigText, parseSecretKey } from '../../config/index.js'
 import type { Integration } from '../../users/integrations/types.js'
 import type { DoctorCheck } from '../admin-api/index.js'
+import { WITHOUT_INTEGRATIONS } from '../admin-api/key-words.js'
 import { raise } from './check.js'
 
 /** This is far above any real file, and bounds the cost of a wrong one. */
@@ -127,6 +128,6 @@ function examineUnloaded(dir: string): DoctorCheck[] {
   )
   if (!found?.isMild) return []
   const subject = relative(dir, path)
-  const cause = `${subject} ${found.what}, so the node runs without its integrations`
+  const cause = `${subject} ${found.what}, ${WITHOUT_INTEGRATIONS}`
   return [raise('key-missing', cause, 'restart the node once that file can be read', { subject, state: 'warning' })]
 }

@@ -171,7 +171,8 @@ it('leaves its key off the disk beneath a closed volume', async () => {
   fs.rmSync(join(vault, 'hp.cfg'))
   expect(await run('status', node.dir)).toContain('key-missing')
   expect(await count(node)).toBe(4)
-  const stopped = await callCli(['stop', node.dir])
+  expect(await callCli(['stop', node.dir])).toMatchObject({ code: 1, stderr: expect.stringContaining('only copy') })
+  const stopped = await callCli(['stop', node.dir, '--force'])
   expect(stopped).toMatchObject({ code: 0, stderr: expect.stringContaining('warning: cfg/hp.cfg is a link to') })
   expect([...findHolders(dir, seckey), ...findHolders(node.dir, seckey)]).toEqual([])
 })
@@ -236,8 +237,11 @@ it('does not give the only validator a new key, unless its directory is a copy',
   expect([readKey(), fs.existsSync(join(node.dir, 'hist/journal'))]).toEqual([key, true])
   await run('rekey', node.dir, '--force')
   expect(readKey()).not.toBe(key)
-  // An observer's key costs the network nothing.
+  const ofObserver = readKey()
   await run('rekey', node.dir)
+  expect(readKey()).not.toBe(ofObserver)
+  expect(findHolders(node.dir, key)).toEqual([])
+  expect(findHolders(node.dir, ofObserver)).toEqual([`cfg/old-key-${ofObserver.slice(64, 80)}`])
 })
 
 it("is stopped only by force with another node's hp.cfg, and then advises the old one first", async () => {
