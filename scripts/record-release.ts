@@ -312,7 +312,7 @@ async function recordBackfill(): Promise<NonNullable<Sample['backfill']>> {
   await runJson(['backup', second, 'whole.hpb'])
   await rm(second, { recursive: true })
   await runJson(['restore', 'whole.hpb', second, '--quick'])
-  await runJson(['forget-votes', second])
+  await runJson(['forget-votes', second, '--force'])
   await runJson(['backup', second, 'partial-backups', '--keep', '1'])
   const { firstSeq } = await runJson<VerifyResult>(['ledger', 'verify', second])
   assert.ok(firstSeq > 1)

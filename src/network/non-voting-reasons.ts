@@ -1,7 +1,7 @@
 /**
  * Encodes the reasons why a node cannot vote, for hello and status messages. They serve
- * diagnosis and the guard on changes of the validators. They travel as a bit set, so that a peer cannot choose the text
- * that an operator reads.
+ * diagnosis, `forget-votes` and the guard on changes of the validators. They travel as a bit set, so that a peer cannot
+ * choose the text that an operator reads.
  */
 
 /** The position in this list gives the bit, from the second lowest on. New entries go to the end. */
@@ -14,7 +14,8 @@ const REASONS = [
   'no-state',
   'no-program',
   'backlog',
-  'unconfirmed'
+  'unconfirmed',
+  'awaits-observers'
 ] as const
 
 /** `other` stands for the bits of a later release. */

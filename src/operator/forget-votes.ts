@@ -6,6 +6,7 @@
 
 import { formatCount } from '../base/util/format.js'
 import { explainAbstention } from '../consensus/abstention.js'
+import type { PeerInfo } from '../network/index.js'
 import { AdminError } from './admin-api/index.js'
 import type { VotesOutcome } from './admin-api/votes.js'
 import { LOST_VOTES } from './diagnosis/absentees.js'
@@ -15,29 +16,41 @@ type View = Pick<NodeView, 'chain' | 'engine' | 'ledgers' | 'network' | 'publicK
 
 const NAMED_MAX = 8
 
-function nameSome(keys: string[], kind: string): string {
-  return `${formatCount(keys.length, kind)} (${keys.slice(0, NAMED_MAX).join(', ')}${keys.length > NAMED_MAX ? ', …' : ''})`
+function nameSome(keys: string[], kind: string): string[] {
+  if (keys.length === 0) return []
+  const more = keys.length > NAMED_MAX ? ', …' : ''
+  return [`${formatCount(keys.length, kind)} (${keys.slice(0, NAMED_MAX).join(', ')}${more})`]
 }
 
-/** Returns what may still bring later ledgers. */
-function listAwaited({ chain, engine, ledgers, network, publicKey }: View): string[] {
-  const { seq: tip } = ledgers.tip()
-  const { awaitedObservers, isCatchingUp } = engine.status
+/**
+ * Returns the missing nodes, which may have later ledgers. Perhaps only one validator's backup knows an observer, and
+ * its wait ends once any validator has forgotten its votes. So all validators wait with it.
+ */
+function listMissing({ chain, engine, network, publicKey }: View): string[] {
+  const { awaitedObservers } = engine.status
   const others = chain.agreed.unl.filter((key) => key !== publicKey).map((key) => network.peer(key))
-  const absent = others.filter(({ isResponsive, seq }) => !isResponsive || seq === null)
-  const isBehind = isCatchingUp || others.some(({ connected, seq }) => connected && seq !== null && seq > tip)
+  const keysOf = (isMeant: (peer: PeerInfo) => boolean) => others.filter(isMeant).map((peer) => peer.publicKey)
+  const absent = keysOf(({ isResponsive, seq }) => !isResponsive || seq === null)
+  const waiting = keysOf(({ nonVotingReasons }) => nonVotingReasons?.includes('awaits-observers') === true)
   return [
-    ...(absent.length > 0
-      ? [
-          nameSome(
-            absent.map((peer) => peer.publicKey),
-            'validator'
-          )
-        ]
-      : []),
-    ...(awaitedObservers.length > 0 ? [nameSome(awaitedObservers, 'observer')] : []),
-    ...(isBehind ? [`the ledgers after ${tip}`] : [])
+    ...nameSome(absent, 'validator'),
+    ...nameSome(awaitedObservers, 'observer'),
+    ...nameSome(waiting, 'validator').map((names) => `the observers that \`hp-p2p status\` names on ${names}`)
   ]
+}
+
+/** Returns what may still bring later ledgers. `force` gives up missing nodes, but never the ledgers of one that is here. */
+function listAwaited(node: View, force: boolean): string[] {
+  const { seq: tip } = node.ledgers.tip()
+  const ahead = node.network.peers().filter(({ connected, seq }) => connected && seq !== null && seq > tip)
+  const sources = nameSome(
+    ahead.map((peer) => peer.publicKey),
+    'node'
+  )
+  const later = sources.map((names) => `the ledgers after ${tip}, from ${names}`)
+  if (force) return later
+  if (later.length === 0 && node.engine.status.isCatchingUp) later.push(`the ledgers after ${tip}`)
+  return [...listMissing(node), ...later]
 }
 
 function hasRememberingQuorum({ chain, engine, network, publicKey }: View): boolean {
@@ -62,7 +75,7 @@ export function forgetVotes(node: View, force = false): VotesOutcome {
   }
   // They may know its old votes, and their ledgers end its abstention safely.
   if (hasRememberingQuorum(node)) return { outcome: 'not-needed', ...place }
-  const awaited = force ? [] : listAwaited(node)
+  const awaited = listAwaited(node, force)
   if (awaited.length > 0) return { outcome: 'waits', awaited, ...place }
   engine.forgetVotes()
   return { outcome: 'forgets', ...place }

@@ -63,7 +63,7 @@ export async function expectCommandsToWork(stored: string): Promise<void> {
 export async function restoreLoneNode(backup: string, node: string): Promise<void> {
   await rm(node, { recursive: true })
   await callJson(['restore', backup, node, '--replay'])
-  await callJson(['forget-votes', node])
+  await callJson(['forget-votes', node, '--force'])
 }
 
 /** Gives the project today's library or adapter, and deploys it. */

@@ -7,7 +7,7 @@ import { AdminError, adminPost } from '../../operator/admin-api/index.js'
 import type { VotesOutcome } from '../../operator/admin-api/votes.js'
 import { CliError } from '../errors.js'
 import { readAgreed } from '../operator/new-key.js'
-import { loadNode, orOffline } from '../operator/node-api.js'
+import { isHeldByNode, loadNode } from '../operator/node-api.js'
 import { type JsonOption, requireContractDir, seconds } from '../options.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 
@@ -18,10 +18,29 @@ interface Options extends JsonOption {
 
 const POLL_MS = 250
 
-async function forgetWhileStopped(dir: string): Promise<null> {
+/** A start may be slow, or may have failed, and a node that catches up may restart. None of that may skip the checks. */
+const UNSTARTED: VotesOutcome = { outcome: 'waits', awaited: ["the node's start"], seq: 0, startedAtMs: 0 }
+
+async function forgetWhileStopped(dir: string, force = false): Promise<VotesOutcome | null> {
   if ((await readAgreed(dir)) === null) throw new CliError(`${dir} has no ledgers yet: it has never voted`)
-  await (await loadNode()).forgetVotes(dir)
-  return null
+  return (await (await loadNode()).forgetVotes(dir, !force)) ? null : UNSTARTED
+}
+
+/** The disk is tried only once, because a node that restarts releases its directory for a moment. */
+async function askOrForget(
+  ask: () => Promise<VotesOutcome>,
+  dir: string,
+  force?: boolean
+): Promise<VotesOutcome | null> {
+  try {
+    return await ask()
+  } catch (error) {
+    if (!(error instanceof AdminError) || error.code !== 'not-reachable') throw error
+  }
+  return await forgetWhileStopped(dir, force).catch((error: unknown) => {
+    if (!isHeldByNode(error)) throw error
+    return UNSTARTED
+  })
 }
 
 /** Repeats the request until the node votes, or need not. A node that goes away meanwhile is never changed on disk. */
@@ -31,7 +50,12 @@ async function follow(ask: () => Promise<VotesOutcome>, first: VotesOutcome, tim
   for (let last = first; ; ) {
     if (last.outcome !== 'waits' && last.outcome !== 'forgets') return last
     const awaited = printable(last.awaited?.join(' and ') ?? '')
-    if (performance.now() > endMs)
+    const isLate = performance.now() > endMs
+    if (isLate && last === UNSTARTED)
+      throw new CliError(
+        'nothing is changed, because the node has not started, and other nodes may have later ledgers: start it, and repeat this command. Add --force only if they are lost with all their backups'
+      )
+    if (isLate)
       throw new CliError(
         last.outcome === 'waits'
           ? `nothing is changed, because the node still waits for ${awaited}: start them, and if need be, use \`hp-p2p peers connect\`. Add --force only if they are lost with all their backups`
@@ -41,7 +65,7 @@ async function follow(ask: () => Promise<VotesOutcome>, first: VotesOutcome, tim
     shown = awaited
     await delay(POLL_MS)
     const next = await ask().catch((error: unknown) => {
-      if (last.outcome === 'forgets' && error instanceof AdminError) return last
+      if (last.outcome === 'forgets' && error instanceof AdminError && error.code !== 'refused') return last
       // A node that copies a peer's state reopens its stores too.
       if (error instanceof AdminError && error.code === 'not-reachable') return last
       throw error
@@ -63,7 +87,7 @@ function describe(publicKey: string, result: VotesOutcome | null): string {
 async function runForgetVotes(dir: string, { force, timeout, json }: Options): Promise<void> {
   await requireContractDir(dir)
   const ask = () => adminPost(dir, '/v1/votes/forget', { force })
-  const first = await orOffline(ask, () => forgetWhileStopped(dir))
+  const first = await askOrForget(ask, dir, force)
   const result = first && (await follow(ask, first, timeout))
   const { publicKey } = (await loadConfig(dir, { checkFiles: false, needsKey: false })).keys
   if (json) return printValue({ dir, publicKey, ...(result && { outcome: result.outcome, seq: result.seq }) })

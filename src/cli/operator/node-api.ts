@@ -25,7 +25,7 @@ export const loadBackup = () => import('../../operator/backup/index.js')
 const START_WAIT_MS = 300_000
 const POLL_MS = 250
 
-const isHeldByNode = (error: unknown): boolean =>
+export const isHeldByNode = (error: unknown): boolean =>
   (error instanceof AdminError || error instanceof DirectoryError) && error.code === 'already-running'
 
 /**

@@ -9,7 +9,10 @@ import type { EngineStatus } from '../api/status.js'
 
 const POLL_MS = 1000
 
-type Facts = Pick<EngineStatus, 'abstentionCauses' | 'diverged' | 'lag' | 'isValidator' | 'isInAgreement'>
+type Facts = Pick<
+  EngineStatus,
+  'abstentionCauses' | 'awaitedObservers' | 'diverged' | 'lag' | 'isValidator' | 'isInAgreement'
+>
 
 /** Finds what keeps this node from voting, or would if it were a validator. */
 export function findNonVotingReasons(status: Facts, hasProgram: boolean): NonVotingReason[] {
@@ -19,6 +22,7 @@ export function findNonVotingReasons(status: Facts, hasProgram: boolean): NonVot
   if (status.lag !== null) reasons.push('backlog')
   // An observer whose contract fails, perhaps for lack of an interpreter, would void the executions of a small network.
   if (!status.isValidator && !status.isInAgreement) reasons.push('unconfirmed')
+  if (status.awaitedObservers.length > 0) reasons.push('awaits-observers')
   return reasons
 }
 

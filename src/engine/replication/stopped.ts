@@ -6,7 +6,7 @@
 import { commandLog } from '../../base/logs/command-log.js'
 import type { Hash, PublicKey } from '../../base/model/index.js'
 import { withCommandLock } from '../../base/system/directory-lock.js'
-import { withOpen } from '../../base/util/files.js'
+import { exists, withOpen } from '../../base/util/files.js'
 import { ConfigError, contractPaths, readRecoveries } from '../../config/index.js'
 import { LedgerStore, type LedgerStoreOptions } from '../../storage/ledger/store.js'
 import { StateStore } from '../../storage/state/store.js'
@@ -14,6 +14,7 @@ import { inspectJournalFile, JournalError } from './driver/journal.js'
 import { beginJournal, hasLostJournal } from './driver/journal-note.js'
 import { restoreResultFromFile } from './driver/journaled-result.js'
 import { dropJournal } from './recovery/forget-votes.js'
+import { readAwaitedObservers } from './recovery/restore-gate.js'
 
 export { readVotes } from './recovery/last-votes.js'
 export { listRecoveries } from './recovery/recoveries.js'
@@ -73,6 +74,13 @@ export function hasLostVotes(dir: string, ledgers: LedgerStore): Promise<boolean
   return hasLostJournal(ledgers, contractPaths(dir).journal)
 }
 
+/** True if the node has not run since its restore, although other nodes may have later ledgers than its backup. */
+export async function mayLackLedgers(dir: string, ledgers: LedgerStore): Promise<boolean> {
+  const observers = await readAwaitedObservers(ledgers)
+  if (observers === null || (await exists(contractPaths(dir).journal))) return false
+  return observers.length > 0 || (await ledgers.configAt(ledgers.tip().seq + 1))?.unl.length !== 1
+}
+
 /** Returns the journal's size, or its damage with the remedy. Throws if the file cannot be read. */
 export async function inspectVotes(
   dir: string,
@@ -91,8 +99,13 @@ export async function inspectVotes(
  * Lets a validator vote again at its next start, whatever it has signed before. This is safe only when no node
  * remembers those votes.
  *
+ * @param isCareful changes nothing, and returns false, if the node `mayLackLedgers`
  * @throws DirectoryError when its node runs; LedgerStoreError
  */
-export async function forgetVotes(dir: string): Promise<void> {
-  await withStoppedLedgers(dir, (ledgers) => dropJournal(ledgers, contractPaths(dir).journal, commandLog()))
+export function forgetVotes(dir: string, isCareful = false): Promise<boolean> {
+  return withStoppedLedgers(dir, async (ledgers) => {
+    if (isCareful && (await mayLackLedgers(dir, ledgers))) return false
+    await dropJournal(ledgers, contractPaths(dir).journal, commandLog())
+    return true
+  })
 }

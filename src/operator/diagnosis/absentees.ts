@@ -139,6 +139,7 @@ function describeNonVotingReason(reason: NonVotingReason): string {
     'no-program': 'lacks the deployed program',
     backlog: 'is behind with its executions',
     unconfirmed: 'has not shown that it computes the agreed results',
+    'awaits-observers': 'waits for observers that may have a newer backup',
     other: 'does not vote, for a reason that only a newer release knows'
   }[reason]
 }

@@ -181,6 +181,9 @@ function findNonVotingReason(
   nonVotingReasons: readonly NonVotingReason[],
   { validators, quorum }: UnlSize
 ): Obstacle | null {
-  const reason = nonVotingReasons.find((name) => !isAbstentionCause(name) || forcesAbstention(name, validators, quorum))
+  // A validator that awaits observers still votes, and only holds back its proposals.
+  const reason = nonVotingReasons.find((name) =>
+    isAbstentionCause(name) ? forcesAbstention(name, validators, quorum) : name !== 'awaits-observers'
+  )
   return reason === undefined ? null : { cause: 'self-reported', reason }
 }

@@ -9,7 +9,12 @@ import { hasLedgers } from '../../base/system/directory-owner.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { forcesAbstention } from '../../consensus/abstention.js'
 import { quorumOf } from '../../consensus/quorum.js'
-import { hasLostVotes, readAwaitedObservers, withStoppedLedgers } from '../../engine/replication/stopped.js'
+import {
+  hasLostVotes,
+  mayLackLedgers,
+  readAwaitedObservers,
+  withStoppedLedgers
+} from '../../engine/replication/stopped.js'
 
 /**
  * Says whether a survivor needs this command after a recovery. Returns null if it will vote without it.
@@ -30,6 +35,9 @@ export async function adviseAfterRecovery(dir: string, key: PublicKey, isWritten
     // A validator that need not abstain may still wait for an observer that is lost, or has not accepted the recovery.
     if (!forcesAbstention('journal-lost', unl.length, quorumOf(unl.length, threshold)))
       return (await readAwaitedObservers(ledgers)) === null ? null : ifHalted
-    return unl.length > 1 ? ifHalted : `${lost} It closes no ledger unless you first run: ${command}`
+    if (unl.length > 1) return ifHalted
+    // The recovery has settled which ledger is the last.
+    const force = (await mayLackLedgers(dir, ledgers)) ? ' --force' : ''
+    return `${lost} It closes no ledger unless you first run: ${command}${force}`
   })
 }

@@ -1,8 +1,11 @@
-/** A directory founds a network once, whatever becomes of its hist/. */
+/** A directory founds a network once, whatever becomes of its hist/, and keeps its key and its votes. */
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
+import { acquireNodeLock } from '../../../src/base/system/directory-lock.js'
+import * as output from '../../../src/cli/terminal/output.js'
 import { contractPaths, createContractDir, loadConfig } from '../../../src/config/index.js'
 import { Lifecycle } from '../../../src/engine/lifecycle/lifecycle.js'
 import { openDisk } from '../../../src/engine/replication/disk.js'
@@ -12,6 +15,25 @@ import { callCli } from '../../helpers/call-cli.js'
 import { runCli } from '../../helpers/cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { TRUE } from '../../helpers/needs.js'
+
+/** Modes do not bind root, so a read-only mount is faked. */
+const readOnly = vi.hoisted(() => new Set<string>())
+vi.mock('node:fs/promises', async (original) => {
+  const real = await original<typeof import('node:fs/promises')>()
+  const refuse = (path: unknown) => {
+    if ([...readOnly].some((folder) => String(path).startsWith(folder)))
+      throw Object.assign(new Error('read-only file system'), { code: 'EROFS' })
+  }
+  const access: typeof real.access = async (path, mode) => {
+    if (mode === real.constants.W_OK) refuse(path)
+    return await real.access(path, mode)
+  }
+  const open: typeof real.open = async (path, flags, mode) => {
+    if (flags === 'w') refuse(path)
+    return await real.open(path, flags, mode)
+  }
+  return { ...real, access, open }
+})
 
 const log = pino({ level: 'silent' })
 const REFUSAL = /hist has no ledgers, but this directory already belongs to a network.*mount its volume/
@@ -92,4 +114,35 @@ it('stays in its network if only the ledger store is lost', async () => {
   const { dir, ledgers, networkId } = await found()
   fs.rmSync(ledgers, { recursive: true })
   expect(await start(dir)).toBe(networkId)
+})
+
+it('runs with a read-only cfg/ that has no mark, but founds no network there', async () => {
+  const { dir, cfg, hist, networkMark, networkId } = await found()
+  fs.rmSync(networkMark)
+  readOnly.add(cfg)
+  onTestFinished(() => readOnly.clear())
+  expect([await start(dir), fs.existsSync(networkMark)]).toEqual([networkId, false])
+  unmount(hist)
+  await expect(start(dir)).rejects.toThrow(/is read-only.*writable for the first start.*mount its volume/)
+})
+
+it('gives no new key to a founder whom other founders list, even before its first start', async () => {
+  const { dir, config } = contractPaths(join(await makeTempDir(), 'node'))
+  const keys = createKeyPair()
+  await createContractDir(dir, { binary: TRUE, keys, unl: [keys.publicKey, createKeyPair().publicKey] })
+  expect(await callCli(['rekey', dir])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('may be a validator')
+  })
+  expect(fs.readFileSync(config, 'utf8')).toContain(Buffer.from(keys.secretKey).toString('hex'))
+})
+
+it('forget-votes leaves the journal of a node that releases its directory while it restarts', async () => {
+  const { dir, journal } = await found()
+  const lock = await acquireNodeLock(dir)
+  const notes = vi.spyOn(output, 'printNote').mockImplementation(() => void lock.release())
+  onTestFinished(() => notes.mockRestore())
+  const result = await callCli(['forget-votes', dir, '--timeout', '1'])
+  expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('nothing is changed') })
+  expect([notes.mock.calls.length, fs.existsSync(journal)]).toEqual([1, true])
 })

@@ -62,11 +62,20 @@ it("takes three commands on each of four validators, and goes on from an observe
   await cluster.stopAll()
 
   for (const node of cluster.nodes) await restore(node)
+  // The node's start may be slow, or may have failed.
+  const unstarted = await callCli(['forget-votes', dir, '--timeout', '1'])
+  expect(unstarted).toMatchObject({ code: 1, stderr: expect.stringContaining('the node has not started') })
   await Promise.all(validators.slice(0, 3).map((node) => node.start()))
+  await cluster.node(0).waitFor('two validators', ({ peers }) => peers === 2)
   const early = await callCli(['forget-votes', dir, '--timeout', '1'])
   expect(early).toMatchObject({ code: 1, stderr: expect.stringContaining('nothing is changed') })
   for (const { publicKey } of [cluster.node(3), archive]) expect(early.stderr).toContain(publicKey)
-  await Promise.all([cluster.node(3).start(), archive.start()])
+  await cluster.node(3).start()
+  await cluster.node(3).waitFor('the other validators', ({ peers }) => peers === 3)
+  // Only the first validator's backup knows the observer.
+  const unaware = await callCli(['forget-votes', cluster.node(3).dir, '--timeout', '2'])
+  expect(unaware).toMatchObject({ code: 1, stderr: expect.stringMatching(/nothing is changed.*observer/) })
+  await archive.start()
   const outcomes: string[] = []
   for (const node of cluster.nodes)
     outcomes.push((await callJson<{ outcome: string }>(['forget-votes', node.dir])).outcome)
@@ -102,7 +111,7 @@ it.each([
   ['longer', 40]
 ])('tells an observer that the validators have a %s chain, and takes it back', async (_, writes) => {
   const { cluster, validators, archive, startValidators } = await restoreNetwork()
-  for (const { dir } of validators) await callJson(['forget-votes', dir])
+  for (const { dir } of validators) await callJson(['forget-votes', dir, '--force'])
   await startValidators()
   const user = await cluster.connect(0)
   for (let count = 0; count < writes; count++) await user.ask('add 1\n')

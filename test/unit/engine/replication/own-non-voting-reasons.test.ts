@@ -5,7 +5,14 @@ import {
 } from '../../../../src/engine/replication/own-non-voting-reasons.js'
 import type { NonVotingReason } from '../../../../src/network/index.js'
 
-const HEALTHY = { abstentionCauses: [], diverged: null, lag: null, isValidator: true, isInAgreement: false }
+const HEALTHY = {
+  abstentionCauses: [],
+  awaitedObservers: [],
+  diverged: null,
+  lag: null,
+  isValidator: true,
+  isInAgreement: false
+}
 
 it('names a missing state, a missing program and a backlog', () => {
   const lag = { ms: 600, activity: 'executing', isGaining: null, leftMs: null } as const
