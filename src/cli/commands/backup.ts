@@ -206,9 +206,12 @@ async function printNextStep(file: string, dir: string, report: RestoreReport): 
       `Next: \`${install}\`, with the options that it had, such as --domain and --copy-to. If this was only a trial, delete the directory.`
     )
   else printLine(`Next: \`${run}\`${hasLeftRoot() ? `, or as a service \`${install}\`` : ''}.`)
+  const when = report.hasObservers
+    ? 'Its observers may have later ledgers, so once all nodes have started,'
+    : 'If no node and no other backup has later ledgers, first'
   if (!report.isNewKey && report.isValidator && report.validators === 1)
     printLine(
-      `But it was the only validator, so it closes no ledger, and requests wait, until you let it continue from ledger ${report.tip}. If no node and no other backup has later ledgers, first run: hp-p2p forget-votes ${shellWord(report.dir)}`
+      `But it was the only validator, so it closes no ledger, and requests wait, until you let it continue from ledger ${report.tip}. ${when} run: hp-p2p forget-votes ${shellWord(report.dir)}`
     )
 }
 

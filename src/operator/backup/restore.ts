@@ -75,6 +75,8 @@ export interface RestoreReport {
   isValidator: boolean
   /** Validators in that UNL. */
   validators: number
+  /** Present if observers were connected at the time of the backup. */
+  hasObservers?: true
   networkId: Hash
   /** Also names the validators after the last ledger. */
   fullNetworkId: string
@@ -273,7 +275,12 @@ class Restore {
       if (program.isWhole && manifest.lacksProgram) program.notes.push(LACKS_PROGRAM)
       notes.push(...warnings, ...program.notes)
       const place = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }
-      const role = { isValidator: unl.includes(publicKey), validators: unl.length, isNewKey }
+      const role = {
+        isValidator: unl.includes(publicKey),
+        validators: unl.length,
+        isNewKey,
+        ...(manifest.observers.length > 0 && { hasObservers: true as const })
+      }
       const fullNetworkId = (await fullNetworkIdOf(store)) ?? networkId
       return { publicKey, ...role, networkId, fullNetworkId, ...place, approvals, notes }
     })

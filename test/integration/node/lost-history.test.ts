@@ -10,6 +10,8 @@ import { contractPaths, createContractDir, loadConfig } from '../../../src/confi
 import { Lifecycle } from '../../../src/engine/lifecycle/lifecycle.js'
 import { openDisk } from '../../../src/engine/replication/disk.js'
 import { withLedgerStore } from '../../../src/engine/replication/stopped.js'
+// The commands load this on demand, which would count against a test's time.
+import '../../../src/node/index.js'
 import { backupDirectory, restoreBackup } from '../../../src/operator/backup/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { runCli } from '../../helpers/cli.js'
