@@ -44,8 +44,10 @@ export function findJsonProblem(text: string): JsonProblem | null {
         },
         onError: (code, offset, length, line, column) => {
           const words = printParseErrorCode(code).replace(/\B[A-Z]/g, ' $&')
+          // The token may be the secret key or a password, so only its first character is shown.
+          const [first] = text.slice(offset, offset + length)
           // Text from a web page may hold spaces that JSON does not allow, and that nobody would see here.
-          const shown = showValue(text.slice(offset, offset + length)).replace(/[^\S ]/g, '<special space>')
+          const shown = showValue(first).replace(/[^\S ]/g, '<special space>')
           const place = length === 0 ? 'the end' : shown
           stop(line, column, { reason: `${words.toLowerCase()} at ${place}` })
         }
