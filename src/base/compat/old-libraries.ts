@@ -16,10 +16,13 @@ const EDITION = statementOf('0.6')
 /** Releases 0.6 and 0.7 state that edition, but run a migration again if a merge has moved it. */
 const REPEATS_MIGRATION = 'has changed since it ran, and does not run again'
 const SKIPS_MIGRATION = 'has changed since it ran, and is skipped'
+/** Only the package's own command has this text. That of release 0.12 also has all the others, because it searched for them. */
+const ADMIN_ROUTE = '/v1/programs/describe'
+const TEXTS = [START, STORE, KEY_FILES, EDITION, REPEATS_MIGRATION, SKIPS_MIGRATION, ADMIN_ROUTE]
 
 export async function isOldLibrary(file: string): Promise<boolean> {
-  const texts = await findTexts(file, [START, STORE, KEY_FILES, EDITION, REPEATS_MIGRATION, SKIPS_MIGRATION])
-  if (!texts.has(START) || !(texts.has(STORE) || texts.has(KEY_FILES))) return false
+  const texts = await findTexts(file, TEXTS)
+  if (texts.has(ADMIN_ROUTE) || !texts.has(START) || !(texts.has(STORE) || texts.has(KEY_FILES))) return false
   return !texts.has(EDITION) || (texts.has(REPEATS_MIGRATION) && !texts.has(SKIPS_MIGRATION))
 }
 

@@ -42,6 +42,17 @@ it('a program may hold this whole package, or mention the store', async () => {
   expect(await checkLibraries(files.map((file) => [file, file]))).toBeNull()
 })
 
+it('the command of release 0.12, which names old libraries, is none itself', async () => {
+  const texts = [
+    'a node with the fdlist interface must start this contract',
+    'kv.tree',
+    'has changed since it ran, and does not run again'
+  ]
+  const dir = writeTree(await makeTempDir(), { library: texts.join(), command: `${texts} /v1/programs/describe` })
+  expect(await isOldLibrary(join(dir, 'library'))).toBe(true)
+  expect(await isOldLibrary(join(dir, 'command'))).toBe(false)
+})
+
 it.each([...LIBRARIES, 'dist/program/hp-adapter.mjs'])('%s states its version in its last line', (path) => {
   const text = readFileSync(join(PACKAGE_DIR, path), 'utf8')
   const { version } = JSON.parse(readFileSync(join(PACKAGE_DIR, 'package.json'), 'utf8'))
