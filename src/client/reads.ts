@@ -110,7 +110,7 @@ export class PendingReads {
       this.#awaitsNetwork = positions === true
       if (positions === true) this.#after = 0
     }
-    // A node announces reads before its input rate. An older node would execute a read as an input.
+    // A node announces reads before its input rate. One that announces none would execute a read as an input.
     else if (notice === 'input_rate') this.#concurrent = 0
     this.#sendWaiting()
   }

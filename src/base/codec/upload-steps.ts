@@ -11,7 +11,7 @@ export const UPLOAD = {
 }
 
 export const NO_UPLOADS =
-  'the contract takes no uploads: it needs the option `mayUpload`, and a library for Node.js or Python that is newer than release 0.3'
+  'the contract takes no uploads: it needs the option `mayUpload` of the library for Node.js or Python'
 /** With this error, a library that knows no uploads fails on the first byte of a step. */
 export const NOT_TEXT = 'the message is not UTF-8'
 

@@ -57,9 +57,7 @@ export class Calls {
     return this.socket.readyState === OPEN
   }
 
-  /**
-   * True if the node offers this kind of call. Check it first, because an older node would execute a call as an input.
-   */
+  /** True if the node offers this kind of call. One that offers no calls would execute it as an input. */
   serves(name: string): boolean {
     const kinds = this.offer?.kinds
     return Array.isArray(kinds) && kinds.includes(name)

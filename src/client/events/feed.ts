@@ -124,7 +124,7 @@ export class Feed {
     if (!calls.serves('subscribe')) {
       return void this.#refused({
         code: 'off',
-        reason: 'the node serves no events, because it runs an older release: use another node'
+        reason: 'the node serves no events: use another node'
       })
     }
     const { topics, read, acceptsStale } = this.#options

@@ -57,13 +57,11 @@ class _Program:
         """Runs one ledger or read in the current folder. Returns each user's output, and the events."""
         parts = {**self.parts, **instead}
         ledger = self.library.Ledger(facts, users, self.library._Tree(), line, parts["raw"])
-        more = {name: parts[name] for name in ("may_upload", "jobs") if parts[name]}
-        self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], **more)
+        self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], parts["may_upload"], parts["jobs"])
         # A refusal is the deliberate way to undo `on_ledger`, and has another text.
-        if getattr(ledger, "_on_ledger_failure", None) == "the contract failed on this request":
+        if ledger._on_ledger_failure == "the contract failed on this request":
             self.has_on_ledger_failed = True
-        if hasattr(ledger, "_jobs") and ledger._jobs.has_failed:
+        if ledger._jobs.has_failed:
             self.has_job_failed = True
-        jobs = getattr(ledger, "_jobs", None)
-        self.jobs_ran, self.is_behind = getattr(jobs, "ran", []), getattr(jobs, "is_behind", False)
+        self.jobs_ran, self.is_behind = ledger._jobs.ran, ledger._jobs.is_behind
         return {**{user: bytes(output) for user, output in ledger._outputs.items()}, "events": bytes(ledger._events)}

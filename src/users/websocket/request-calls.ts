@@ -12,7 +12,7 @@ import type { Call, CallService } from './calls.js'
 const WANTS_RECEIPTS = 1
 /** The batch is of another user than the connection, and that user's key follows it. */
 const NAMES_USER = 2
-/** The answer is to say `fits` and `notRunFrom`. Older clients expect no JSON after the answers, except for receipts. */
+/** The answer is to say `fits` and `notRunFrom`. Without this flag, JSON follows the answers only for receipts. */
 const WANTS_ADVICE = 4
 const KEY_BYTES = 32
 /** The flags and the signature precede the batch. */
