@@ -6,7 +6,7 @@ import type { DeployOptions } from '../deploy/deploy.js'
 import { usageError } from '../errors.js'
 import { addWaitOption } from '../operator/approvals.js'
 import { requireContractDir } from '../options.js'
-import { adapterOption } from '../project/adapters/choice.js'
+import { acceptDefaultsOption, adapterOption } from '../project/adapters/choice.js'
 import { addDenyOption } from '../project/grants.js'
 
 async function runDeploy(words: string[], options: DeployOptions & { list?: boolean }): Promise<void> {
@@ -52,7 +52,7 @@ export function addDeployCommand(program: Command): void {
     )
     .option('--no-try', 'with --dry-run: do not run the program')
     .option('--unconfined', 'with --dry-run: try a hash even without a sandbox, or with network access')
-    .option('--accept-defaults', "confirm the changes of the adapter's defaults at which a deploy has stopped")
+    .addOption(acceptDefaultsOption())
     .option('--list', 'show the deployed and the pending programs')
     .option('--binary <program>', 'what to start: a deployed file or an interpreter')
     .option('--binargs <arguments>', 'its arguments, separated by spaces')

@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import { DEFAULT_NODES, NODES_MAX } from '../devnet/ports.js'
 import { portNumber, wholeNumber } from '../options.js'
-import { adapterOption } from '../project/adapters/choice.js'
+import { acceptDefaultsOption, adapterOption } from '../project/adapters/choice.js'
 import type { DevOptions } from '../project/dev.js'
 import { execTimeoutOption } from '../project/exec-timeout.js'
 
@@ -28,6 +28,7 @@ export function addDevCommand(program: Command): void {
     .option('--base-port <port>', 'the first port; each node takes ten (default 8080, or free ones)', portNumber)
     .addOption(adapterOption())
     .addOption(execTimeoutOption())
+    .addOption(acceptDefaultsOption())
     .addHelpText('after', ABOUT)
     .action(async (project: string, options: DevOptions) =>
       (await import('../project/dev.js')).runDev(project, options)

@@ -11,6 +11,7 @@ import { withTempDir } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
 import type { HotPocketClient } from '../../client/node.js'
 import { loadConfig } from '../../config/index.js'
+import type { ConfirmOptions } from '../deploy/confirm-defaults.js'
 import { Cluster, runCluster } from '../devnet/cluster.js'
 import { ContractOutput } from '../devnet/contract-output.js'
 import { devkitNumber } from '../devnet/devkit.js'
@@ -24,6 +25,7 @@ import { interfaceOption, portNumber, seconds, wholeNumber } from '../options.js
 import { ADAPTER_HINT, adapterOf, hintOnSilence, mayNeedAdapter } from '../project/adapters/advice.js'
 import {
   type AdapterFlags,
+  acceptDefaultsOption,
   adapterOption,
   adapterOptionsOption,
   binargsOption,
@@ -37,7 +39,7 @@ import { type Answer, SESSION_NOTICES, UserSession } from '../user/session.js'
 /** The nodes whose contract output is shown. */
 type Logs = 'all' | 'none' | number
 
-interface DevnetOptions extends AdapterFlags {
+interface DevnetOptions extends AdapterFlags, ConfirmOptions {
   nodes?: number
   dir?: string
   contract?: string
@@ -233,6 +235,7 @@ export function addDevnetCommand(program: Command): void {
     .addOption(adapterOption())
     .addOption(adapterOptionsOption())
     .addOption(binargsOption())
+    .addOption(acceptDefaultsOption())
     .option(
       '--base-port <port>',
       'the first port; each node takes ten, or two with hotpocket (default: free ones; 8081 with hotpocket)',

@@ -1,4 +1,7 @@
-/** Stops a deploy that changes the adapter's defaults, until the operator has seen the changes and has confirmed them. */
+/**
+ * Stops `deploy`, `dev` and `devnet` from replacing a program by one with other defaults of the adapter, until the operator
+ * has seen the changes and has confirmed them.
+ */
 import { adaptedOf } from '../../adapters/arguments.js'
 import { CliError } from '../errors.js'
 import { describeChangedDefaults, findRelease } from '../project/adapters/changed-defaults.js'
@@ -27,10 +30,10 @@ export async function confirmDefaults(current: Program, next: Program, options: 
   const now = old && (await withRelease(next))
   const changes = old && now ? describeChangedDefaults(old, now) : []
   if (changes.length === 0) return
-  printNote('This deploy changes how the adapter runs the program:')
+  printNote('The new adapter changes how the program runs:')
   for (const change of changes) printNote(printable(`  - ${change}.`))
   if (options.dryRun || options.acceptDefaults) return
   throw new CliError(
-    'nothing is approved: put the options that you want into "adapteroptions" of contract.json, run `hp-p2p check`, make a backup, and deploy with --accept-defaults'
+    'the program is not replaced: put the options that you want into "adapteroptions" of contract.json, run `hp-p2p check`, make a backup, and repeat this command with --accept-defaults'
   )
 }

@@ -24,6 +24,7 @@ import {
   writeConfig
 } from '../../config/index.js'
 import { findSandboxLack } from '../../contract/index.js'
+import { type ConfirmOptions, confirmDefaults } from '../deploy/confirm-defaults.js'
 import { CliError, usageError } from '../errors.js'
 import { peerIdOf } from '../operator/identity.js'
 import type { AdapterFlags } from '../project/adapters/choice.js'
@@ -62,7 +63,7 @@ export interface NetworkOptions {
   dir: string
   nodes: number | undefined
   contract: string | undefined
-  flags?: AdapterFlags
+  flags?: AdapterFlags & ConfirmOptions
   /**
    * Replaces `contract` for a new network. An existing network keeps its program, and only gets this one's permissions.
    */
@@ -235,10 +236,17 @@ async function moveNetwork(dir: string, record: NetworkRecord, plan: PortPlan): 
 }
 
 /** Installs the program again and keeps the state. A user who names the contract again expects its current version. */
-async function renewProgram(dir: string, record: NetworkRecord, contract: Contract): Promise<NetworkRecord> {
-  if (await isDeployed(nodeDir(dir, 0)))
+async function renewProgram(
+  { dir, flags = {} }: NetworkOptions,
+  record: NetworkRecord,
+  contract: Contract
+): Promise<NetworkRecord> {
+  const first = nodeDir(dir, 0)
+  if (await isDeployed(first))
     throw new CliError(`${dir} runs a deployed program: leave out --contract, and change it with \`hp-p2p deploy\``)
   const { binary, binargs } = contract
+  const { args } = (await loadConfig(first, { checkFiles: false })).contract
+  await confirmDefaults({ args, findRoot: async () => first }, { args: [binargs].flat() }, flags)
   for (const path of listNodeDirs(dir, record.nodes)) {
     await contract.installProgram(path)
     await makeDurable(join(path, 'bin'))
@@ -298,7 +306,7 @@ async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Pr
   let note: string | null = null
   if (named !== undefined) {
     await withContract(named, options, async (contract) => {
-      current = await renewProgram(dir, current, contract)
+      current = await renewProgram(options, current, contract)
       note = contract.note
     })
   }

@@ -9,6 +9,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../../base/util/thrown.js'
 import { loadOrCreateKeyFile } from '../../client/node.js'
+import type { ConfirmOptions } from '../deploy/confirm-defaults.js'
 import { Cluster, runCluster } from '../devnet/cluster.js'
 import { ContractOutput } from '../devnet/contract-output.js'
 import { describeHttp } from '../devnet/http-lines.js'
@@ -33,7 +34,7 @@ import { Project } from './project.js'
 import { hasPage } from './public-folder.js'
 import { watchProject } from './watch.js'
 
-export interface DevOptions extends DevNetworkOptions {
+export interface DevOptions extends DevNetworkOptions, ConfirmOptions {
   once?: boolean
   adapter?: AdapterChoice
 }
@@ -148,10 +149,10 @@ class DevRun {
 
   /** Returns when the cluster is interrupted, the developer asks for a reset, or the program for other grants. */
   async #serve(cluster: Cluster): Promise<void> {
-    const { project } = this
+    const { project, options } = this
     const { network } = cluster
     if (!network.isNew)
-      await installProgram(project.program, cluster).catch((error: unknown) => {
+      await installProgram(project.program, cluster, options).catch((error: unknown) => {
         if (!(error instanceof UndoneError)) throw error
         this.#show(`${printable(error.message)}; the old program keeps running`)
       })
@@ -170,7 +171,7 @@ class DevRun {
     for (const line of describeHttp(network, hasPage(project.program.manifest), settings)) printLine(line)
     printLine(`The state is ${network.isNew ? 'new' : 'that of the last run'}. Saved edits go to all nodes.`)
     const leaving = new AbortController()
-    const watching = watchProject({ project, cluster, output: this.#output, show: this.#show }, leaving.signal)
+    const watching = watchProject({ project, cluster, output: this.#output, show: this.#show, options }, leaving.signal)
     const say = (line: string) =>
       conversation.say(line).catch((error: unknown) => {
         if (!leaving.signal.aborted) this.#show(printable(messageOf(error)))

@@ -11,6 +11,7 @@ import { ProgramStore } from '../../governance/deploy/store.js'
 import { copyFiles } from '../../governance/programs/files.js'
 import { manifestHash } from '../../governance/programs/manifest.js'
 import { adminPost, adminRequest, type Deployment, type UndoneDeploy } from '../../operator/admin-api/index.js'
+import { type ConfirmOptions, confirmDefaults } from '../deploy/confirm-defaults.js'
 import { findUndone } from '../deploy/undone.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { CliError } from '../errors.js'
@@ -34,15 +35,14 @@ export class UndoneError extends CliError {
   }
 }
 
-/** A kept network gets the times of files as a real one does. */
-async function chooseManifest({ manifest }: Program, dir: string, { hash }: Deployment) {
+/** A kept network stops at changed defaults, and gets the times of files, as a real one does. */
+async function chooseManifest({ manifest }: Program, dir: string, { hash }: Deployment, options: ConfirmOptions) {
   const now = adaptedOf(manifest)
   if (now === null) return manifest
   const { lacksWorld = false } = await adminRequest(dir, '/v1/programs')
-  const current =
-    hash === ORIGINAL_PROGRAM
-      ? manifest
-      : await adminPost(dir, '/v1/programs/describe', { hash }, { timeoutMs: LONG_TASK_TIMEOUT_MS })
+  const inForce = await adminPost(dir, '/v1/programs/describe', { hash }, { timeoutMs: LONG_TASK_TIMEOUT_MS })
+  await confirmDefaults({ args: inForce.args, findRoot: async () => dir }, manifest, options)
+  const current = hash === ORIGINAL_PROGRAM ? manifest : inForce
   const { begins } = await beginTimes(now, adaptedOf(current), { dir, lacksWorld })
   if (!begins) return manifest
   return { ...manifest, args: [ADAPTER_FILE, ...toArguments({ ...now, options: { ...now.options, times: true } })] }
@@ -53,7 +53,11 @@ async function chooseManifest({ manifest }: Program, dir: string, { hash }: Depl
  *
  * @throws UndoneError
  */
-export async function installProgram(program: Program, { nodes, signal }: Cluster): Promise<number | null> {
+export async function installProgram(
+  program: Program,
+  { nodes, signal }: Cluster,
+  options: ConfirmOptions
+): Promise<number | null> {
   const dirs = nodes.filter((node) => node.isAlive).map((node) => node.dir)
   const [first] = dirs
   if (first === undefined) throw new CliError('all nodes have stopped')
@@ -73,7 +77,7 @@ export async function installProgram(program: Program, { nodes, signal }: Cluste
     const last = await findLast()
     return last.trial !== 'running' && last
   })
-  const manifest = await chooseManifest(program, first, before)
+  const manifest = await chooseManifest(program, first, before, options)
   const hash = manifestHash(manifest)
   const findInForce = async () => {
     const last = await findLast()

@@ -4,6 +4,7 @@ import { restAfter } from '../../base/util/pause.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { isNeed } from '../../config/index.js'
 import { adminRequest } from '../../operator/admin-api/index.js'
+import type { ConfirmOptions } from '../deploy/confirm-defaults.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { printable, printableLines } from '../terminal/output.js'
 import { installProgram, UndoneError } from './install.js'
@@ -18,13 +19,15 @@ export interface Workbench {
   cluster: Cluster
   output: MergedOutput
   show: (text: string) => void
+  options: ConfirmOptions
 }
 
 /**
  * Deploys each edit of the project, and reports a program that fails. Returns when the signal aborts, or when the nodes
  * must restart, because they read their permissions only at startup.
  */
-export async function watchProject({ project, cluster, output, show }: Workbench, signal: AbortSignal): Promise<void> {
+export async function watchProject(workbench: Workbench, signal: AbortSignal): Promise<void> {
+  const { project, cluster, output, show, options } = workbench
   let problem: string | null = null
   let failure: string | null = null
   let firstSeq = 0
@@ -40,7 +43,7 @@ export async function watchProject({ project, cluster, output, show }: Workbench
     }
     if (needsRestart()) return
     output.forget()
-    const seq = await installProgram(project.program, cluster).catch((error: unknown) => {
+    const seq = await installProgram(project.program, cluster, options).catch((error: unknown) => {
       // This error reports the failed trial, so the check of the last execution below must not report it again.
       if (error instanceof UndoneError) firstSeq = error.seq + 1
       throw error

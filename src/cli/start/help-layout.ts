@@ -58,7 +58,8 @@ export const COMMAND_GROUPS: Record<string, Record<string, string>> = {
 export const OPTION_GROUPS: Record<string, Record<string, string[]>> = {
   'Less often:': {
     init: ['--with-client', '--example'],
-    dev: ['--base-port', '--exectimeout'],
+    dev: ['--base-port', '--exectimeout', '--accept-defaults'],
+    devnet: ['--accept-defaults'],
     check: ['--rounds'],
     client: ['--phrase', '--send', '--lines', '--link', '--after', '--cursor', '--count', '--timeout', '--recovery'],
     verify: ['--validators', '--recovery'],

@@ -1,7 +1,8 @@
 // A real node whose program in force has an earlier adapter. The test of stored data has the real old adapters.
-import { appendFileSync, existsSync } from 'node:fs'
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { openNetwork } from '../../../src/cli/devnet/network.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
 import { HotPocketClient } from '../../../src/client/node.js'
 import { ProgramStore } from '../../../src/governance/deploy/store.js'
@@ -12,6 +13,7 @@ import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir, onCleanup } from '../../helpers/cluster.js'
 import { ProjectNetwork, succeed } from '../../helpers/project-network.js'
 import { writeTree } from '../../helpers/trees.js'
+import { finishCli, runCli, startCli } from '../../unit/cli/run-cli.js'
 
 const network = await ProjectNetwork.create()
 const OUTDATED = 'adapter is older than release 0.12'
@@ -75,4 +77,29 @@ it('stops once before a deploy that deletes the local files of a command, by its
   const { manifest, sourceOf } = offered
   await new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root))
   expect(await deploy(manifestHash(manifest))).toMatchObject({ code: 1, stderr: told })
+})
+
+it('stops `dev` and `devnet` before they delete the local files of a network that they have kept', async () => {
+  const json = { adapter: 'stdio', binary: 'sh', adapteroptions: { timeout: 19, local: ['state/orders'] } }
+  const files = { 'contract.json': JSON.stringify(json), 'bin/version': '1', 'state/orders': 'kept' }
+  const project = writeTree(join(network.dir, 'kept-project'), files)
+  const dir = join(project, '.devnet')
+  const { basePort } = await openNetwork({ dir, nodes: 1, contract: project, basePort: undefined })
+  const adapter = join(dir, 'node1/bin/hp-adapter.mjs')
+  appendFileSync(adapter, '//! hp-p2p adapter, version 0.12.0\n')
+  const before = readFileSync(adapter, 'utf8')
+  const dev = ['dev', project, '--base-port', String(basePort)]
+  for (const words of [['devnet', '--dir', dir, '--contract', project, '--once'], dev]) {
+    expect(await runCli(words)).toMatchObject({ code: 1, err: expect.stringContaining('DELETES state/orders') })
+    expect([readFileSync(adapter, 'utf8') === before, existsSync(join(dir, 'node1/state/orders'))]).toEqual([
+      true,
+      true
+    ])
+  }
+
+  const accepted = startCli([...dev, '--accept-defaults'])
+  onCleanup(async () => void accepted.kill())
+  accepted.stdout?.on('data', (text) => String(text).includes('The state is that of the last run') && accepted.kill())
+  expect((await finishCli(accepted)).out).toContain('The state is that of the last run')
+  expect(readFileSync(adapter, 'utf8') === before).toBe(false)
 })

@@ -21,6 +21,13 @@ export function adapterOption(): Option {
   return new Option('--adapter <name>', about).choices([...ADAPTER_NAMES, 'none'])
 }
 
+export function acceptDefaultsOption(): Option {
+  return new Option(
+    '--accept-defaults',
+    "confirm the changes of the adapter's defaults at which this command has stopped"
+  )
+}
+
 export function binargsOption(): Option {
   return new Option('--binargs <arguments>', "the program's arguments; with --adapter, quotes keep words together")
 }
