@@ -11,6 +11,7 @@
 
 import { stat } from 'node:fs/promises'
 import type { Hash } from '../../base/model/index.js'
+import { BEING_UPGRADED, WIRE } from '../../base/model/wire.js'
 import { hasLeftRoot } from '../../base/system/credentials.js'
 import { refuseNewerFormat } from '../../base/system/directory-lock.js'
 import { asOwnerOf } from '../../base/system/directory-owner.js'
@@ -121,8 +122,10 @@ export async function listDeployments(dir: string, options: JsonOption): Promise
 /** Approves a program on the nodes in `dirs`. `named` is a path, a hash, `previous` or `original`. */
 export async function deploy(dirs: string[], named: string, options: DeployOptions): Promise<void> {
   const dir = dirs[0] as string
-  const { deployments, refusal, lacksWorld } = await adminRequest(dir, '/v1/programs')
+  const { deployments, refusal, wireVersion, lacksWorld } = await adminRequest(dir, '/v1/programs')
   if (refusal !== null) throw new CliError(refusal)
+  // A node of 0.12 does not refuse this, and today's adapter would get no agreed world there.
+  if (wireVersion < WIRE.oldestPeer) throw new CliError(BEING_UPGRADED)
   const inForce = (deployments.at(-1) as Deployment).hash
   const current = await describeProgram(dir, inForce).catch((error: unknown) => {
     if (error instanceof AdminError && error.code === 'not-found') return LOST
