@@ -15,7 +15,8 @@ const REASONS = [
   'no-program',
   'backlog',
   'unconfirmed',
-  'awaits-observers'
+  'awaits-observers',
+  'observer-history'
 ] as const
 
 /** `other` stands for the bits of a later release. */

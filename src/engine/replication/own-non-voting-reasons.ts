@@ -4,10 +4,13 @@
  * Their `FlowControl` also slows down for a validator that reports a backlog. No rule of consensus reads them.
  */
 
+import type { History } from '../../base/model/history.js'
 import type { Network, NonVotingReason } from '../../network/index.js'
 import type { EngineStatus } from '../api/status.js'
 
 const POLL_MS = 1000
+/** `join` of release 0.12 wrote this into every observer's hp.cfg, so it is no operator's choice for a validator. */
+const OBSERVER_HISTORY = 5000
 
 type Facts = Pick<
   EngineStatus,
@@ -15,8 +18,9 @@ type Facts = Pick<
 >
 
 /** Finds what keeps this node from voting, or would if it were a validator. */
-export function findNonVotingReasons(status: Facts, hasProgram: boolean): NonVotingReason[] {
+export function findNonVotingReasons(status: Facts, hasProgram: boolean, history: History): NonVotingReason[] {
   const reasons: NonVotingReason[] = [...status.abstentionCauses]
+  if (!status.isValidator && history === OBSERVER_HISTORY) reasons.push('observer-history')
   if (status.diverged !== null) reasons.push('no-state')
   if (!hasProgram) reasons.push('no-program')
   if (status.lag !== null) reasons.push('backlog')

@@ -66,7 +66,7 @@ function createFacts(parts: Parts): EngineFacts {
     quorum: () => driver.quorum,
     abstention: () => driver.abstention,
     abstentionCauses: () => driver.abstentionCauses,
-    nonVotingReasons: () => findNonVotingReasons(facts, parts.programs.problem === null),
+    nonVotingReasons: () => findNonVotingReasons(facts, parts.programs.problem === null, parts.config.history),
     abstentionEndedBy: () => driver.abstentionEndedBy,
     decidingMs: () => driver.decidingMs,
     silenceMs: () => closes.silenceMs,

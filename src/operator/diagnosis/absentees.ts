@@ -140,6 +140,8 @@ function describeNonVotingReason(reason: NonVotingReason): string {
     backlog: 'is behind with its executions',
     unconfirmed: 'has not shown that it computes the agreed results',
     'awaits-observers': 'waits for observers that may have a newer backup',
+    'observer-history':
+      'keeps only 5000 ledgers, as an observer does: set "history" in its hp.cfg to "full", or to another limit, and restart it',
     other: 'does not vote, for a reason that only a newer release knows'
   }[reason]
 }
@@ -195,6 +197,7 @@ function adviseOnNonVoting(reason: NonVotingReason, outlook: Outlook): string {
     return 'it repairs the ledger from peers; if no peer has that ledger, stop the node and give it an export with `hp-p2p ledger import`'
   if (reason === 'backlog')
     return 'wait, and stop no other validator; `hp-p2p status` on that node says whether it gains'
+  if (reason === 'observer-history') return 'it then fetches the ledgers that it lacks'
   return reason === 'other' || reason === 'unconfirmed'
     ? `run ${ASK_IT}`
     : `it fetches that from peers; if this persists, ${ASK_IT} says why`

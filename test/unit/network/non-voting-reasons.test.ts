@@ -15,10 +15,10 @@ it('keeps the bits of protocols/network.md', () => {
   expect(encodeNonVotingReasons(['journal-lost', 'lock-unreadable', 'backlog'])).toBe(1 + 2 + 32 + 256)
   expect(decoded(1 + 4 + 8 + 16)).toEqual(['ledgers-lost', 'parent-replaced', 'history-incomplete'])
   expect(decoded(1 + 64 + 128)).toEqual(['no-state', 'no-program'])
-  expect(decoded(1 + 512 + 1024)).toEqual(['unconfirmed', 'awaits-observers'])
+  expect(decoded(1 + 512 + 1024 + 2048)).toEqual(['unconfirmed', 'awaits-observers', 'observer-history'])
 })
 
 it('treats any unknown bit as a reason for not voting', () => {
-  expect(decoded(1 + 2048)).toEqual(['other'])
+  expect(decoded(1 + 4096)).toEqual(['other'])
   expect(decoded(1 + 2 ** 31)).toEqual(['other'])
 })

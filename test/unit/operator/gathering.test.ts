@@ -37,6 +37,14 @@ it('a node that never gets ready is left behind after a while, and the reason is
   expect(node.approvals.own).toEqual([add(1), add(2)])
 })
 
+it("an observer that keeps only an observer's history is not proposed, and the remedy is shown", async () => {
+  const { node, facts } = await found(synced(1, 2, 3))
+  facts[key(3)] = { nonVotingReasons: ['observer-history'] }
+  expect(pendingChanges(node).at(-1)?.heldBack).toMatch(/3333… keeps only 5000 ledgers.*"history".*"full"/)
+  vi.advanceTimersByTime(GATHER_MS)
+  expect(node.approvals.own).toEqual([add(1), add(2)])
+})
+
 it('a node that comes and goes cannot prolong the wait', async () => {
   const { node, peers } = await found(synced(1, 2))
   for (let passedMs = 0; passedMs < GATHER_MS; passedMs += 10_000) {
