@@ -115,7 +115,8 @@ async function lockFile(dir: string, file: FileHandle, kind: LockHolder): Promis
   while (!takeLock(file.fd)) {
     const holder = await readHolder(dir)
     const who = holder === null ? '' : ` (process ${holder.pid})`
-    const isOver = kind === 'command' || performance.now() > endMs
+    // The file is empty for a moment while a holder comes or goes, which may be a node that reopens its stores.
+    const isOver = (kind === 'command' && holder !== null) || performance.now() > endMs
     // A command that has just taken the lock may not have overwritten a killed node's pid yet.
     if (holder?.kind === 'node' && (isOver || (await holdsLock(dir, holder.pid)))) {
       throw new DirectoryError('already-running', `a node runs on ${resolve(dir)} already${who}: stop it first`)
