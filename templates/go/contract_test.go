@@ -13,7 +13,8 @@ func run(t *testing.T, messages ...string) []string {
 	command := exec.Command("hp-p2p", "dev", "--once")
 	command.Stdin, command.Stderr = strings.NewReader(strings.Join(messages, "\n")), os.Stderr
 	output, err := command.Output()
-	if err != nil {
+	// Exit code 3 says that only some messages were done. The answers show which were refused.
+	if err != nil && command.ProcessState.ExitCode() != 3 {
 		t.Fatal(err)
 	}
 	return strings.Split(strings.TrimSpace(string(output)), "\n")

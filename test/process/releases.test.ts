@@ -628,5 +628,8 @@ if (!IS_LONG)
     const args = [MAIN, 'dev', '--once', '--nodes', '1', '--base-port', String(await findFreeRow(10))]
     const running = promisify(execFile)(process.execPath, args, { cwd: join(base, 'project') })
     running.child.stdin?.end('add 2\nadd 3\nadd many\nget')
-    expect((await running).stdout).toBe('2\n5\nerror: send "add <1 to 1000>" or "get"\n5\n')
+    await expect(running).rejects.toMatchObject({
+      code: 3,
+      stdout: '2\n5\nerror: send "add <1 to 1000>" or "get"\n5\n'
+    })
   })

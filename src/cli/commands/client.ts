@@ -241,7 +241,8 @@ async function explainFailure(error: unknown, call: Call, loss: string, after: n
 /** @param hasSent false while the command still opens its files */
 function judgeFailure(error: unknown, call: Exclude<Call, 'read'>, hasSent: boolean): Verdict {
   if (error instanceof HotPocketClientError) return call === 'outcome' ? judgeOutcome(error) : judgeRequest(error)
-  return hasSent || call === 'outcome' ? 'inDoubt' : 'refused'
+  const isInDoubt = error instanceof CliError && error.exitCode === EXIT.inDoubt
+  return isInDoubt || hasSent || call === 'outcome' ? 'inDoubt' : 'refused'
 }
 
 /** A contract's error has a receipt too. */

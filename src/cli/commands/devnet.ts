@@ -108,10 +108,14 @@ async function playSample(cluster: Cluster, options: DevnetOptions): Promise<voi
       const why = answer === null ? 'the contract gave no output' : answer.text
       throw new CliError(`${JSON.stringify(input)} was not answered: ${why}`)
     }
+  } catch (error) {
+    cluster.signal.throwIfAborted()
+    session.conclude(error)
   } finally {
     await client.close()
     if (options.json) printValue({ ...describeNetwork(cluster), answers })
   }
+  session.conclude()
 }
 
 async function talk(cluster: Cluster, output: ContractOutput): Promise<void> {

@@ -37,11 +37,14 @@ export class Conversation {
       session.sendLine(line)
       return await session.waitUntilSettled(TIMEOUT_MS)
     }
-    const answer = await session.client.read<Message>(line.replace(READ, '')).catch((error: unknown) => {
-      if (error instanceof HotPocketClientError && error.code === 'contract_error') return `error: ${error.message}`
-      throw error
-    })
-    session.show(answerOf(answer))
+    try {
+      session.show(answerOf(await session.client.read<Message>(line.replace(READ, ''))))
+      session.countRead('done')
+    } catch (error) {
+      if (!(error instanceof HotPocketClientError) || error.code !== 'contract_error') throw error
+      session.show(answerOf(`error: ${error.message}`))
+      session.countRead('refused')
+    }
   }
 
   async close(): Promise<void> {

@@ -88,11 +88,17 @@ class DevRun {
         }
         for (const line of isEmpty ? cluster.network.sample : []) await conversation.say(line)
       }
-      await Promise.race([sayAll(), cluster.waitForInterrupt()]).finally(() => conversation.close())
+      await Promise.race([sayAll(), cluster.waitForInterrupt()])
+        .finally(() => conversation.close())
+        .catch((error: unknown) => {
+          cluster.signal.throwIfAborted()
+          conversation.session.conclude(error)
+        })
       if (this.project.program.manifest.settings?.includes('resident=true')) await awaitColdNode(cluster)
       cluster.signal.throwIfAborted()
-      conversation.session.checkExecuted()
+      // This comes first, because a test that provokes a refusal accepts the exit code of the lines.
       await refuseFailedOnLedger(cluster)
+      conversation.session.conclude()
     })
   }
 

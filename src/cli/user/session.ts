@@ -202,9 +202,10 @@ export class UserSession {
     }
   }
 
-  /** Throws if an input has failed. The notice with the reason has been shown already. */
-  checkExecuted(): void {
-    if (this.#lost > 0) throw new CliError(`${partOf(this.#lost, this.#sent)} had no effect`)
+  /** Counts a line that the caller has sent as a read. */
+  countRead(verdict: Verdict): void {
+    this.#sent++
+    this.#counts[verdict]++
   }
 
   /**

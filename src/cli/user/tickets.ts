@@ -10,7 +10,7 @@ import { pipeline } from 'node:stream/promises'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { makeUniqueDir } from '../../base/util/unique-dir.js'
 import { decodeTicket } from '../../client/signed/ticket.js'
-import { CliError, usageError } from '../errors.js'
+import { CliError, EXIT, usageError } from '../errors.js'
 import { describeFile, readNamedText, STDIO } from '../named-file.js'
 
 /** A longer ticket goes into a file, because nobody could copy it. */
@@ -26,9 +26,12 @@ export class TicketFile {
     try {
       return new TicketFile(path === STDIO ? null : await open(path, 'wx', 0o600))
     } catch (error) {
-      const exists = `${path} exists: learn what became of its requests with --outcome, and then remove it`
-      const reason = errorCodeOf(error) === 'EEXIST' ? exists : `${path} cannot be written: ${messageOf(error)}`
-      throw new CliError(`nothing was sent, because ${reason}`)
+      if (errorCodeOf(error) !== 'EEXIST')
+        throw new CliError(`nothing was sent, because ${path} cannot be written: ${messageOf(error)}`)
+      throw new CliError(
+        `nothing was sent, because ${path} exists: its requests may have run, so learn their outcome with --outcome, and then remove it`,
+        EXIT.inDoubt
+      )
     }
   }
 

@@ -12,7 +12,8 @@ fn run(messages: &[&str]) -> Vec<String> {
     let input = messages.join("\n");
     write!(network.stdin.take().unwrap(), "{input}").unwrap();
     let output = network.wait_with_output().unwrap();
-    assert!(output.status.success());
+    // Exit code 3 says that only some messages were done. The answers show which were refused.
+    assert!(matches!(output.status.code(), Some(0 | 3)));
     let answers = String::from_utf8_lossy(&output.stdout);
     answers.lines().map(String::from).collect()
 }

@@ -72,6 +72,20 @@ it('gives the same for lines that are piped into devnet', { timeout: 900_000 }, 
   }
 })
 
+it.for(ROWS)('gives $code for `--once` when $name', { timeout: 600_000 }, async ({ messages, code }) => {
+  const project = newFile()
+  await callCli(['init', project, '--template', 'node'])
+  const contract = readFileSync(new URL('../../fixtures/clients/scenes.mjs', import.meta.url))
+  writeFileSync(join(project, 'bin/contract.mjs'), contract)
+  const manifest = join(project, 'contract.json')
+  // `devnet --once` fails for a sample without an answer.
+  const sample = messages.filter((message) => message !== 'answer nothing')
+  writeFileSync(manifest, JSON.stringify({ ...JSON.parse(readFileSync(manifest, 'utf8')), sample }))
+  const once = ['--once', '--nodes', '1']
+  expect(await runCli(['dev', project, ...once], 280_000, messages.join('\n'))).toMatchObject({ code })
+  expect(await runCli(['devnet', '--contract', project, '--timeout', '120', ...once], 280_000)).toMatchObject({ code })
+})
+
 it('keeps an earlier receipt, which does not pass for that of a later request', { timeout: 300_000 }, async () => {
   const file = newFile()
   for (const name of ['text', 'digits', 'json']) await client(100, ['--request', `answer ${name}`, '--receipt', file])

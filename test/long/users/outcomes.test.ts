@@ -69,7 +69,10 @@ it('requests that a halt leaves in doubt get their outcomes, and no read denies 
   expect(answers.map(Number).sort()).toEqual([2, 3, 4, 5])
   expect(await client.read('get', SLOW)).toBeLessThanOrEqual(5)
   const before = await readFile(file, 'utf8')
-  expect((await shell('--request', 'add', '--ticket', file)).stderr).toContain('nothing was sent')
+  expect(await shell('--request', 'add', '--ticket', file)).toMatchObject({
+    code: 3,
+    stderr: expect.stringContaining('nothing was sent')
+  })
   expect([await readFile(file, 'utf8'), await client.request('get', SLOW)]).toEqual([before, 5])
 })
 
