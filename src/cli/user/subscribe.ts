@@ -12,6 +12,8 @@ export interface SubscribeFlags extends TrustFlags {
   cursor?: string
   count?: number
   read?: string[]
+  key?: string
+  phrase?: string
   stale?: boolean
   timeout: number
   json?: boolean
@@ -44,6 +46,8 @@ export async function printEvents(client: HotPocketClient, flags: SubscribeFlags
     timeoutMs: timeout * 1000,
     excusesTransfers: true,
     onGap: (gap) => note('gap', gap),
+    // No event is addressed to a throwaway key, so the node can refuse topics that are not public.
+    isAnonymous: (flags.key ?? flags.phrase) === undefined,
     acceptsStale: flags.stale === true,
     onBehind: (reason) => note('behind', { reason })
   }

@@ -47,6 +47,8 @@ export interface FeedOptions {
   read: Uint8Array | null
   /** Takes the answer to `read` also from a node that is cut off. */
   acceptsStale?: boolean
+  /** Asks for no events that are addressed to the client's key. */
+  isAnonymous?: boolean
   /**
    * @param bytes the size of the part that held the messages
    * @param age how old they may be, if they have come through an untrusted node
@@ -127,11 +129,12 @@ export class Feed {
         reason: 'the node serves no events: use another node'
       })
     }
-    const { topics, read, acceptsStale } = this.#options
+    const { topics, read, acceptsStale, isAnonymous } = this.#options
     const stale = (read !== null && acceptsStale) || undefined
+    const anonymous = isAnonymous || undefined
     const after = read === null ? undefined : this.#host.line.seen.seq
     const head = encodeMessage(
-      JSON.stringify({ topics, cursor: this.#cursor, listens: this.#host.listens(), after, stale })
+      JSON.stringify({ topics, cursor: this.#cursor, listens: this.#host.listens(), after, stale, anonymous })
     )
     this.#cancel = calls.open(SUBSCRIBE_CALL, read === null ? head : Uint8Array.of(...head, 0x0a, ...read), {
       part: (part) => this.#takePart(part),

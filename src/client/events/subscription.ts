@@ -35,6 +35,8 @@ export interface SubscribeOptions<State = unknown> {
   timeoutMs?: CallOptions['timeoutMs']
   /** @internal Overrides what `onBehind` implies. */
   acceptsStale?: boolean
+  /** @internal For a throwaway key, to which no event is addressed. */
+  isAnonymous?: boolean
   /** @internal */
   excusesTransfers?: CallOptions['excusesTransfers']
   /** Closes the subscription. */
@@ -70,6 +72,7 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
       cursor: this.#cursor,
       read: read === undefined ? null : encodeMessage(read),
       acceptsStale: options.acceptsStale ?? options.onBehind !== undefined,
+      isAnonymous: options.isAnonymous === true,
       take: (messages, bytes) => this.#take(messages, bytes),
       fail: (error) => this.#end(error)
     })

@@ -16,12 +16,12 @@ export const JSON_LINES: StreamFormat = { name: 'lines', encode: (_type, _cursor
 /** Returns the request, or what is wrong with it. */
 export function parseCallBody(
   body: Buffer
-): (SubscriptionRequest & { listens: boolean; after?: number; acceptsStale?: true }) | string {
+): (SubscriptionRequest & { listens: boolean; after?: number; acceptsStale?: true; isAnonymous?: true }) | string {
   if (body.length > BODY_BYTES_MAX) return `a subscription may have ${BODY_BYTES_MAX} bytes`
   const end = body.includes(0x0a) ? body.indexOf(0x0a) : body.length
   const fields = tryParseJson(body.toString('utf8', 0, end))
   if (typeof fields !== 'object' || fields === null) return 'a subscription must begin with a JSON object on one line'
-  const { topics, cursor, listens, after, stale } = fields as Record<string, unknown>
+  const { topics, cursor, listens, after, stale, anonymous } = fields as Record<string, unknown>
   if (after !== undefined && !Number.isSafeInteger(after)) return '"after" must be the number of a ledger'
   const request = checkRequest(topics, cursor, end < body.length ? body.subarray(end + 1) : null)
   return typeof request === 'string'
@@ -30,7 +30,8 @@ export function parseCallBody(
         ...request,
         listens: listens === true,
         ...(typeof after === 'number' && { after }),
-        ...(stale === true && { acceptsStale: stale })
+        ...(stale === true && { acceptsStale: stale }),
+        ...(anonymous === true && { isAnonymous: anonymous })
       }
 }
 
@@ -39,12 +40,12 @@ export function createSubscribeCalls(events: EventService): CallService {
     const refuse = ({ code, reason, isFinal }: Refusal): void => call.refuse(code, reason, { isFinal })
     const request = parseCallBody(body)
     if (typeof request === 'string') return void refuse({ code: 'bad_request', reason: request, isFinal: true })
-    const { patterns, cursor, read, listens, after, acceptsStale } = request
+    const { patterns, cursor, read, listens, after, acceptsStale, isAnonymous } = request
     const { link, user } = call
     const signal = toAbortSignal(call.signal)
     const refusal = events.subscribe({
       address: link.address,
-      user,
+      ...(isAnonymous ? {} : { user }),
       patterns,
       cursor,
       format: JSON_LINES,

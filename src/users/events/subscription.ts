@@ -36,7 +36,7 @@ const FORKED =
 const NOT_PUBLIC: Refusal = {
   code: 'not_public',
   reason:
-    'the network is closed, and its contract.json lists none of these topics in "publicevents": sign the subscription to get the events that are addressed to your key, or send an integration\'s token',
+    'the network is closed, and its contract.json lists none of these topics in "publicevents": subscribe with a key (`--key`, or a signature over HTTP) to get the events that are addressed to your key, or send an integration\'s token',
   isFinal: true
 }
 

@@ -15,7 +15,7 @@ import { createKeyPair } from '../../../src/base/crypto/index.js'
 import { HotPocketClient } from '../../../src/client/node.js'
 import { askForInvitation } from '../../../src/network/protocols/invitation.js'
 import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { callJson } from '../../helpers/call-cli.js'
+import { callCli, callJson } from '../../helpers/call-cli.js'
 import { readEventStream } from '../../helpers/event-stream.js'
 import { HostilePeer } from '../../helpers/hostile-peer.js'
 import { HotPocket, HotPocketUser } from '../../helpers/hotpocket-user.js'
@@ -112,6 +112,8 @@ describe('a stranger at a new network', { timeout: 300_000 }, () => {
 
   it('gets no event while the project lists none, and is told why', async () => {
     await expect(readEventStream(node.userUrl, 'cursor=0')).rejects.toThrow(/422.*not_public.*publicevents/s)
+    const command = ['client', node.userUrl, '--subscribe', 'invoices/*', '--cursor', '0']
+    expect(await callCli(command)).toMatchObject({ code: 1, stderr: expect.stringMatching(/publicevents.*--key/) })
   })
 
   it('gets only the listed events, with any key and from any validator', async () => {
