@@ -14,6 +14,7 @@ import {
   adviseOnNoNode,
   contractPaths,
   explainProject,
+  explainWaiting,
   isContractDir,
   peerToMultiaddr,
   refuseHalfMoved,
@@ -135,6 +136,8 @@ export async function explainNoNode(dir: string): Promise<Error> {
     return new CliError(remedy, EXIT.notReachable)
   }
   await refuseHalfMoved(dir)
+  const waiting = await explainWaiting(dir)
+  if (waiting !== null) return new CliError(`${dir} has not joined yet: ${waiting}`)
   const devNode = join(dir, DEV_NETWORK, 'node1')
   if (await isContractDir(devNode))
     return new CliError(

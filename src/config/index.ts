@@ -83,3 +83,4 @@ export {
   takeVariables,
   useVariables
 } from './variables.js'
+export { explainWaiting, joiningPath, WaitingKey } from './waiting-key.js'

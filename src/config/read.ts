@@ -18,6 +18,8 @@ import { isJsonObject, showValue, WrongValue } from './specs.js'
 const KEY_HINT = 'put it back, or if this node never had a key, `hp-p2p rekey <dir>` makes a key pair'
 const LOST_HINT = 'put a copy of it back, or `hp-p2p restore` a backup into a new folder and take its cfg/hp.cfg'
 
+import { explainWaiting } from './waiting-key.js'
+
 /** This limit is far above the size of any real hp.cfg. */
 const MAX_FILE_BYTES = 1024 * 1024
 const UNKNOWN_KEYS_SHOWN = 20
@@ -33,6 +35,8 @@ const MISSING: Partial<Record<ConfigKey, string>> = {
 
 /** The remedy for a path without a node. A disk that is not mounted leaves an empty folder, or a link to nothing. */
 export async function adviseOnNoNode(dir: string): Promise<string> {
+  const waiting = await explainWaiting(dir)
+  if (waiting !== null) return waiting
   const create = '`hp-p2p new` creates one'
   for (let path = resolve(dir); path !== dirname(path); path = dirname(path)) {
     const names = await readdir(path).catch(errorCodeOf)

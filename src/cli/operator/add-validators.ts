@@ -15,13 +15,21 @@ const POLL_MS = 500
 const changeOf = ({ pending }: ConfigView, key: PublicKey) =>
   pending.find(({ wish: approval }) => approval.kind === 'add-validator' && approval.key === key) ?? null
 
+function explainOldNode(error: unknown): never {
+  if (!(error instanceof AdminError) || error.code !== 'not-found') throw error
+  throw new AdminError(
+    error.code,
+    'the node runs release 0.12, which takes one key at a time: restart it with this release, or add the keys one by one'
+  )
+}
+
 /** Returns the directories whose approvals count, and the first failure. The other nodes may still make a quorum. */
 async function approveOn(dirs: string[], keys: PublicKey[], force: boolean) {
   const counted: string[] = []
   let failure: AdminError | undefined
   for (const dir of dirs) {
     try {
-      const results = await adminPost(dir, '/v1/unl/add', { keys, force })
+      const results = await adminPost(dir, '/v1/unl/add', { keys, force }).catch(explainOldNode)
       if (results.some(({ outcome }) => outcome === 'not-counted')) {
         if (dirs.length > 1) printNote(`${dir}: ${NOT_COUNTED}`)
       } else counted.push(dir)

@@ -15,7 +15,7 @@ export const DEFAULT_SANDBOX: SandboxOptions = { mode: 'on', network: 'none', pa
 
 /** Follows the remedy for a missing sandbox. */
 export const RUN_UNCONFINED =
-  'To run without it, set "sandbox": "off" in hp.cfg, or HP_P2P_CFG_SANDBOX=off: the contract can then read the node\u2019s key and all files of its account'
+  'To run without it, set "sandbox": "off" in hp.cfg, or HP_P2P_CFG_SANDBOX=off: the contract can then read the node\u2019s key and all files of its account, and the node serves reads only if you also set "reads": "on"'
 
 /** The sandbox's status, for operators. */
 export interface SandboxFact {

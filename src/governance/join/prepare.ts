@@ -7,7 +7,7 @@
 
 import { rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { basename, dirname, join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import type { Logger } from 'pino'
 import {
   CodecError,
@@ -37,9 +37,11 @@ import {
   checkPorts,
   createContractDir,
   describeTaken,
+  joiningPath,
   loadConfig,
   markNetwork,
-  readGivenKey
+  readGivenKey,
+  WaitingKey
 } from '../../config/index.js'
 import { describeJoinGap } from '../../engine/peers/gap.js'
 import { describeNetwork } from '../../engine/peers/genesis.js'
@@ -68,7 +70,7 @@ import { checkNamedValidators } from './named-validators.js'
 import { mayStartQuickly } from './quick-start.js'
 import { askForSettings } from './settings.js'
 import { takeStart } from './take-start.js'
-import { type Waiting, WaitingKey, waitForAdmission } from './waiting.js'
+import { type Waiting, waitForAdmission } from './waiting.js'
 
 const INVITATION_TIMEOUT_MS = 15_000
 const HELLO_TIMEOUT_MS = 20_000
@@ -144,7 +146,7 @@ export async function prepareJoin(options: JoinOptions): Promise<Joined> {
   const dir = resolve(options.dir)
   if (await exists(dir)) throw new NodeError(await describeTaken(dir))
   // All attempts use the same name, so each clears what a killed attempt left. The lock excludes concurrent attempts.
-  const place = join(dirname(dir), `.${basename(dir)}.joining`)
+  const place = joiningPath(dir)
   const lock = await acquireNodeLock(place, 'command')
   const waitingKey = new WaitingKey(place)
   const draft = join(place, 'node')

@@ -47,7 +47,7 @@ const PER_ADDRESS = { perSecond: 1, burst: 10 }
 const IN_ALL = { perSecond: 50, burst: 200 }
 const ADDRESSES_MAX = 4096
 const RESTRICTED_REMEDY =
-  'is in a closed network ("restrict"), and no validator has admitted this node: that takes `hp-p2p peers admit` with its key, or a line from `hp-p2p invite`'
+  'is in a closed network ("restrict"), and no validator has admitted this node: that takes `hp-p2p unl add` or `hp-p2p peers admit` with its key, or a line from `hp-p2p invite`'
 
 const NOT_INTRODUCED =
   'is the relay of a closed network, and does not accept the invitation. Either that is used or revoked, or the inviting node is not connected there: `hp-p2p invite` on any validator makes a new one'

@@ -91,6 +91,14 @@ it('`unl add` of several keys asks the other nodes although one is down', { time
   expect([code, stderr]).toEqual([EXIT.notReachable, expect.stringContaining(down)])
 })
 
+it('`unl add` of several keys says that a node of release 0.12 cannot take them', { timeout: 60_000 }, async () => {
+  const dir = await startNode({
+    addValidators: () => Promise.reject(new AdminError('not-found', 'there is no operation at this path'))
+  })
+  const { code, stderr } = await callCli(['unl', 'add', dir, KEY, HASH])
+  expect([code, stderr]).toEqual([EXIT.failed, expect.stringMatching(/release 0\.12.*one by one/)])
+})
+
 describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
   const config = () => ({
     ...CONFIG,

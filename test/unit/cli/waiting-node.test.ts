@@ -1,0 +1,17 @@
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { createKeyPair } from '../../../src/base/crypto/index.js'
+import { joiningPath, WaitingKey } from '../../../src/config/index.js'
+import { callCli } from '../../helpers/call-cli.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+
+it.for(['status', 'id', 'run'])('`%s` shows the key of a node that waits', { timeout: 60_000 }, async (command) => {
+  const dir = join(await makeTempDir(), 'node')
+  const pair = createKeyPair()
+  await mkdir(joiningPath(dir))
+  await new WaitingKey(joiningPath(dir)).store(pair)
+  const { code, stderr } = await callCli([command, dir])
+  expect([code, stderr]).toEqual([1, expect.stringMatching(`it waits .* ${pair.publicKey}`)])
+  expect(stderr).not.toContain('hp-p2p new')
+})
