@@ -25,7 +25,7 @@ it('`new` and `dev` warn of a budget or timeout that is not below exectimeout, a
   setKeys({ budget: 30_000 })
   const tooLong = warning(/budget of 30000 ms is not below .*--exectimeout/)
   expect(await create('b')).toMatchObject(tooLong)
-  expect(await runCli(['dev', project, '--once', '--nodes', '1'], undefined, 'a\n')).toMatchObject(tooLong)
+  expect(await runCli(['dev', project, '--once', '--nodes', '1'], undefined, 'get\n')).toMatchObject(tooLong)
 
   expect((await create('c', '--exectimeout', '40000')).stderr).not.toContain('budget')
   expect((await loadConfig(join(cluster.dir, 'c'))).consensus.execTimeoutMs).toBe(40_000)
