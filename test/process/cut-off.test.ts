@@ -131,7 +131,7 @@ it('a node that is cut off refuses reads or marks them, until it is back', { tim
   }
 
   const warning = expect.stringMatching(
-    new RegExp(`^warning: the data may be up to .+ s old, and the node's last ledger is ${seq}: `)
+    new RegExp(`^warning: the data may be up to .+ old, and the node's last ledger is ${seq}: `)
   )
   expect(await callCli(['ledger', 'show', observer.dir, '1', '--json'])).toEqual({ ...before, stderr: warning })
   for (const [words, ...more] of [

@@ -41,7 +41,7 @@ const FAULTS: Record<string, [string, string, string][]> = {
     ['a subscription may begin in the past', 'cursor === null ? feed.seen.seq : 0', '0'],
     ['only the stream causes questions', 'most: 15_000', 'most: 1e9'],
     ['no state follows a gap', 'delete last.cursor', '{}'],
-    ['stale events pass for live', 'staleMs > 0', 'false']
+    ['stale events pass for live', '&& staleMs > 0', '&& false']
   ],
   'client/verified/trusted-nodes.ts': [
     ['the client returns to a node that is cut off', ' && first.isLive', ''],
