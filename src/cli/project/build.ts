@@ -4,7 +4,7 @@
  * cannot replace what root has built there. So is one whose build fails on another platform's node_modules.
  */
 import { spawn } from 'node:child_process'
-import { constants, existsSync } from 'node:fs'
+import { accessSync, constants } from 'node:fs'
 import { access, cp, lstat, readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { wasRoot } from '../../base/system/credentials.js'
@@ -125,7 +125,16 @@ async function reasonToCopy(folder: string): Promise<string | null> {
   return isWritable ? null : `this user cannot write to ${folder}`
 }
 
-const isNode = (path: string): boolean => basename(path) === DEV_NETWORK || existsSync(contractPaths(path).config)
+/** Another user's node is closed to this one. So a closed folder counts as a node, and no build could read it anyway. */
+function isNode(path: string): boolean {
+  if (basename(path) === DEV_NETWORK) return true
+  try {
+    accessSync(contractPaths(path).config)
+    return true
+  } catch (error) {
+    return errorCodeOf(error) === 'EACCES'
+  }
+}
 
 /** Finds a file or folder of root's in a project, outside the nodes that lie there. */
 async function findRootsFile(folder: string): Promise<string | undefined> {
