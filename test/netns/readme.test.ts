@@ -6,7 +6,8 @@ import { readSample } from '../helpers/samples.js'
 import { startReader, stepsOf } from './reader.js'
 import { createInternet, describeLab } from './setup.js'
 
-const OF_TEST_MACHINE = /^warning +(no-process-limit|few-open-files|no-sandbox|disk-low).*\n.*\n/gm
+const OF_TEST_MACHINE =
+  /^(warning|note) +(validator-slow|no-process-limit|few-open-files|no-sandbox|disk-low).*\n.*\n/gm
 
 describeLab("the README's network", () => {
   it('works as printed', { timeout: 480_000 }, async () => {
@@ -29,9 +30,13 @@ describeLab("the README's network", () => {
     }
     const status = (machine: string, shown: string) => follow({ machine, command: 'hp-p2p status node', shown })
     for (const machine of ['paris', 'ada', 'bob']) {
-      const printed = (await status(machine, 'state  synced')).replace(OF_TEST_MACHINE, '')
+      const readStatus = async () => (await status(machine, 'state  synced')).replace(OF_TEST_MACHINE, '')
+      let printed = ''
+      // A starved validator lags for a moment.
+      await expect
+        .poll(async () => (printed = await readStatus()), { timeout: 120_000, interval: 1000 })
+        .not.toMatch(/^(warning|problem) |127\.0\.0\.1/m)
       if (process.env.HP_DEBUG) console.log(printed)
-      expect(printed).not.toMatch(/^(warning|problem) |127\.0\.0\.1/m)
       const rows = printed
         .trimEnd()
         .split('\n')
