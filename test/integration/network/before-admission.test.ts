@@ -172,7 +172,13 @@ describe('before hello', () => {
     for (const line of [HEADER, LIST]) await frames.write(Buffer.from(line.slice(1)))
     await frames.read()
     const listed = Buffer.from((await frames.read()).subarray()).toString()
-    expect(listed.match(/\/[ -~]+/g)).toEqual(['/hp/entry/1', '/hp/hello/1', '/hp/introduce/1', '/hp/join/1'])
+    expect(listed.match(/\/[ -~]+/g)).toEqual([
+      '/hp/entry/1',
+      '/hp/hello/1',
+      '/hp/introduce/1',
+      '/hp/join/1',
+      '/hp/knock/1'
+    ])
     await expect(connection.newStream('/ipfs/ping/1.0.0')).rejects.toThrow()
   })
 

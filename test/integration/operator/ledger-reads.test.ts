@@ -25,7 +25,9 @@ it('says of a ledger that is no longer kept from which one on they are', async (
   const kept = `ledgers ${first} to 160 are kept here`
   const refused = (message: string) => ({ code: 'not-found', message })
   await expect(showLedger(store, 1)).rejects.toMatchObject(
-    refused(`ledger 1 is no longer kept, see \`history\` in hp.cfg: ${kept}, which cover ${160 - first} s`)
+    refused(
+      `ledger 1 is no longer kept, see \`history\` in hp.cfg: ${kept}, which cover 1 minute ${100 - first} seconds`
+    )
   )
   await expect(showLedger(store, 161)).rejects.toMatchObject(refused(`there is no ledger 161: ${kept}`))
   expect((await showLedger(store, 'latest'))?.seq).toBe(160)

@@ -5,7 +5,7 @@ const [A, B] = ['abcdef1', 'abcdef2'].map((start) => start.padEnd(64, '0')) as [
 const NAMES = { kind: 'key', shownBy: 'hp-p2p unl ls' }
 
 it('reads the beginning of a key as tables print it', () => {
-  expect(['ABCDEF12…', '"abcdef"', 'abcde', 'paris1', A].map(readPrefix)).toEqual([
+  expect(['ABCDEF12…', ' abcdef\n', 'abcde', 'paris1', A].map(readPrefix)).toEqual([
     'abcdef12',
     'abcdef',
     null,

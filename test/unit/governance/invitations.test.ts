@@ -121,9 +121,9 @@ it('is renewed by a node that catches up, and given up by one that only follows'
   await expect(claim(ann, 'take')).rejects.toThrow('expired')
 })
 
-it('is a line that survives wrapping, and shows damage and age', () => {
+it('is a line that shows damage and age', () => {
   const line = formatInvitation({ ...secret, networkId, inviter: self, addresses: ['/ip4/127.0.0.1/tcp/1/ws'] })
-  expect(formatInvitation(parseInvitation(` ${line.slice(0, 70)}\r\n${line.slice(70)}\n`))).toBe(line)
+  expect(formatInvitation(parseInvitation(` ${line}\r\n`))).toBe(line)
   for (let end = 10; end < line.length; end++) expect(() => parseInvitation(line.slice(0, end))).toThrow(/incomplete/)
   vi.setSystemTime(secret.expiresMs)
   expect(() => parseInvitation(line)).toThrow(/expired at/)

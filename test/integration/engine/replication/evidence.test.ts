@@ -207,7 +207,7 @@ describe('hp-p2p verify --evidence', { timeout: 60_000 }, () => {
   })
 
   it('is needed, so that evidence never passes for a receipt', async () => {
-    expect(await verify(TRUE)).toMatchObject({ code: 1, stderr: expect.stringContaining('--evidence') })
+    expect(await verify(TRUE)).toMatchObject({ code: 3, stderr: expect.stringContaining('--evidence') })
   })
 
   it.each([

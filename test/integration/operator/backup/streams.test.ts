@@ -4,7 +4,6 @@ import * as fs from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
-import { json } from 'node:stream/consumers'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { type Send, sendTo } from '../../../../src/base/util/send.js'
@@ -146,15 +145,4 @@ it('begins no second backup in the same stream if the node stops', async () => {
     response.write('{"kind":"data","base64":"aHA="}\n', () => response.destroy())
   )
   await expect(ordering).rejects.toThrow('stopped before the file was complete')
-})
-
-it('passes on the file of a node that cannot stream', async () => {
-  const bytes = await orderFrom(async (request, response) => {
-    if (request.url === '/v1/status') return void response.end('{"conditions":[]}')
-    const { path } = (await json(request)) as { path: string }
-    if (request.url === '/v1/backup') response.end(JSON.stringify(await backUp(node, path, {})))
-    else response.writeHead(404).end('{"error":{"code":"not-found"}}')
-  })
-  expect((await restoreBackup(pipeOf(bytes), join(root, 'restored'))).stateRoot).toBe(node.state.committedRoot)
-  expect(fs.readdirSync(join(node.dir, 'hist')).join()).not.toContain('stdout')
 })

@@ -4,7 +4,7 @@ import { createHttpService, type HttpParts } from '../../../../src/users/http/se
 import { startHttp } from '../../../unit/users/http/helpers.js'
 
 interface Operation {
-  parameters?: { name: string; in: string }[]
+  parameters?: { name: string; in: string; $ref?: string }[]
   responses: Record<string, unknown>
 }
 
@@ -15,9 +15,12 @@ it('the description that a node serves is valid OpenAPI', async () => {
 })
 
 it('the description has exactly the routes, methods and parameters of a node', async () => {
-  const paths: Record<string, Record<string, Operation>> = (await readDescription()).paths
+  const description = await readDescription()
+  const paths: Record<string, Record<string, Operation>> = description.paths
   const described = Object.entries(paths).map(([path, operations]) => {
-    const parameters = Object.values(operations).flatMap((operation) => operation.parameters ?? [])
+    const parameters = Object.values(operations)
+      .flatMap((operation) => operation.parameters ?? [])
+      .map((each) => description.components.parameters[each.$ref?.split('/').at(-1) ?? ''] ?? each)
     const names = new Set(parameters.filter((each) => each.in === 'query').map(({ name }) => name))
     return [path, Object.keys(operations).sort(), [...names].sort()]
   })

@@ -23,7 +23,7 @@ function verify(content: string | Uint8Array, flags = ['--network', network.firs
 
 describe('hp-p2p verify', () => {
   it('shows what is proven', async () => {
-    const { code, stdout } = await verify(json, ['--network', `"${network.firstId.toUpperCase()}",`])
+    const { code, stdout } = await verify(json, ['--network', ` ${network.firstId.toUpperCase()}\n`])
     expect(code).toBe(0)
     expect(stdout).toMatch(
       /^Proven: .*\nledger +1, 2023-11-14 22:13:21.000 UTC\n.*\nrequest +"pay 5 €"\nanswer +"PAY 5 €"\nsigned by +3 of 4 validators\n/s

@@ -52,7 +52,7 @@ describe('a signed-in operator', () => {
     await ask('/v1/peers/ban', { peer: KEY })
     await ask('/v1/peers/unban', { peer: KEY })
     expect(calls).toEqual([
-      ...approvals.map((approval) => ['wish', { wish: approval }]),
+      ...approvals.map((approval) => ['approve', { wish: approval }]),
       ['connectPeer', HOST],
       ['banPeer', { peer: KEY }],
       ['unbanPeer', KEY]
