@@ -27,7 +27,7 @@ export async function bundle(entry: string, variant?: Variant): Promise<string> 
     bundle: true,
     platform: 'node',
     format: 'esm',
-    external: ['@napi-rs/blake-hash', 'datastore-level', 'esbuild', 'jsonc-parser', 'koffi', 'vitest', 'ws'],
+    external: ['@napi-rs/blake-hash', 'datastore-level', 'esbuild', 'jsonc-parser', 'koffi', 'vitest', 'which', 'ws'],
     define: { 'import.meta.url': JSON.stringify(import.meta.url) },
     write: false,
     logLevel: 'error'

@@ -7,6 +7,8 @@ import * as interfaceDatastore from 'interface-datastore'
 import ipaddr from 'ipaddr.js'
 import * as itPipe from 'it-pipe'
 import * as jsonc from 'jsonc-parser'
+import prettyBytes from 'pretty-bytes'
+import prettyMs from 'pretty-ms'
 import snappyjs from 'snappyjs'
 import * as uint8arraylist from 'uint8arraylist'
 import * as valibot from 'valibot'
@@ -22,6 +24,10 @@ export const PACKAGES: ReadonlyMap<string, unknown> = new Map<string, unknown>([
   ['ipaddr.js', { ...ipaddr }],
   ['it-pipe', { ...itPipe }],
   ['jsonc-parser', { ...jsonc }],
+  ['pretty-bytes', prettyBytes],
+  ['pretty-ms', prettyMs],
+  // It would search the real disk, and a simulated contract is named by its path.
+  ['which', {}],
   // A simulated disk has no kernel to report its changes, so the state store falls back to full scans.
   ['koffi', {}],
   // Only HTTP needs these, and no simulated user speaks it.
