@@ -44,6 +44,6 @@ it('an auditor checks receipts in a browser that is offline', needs('Chromium', 
   expect(altered).not.toBe(answered)
   expect(await check(Buffer.from(answered + altered))).toMatch(/^Not proven\s+Receipt 2 of 2 proves nothing/)
   expect(await check(Buffer.from(answered), '0'.repeat(64))).toMatch(/^Not proven.*names the network/s)
-  expect(await check(Buffer.from('<html>'))).toMatch(/^Not proven.*a web page/s)
+  expect(await check(Buffer.from('<html>'))).toMatch(/^Not proven\s+The file is not JSON: save the whole receipt/)
   expect(errors).toEqual([])
 })
