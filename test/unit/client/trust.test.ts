@@ -616,7 +616,7 @@ describe('a trusted node', () => {
     const site = new Site()
     const [own, other] = [await site.open(0), await site.open(1, { confirm: (call) => call.refuse('busy', '') })]
     Object.assign(site.at(0), { isBehind: true, contract: () => '[{"id":1}]' })
-    return { own, other, options: { network: site.network.id, trust: [own.url] } }
+    return { own, other, options: { network: site.network.firstId, trust: [own.url] } }
   }
 
   it('gives a live list its stale rows while it is cut off, after the mark', async () => {
