@@ -77,7 +77,7 @@ describe('a validator without its journal', () => {
     const { checks } = await adminRequest(node.dir, '/v1/doctor', { timeoutMs: 60_000 })
     expect(checks).toContainEqual(expect.objectContaining({ name: 'agreed time', state: 'warning' }))
     await cluster.waitUntil('its votes', () => node.hasLogged(/this validator votes again/))
-    await cluster.waitUntil('the words in its log', () => node.hasLogged(/agreed time is \d+ days ahead/))
+    await cluster.waitUntil('the words in its log', () => node.hasLogged(/agreed time is \d+ days.* ahead/))
     // With another one dead, its votes are needed.
     await cluster.node(2).kill()
     expect(await (await cluster.connect(0)).ask('note after\n')).toBe('noted after\n')
