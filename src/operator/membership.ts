@@ -11,6 +11,7 @@ import { targetOfApproval } from '../base/model/approval-target.js'
 import type { ConfigApproval, PublicKey } from '../base/model/index.js'
 import { isQuiet } from '../base/model/pace.js'
 import { isFulfilled } from '../consensus/approvals.js'
+import { quorumOf } from '../consensus/quorum.js'
 import type { PendingChange } from '../governance/approvals.js'
 import { InvitationRefused } from '../governance/invitations.js'
 import { OBSERVERS_MAX } from '../governance/join/guest-lists.js'
@@ -31,6 +32,9 @@ import { judgeLastCopies } from './last-copy.js'
 import { type NodeView, quorumNeeded, quorumStatus } from './node-view.js'
 import { checkApprovalSafety, checkProposalSafety, describeUnknownPaths } from './quorum-guard.js'
 import { reachesQuorum } from './resilience/topology.js'
+
+const NEEDS_ALL =
+  'the quorum would need every validator: while any one is down, no ledger closes and nothing can be changed'
 
 function roleOf(node: NodeView): 'validator' | 'observer' {
   return node.engine.status.isValidator ? 'validator' : 'observer'
@@ -103,6 +107,30 @@ function isSynced(node: NodeView, key: PublicKey): boolean | null {
   return seq === null ? null : seq >= node.engine.status.oldestSyncedSeq
 }
 
+/** Says what speaks against an approval, and records nothing. Only `force` overrides the `dangers`. */
+export async function judgeApproval(
+  node: NodeView,
+  wanted: ConfigApproval
+): Promise<{ notes: string[]; dangers: string[] }> {
+  // Asking the peers takes time, so it comes before the checks that depend on the current config.
+  const history = wanted.kind === 'remove-validator' ? await judgeLastCopies(node, wanted.key) : null
+  const notes = history?.notes ?? []
+  const { agreed } = node.chain
+  if (isFulfilled(wanted, agreed) || !node.engine.status.isValidator) return { notes, dangers: [] }
+  checkPossible(node, wanted)
+  if (wanted.kind === 'program') return { notes, dangers: [] }
+  const next = node.approvals.preview(wanted, agreed)
+  const dangers = [checkApprovalSafety(node, wanted, next) ?? [], history?.refusal ?? []].flat()
+  if (wanted.kind === 'set' && wanted.name === 'execTimeoutMs') notes.push(...checkExecTimeout(node, wanted.value))
+  if (wanted.kind === 'set' && wanted.name === 'threshold' && dangers.length === 0) {
+    const { length } = agreed.unl
+    if (quorumNeeded(node) < length && quorumOf(length, wanted.value) === length) notes.push(NEEDS_ALL)
+  }
+  if (wanted.kind === 'remove-validator')
+    notes.push(...describeLostGuests(node, wanted.key), ...describeUnknownPaths(node, next))
+  return { notes, dangers }
+}
+
 /** Records or withdraws the operator's approval. Throws AdminError 'refused' with the reason. */
 export async function approve(
   node: NodeView,
@@ -110,27 +138,18 @@ export async function approve(
 ): Promise<ApprovalResult> {
   if (wanted.kind === 'add-validator' && !node.chain.isValidator(wanted.key))
     return (await addValidators(node, { keys: [wanted.key], force }))[0] as ApprovalResult
-  // Asking the peers takes time, so it comes before the checks that depend on the current config.
-  const history = wanted.kind === 'remove-validator' ? await judgeLastCopies(node, wanted.key) : null
-  const notes = history?.notes ?? []
+  const { notes, dangers } = await judgeApproval(node, wanted)
   if (!isFulfilled(wanted, node.chain.agreed)) {
     if (!node.engine.status.isValidator) return { outcome: 'not-counted', change: null, notes }
-    checkPossible(node, wanted)
-    if (wanted.kind === 'set' && wanted.name === 'execTimeoutMs') notes.push(...checkExecTimeout(node, wanted.value))
+    // All are named, because one `--force` overrides all.
+    if (dangers.length > 0 && !force) throw new AdminError('refused', dangers.join('. Also, '))
+    notes.push(...dangers)
     if (wanted.kind === 'program') {
       await node.programs.markUsed(wanted.hash)
       await prepareApproval(node, wanted.hash)
       await node.programs.keepForReturn(node.chain.agreed.program)
       await node.trials.noteApproval()
     }
-    const next = node.approvals.preview(wanted, node.chain.agreed)
-    const danger = wanted.kind === 'program' ? null : checkApprovalSafety(node, wanted, next)
-    // Both are named, because one `--force` overrides both.
-    const dangers = [danger ?? [], history?.refusal ?? []].flat()
-    if (dangers.length > 0 && !force) throw new AdminError('refused', dangers.join('. Also, '))
-    notes.push(...dangers)
-    if (wanted.kind === 'remove-validator')
-      notes.push(...describeLostGuests(node, wanted.key), ...describeUnknownPaths(node, next))
   }
   // The approval that this one replaces may already be in a signed proposal, so its program must stay in the store.
   const replaced = node.approvals.program

@@ -4,12 +4,13 @@
  */
 
 import type { Command } from 'commander'
-import { formatCount } from '../../base/util/format.js'
+import { createLabeller } from '../../operator/admin-api/claimed-names.js'
+import { judgeChecks } from '../../operator/admin-api/conditions.js'
 import { adminRequest, type DoctorReport } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { readFailure } from '../operator/last-failure.js'
 import { orOffline } from '../operator/node-api.js'
-import { createLabeller, loadNames, loadPeers } from '../operator/node-names.js'
+import { loadNames, loadPeers } from '../operator/node-names.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { printable, printLine, printValue } from '../terminal/output.js'
 import { terminalWidth, wrapText } from '../terminal/terminal.js'
@@ -45,11 +46,8 @@ export async function runDoctor(dir: string, options: JsonOption): Promise<void>
   report.checks.push(...(await (await import('../service/site-check.js')).examineSite(dir)))
   if (options.json) printValue(report)
   else printLine(formatReport(report, createLabeller(await loadNames(dir), await loadPeers(dir))))
-  const problems = report.checks.filter(({ state }) => state === 'problem')
-  if (problems.length > 0) {
-    const names = problems.map(({ name }) => name).join(', ')
-    throw new CliError(`${formatCount(problems.length, 'problem')}: ${names}`)
-  }
+  const verdict = judgeChecks(report.checks)
+  if (verdict.state === 'problem') throw new CliError(verdict.text)
 }
 
 export function addDoctorCommand(program: Command): void {

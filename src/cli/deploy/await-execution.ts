@@ -6,9 +6,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { shellWord } from '../../base/util/shell-word.js'
 import { traceRollbacks } from '../../governance/deploy/history.js'
+import { nameProgram } from '../../governance/deploy/undone-words.js'
 import { adminRequest, type Deployment, type LedgerView } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
-import { nameProgram } from '../operator/approvals.js'
 import { refuseUndone } from './undone.js'
 
 const POLL_MS = 200

@@ -1,14 +1,13 @@
 /**
- * Detects and explains an undone deploy: one that the network rolled back, because the program's first execution failed
+ * Detects an undone deploy: one that the network rolled back, because the program's first execution failed
  * or gave different results on the validators (a void ledger).
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Hash } from '../../base/model/index.js'
-import { selectLastWords } from '../../contract/run/hints.js'
+import { describeUndone } from '../../governance/deploy/undone-words.js'
 import { AdminError, adminRequest, type UndoneDeploy } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
-import { nameProgram } from '../operator/approvals.js'
 import { printable, printNote } from '../terminal/output.js'
 
 /**
@@ -16,20 +15,6 @@ import { printable, printNote } from '../terminal/output.js'
  */
 const OWN_RUN_MS = 20_000
 const POLL_MS = 100
-
-function describeCause({ hash, seq, result, reason }: UndoneDeploy): string {
-  const here = reason === null ? '' : ` (here: ${reason})`
-  const why =
-    result === 'void'
-      ? `the validators did not agree on its result for ledger ${seq}${here}`
-      : `it failed for ledger ${seq} ${reason === null ? 'on the other validators' : `(${reason})`}`
-  return `the deploy of program ${nameProgram(hash)} was undone, because ${why}`
-}
-
-/** Says that the network has gone back, and why. The lines hold the program's own text. */
-export function describeUndone(undone: UndoneDeploy): string[] {
-  return [describeCause(undone), ...selectLastWords(undone.printed).map((line) => `  ${line}`)]
-}
 
 /** Returns the deploy of this program after ledger `afterSeq`, if the node in `dir` has seen it undone. */
 export async function findUndone(dir: string, hash: Hash, afterSeq: number): Promise<UndoneDeploy | null> {
@@ -49,7 +34,8 @@ export async function findUndone(dir: string, hash: Hash, afterSeq: number): Pro
 export async function refuseUndone(dir: string, hash: Hash, afterSeq: number): Promise<void> {
   const undone = await findUndone(dir, hash, afterSeq)
   if (undone === null) return
-  for (const line of selectLastWords(undone.printed)) printNote(`  ${printable(line)}`)
+  const [cause, ...printed] = describeUndone(undone)
+  for (const line of printed) printNote(printable(line))
   const where = undone.result === 'void' ? '. `hp-p2p status` shows what differs' : ''
-  throw new CliError(`${describeCause(undone)}: the previous program runs again, on the state as it was${where}`)
+  throw new CliError(`${cause}: the previous program runs again, on the state as it was${where}`)
 }

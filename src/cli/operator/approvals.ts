@@ -11,7 +11,8 @@ import type { ConfigApproval } from '../../base/model/index.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { AGREED_KEYS } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
-import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import { isFulfilled } from '../../consensus/approvals.js'
+import { nameProgram } from '../../governance/deploy/undone-words.js'
 import { LAST_COPY, STILL_FETCHING } from '../../operator/admin-api/history-words.js'
 import {
   AdminError,
@@ -21,6 +22,7 @@ import {
   type ConfigView,
   type PendingChangeView
 } from '../../operator/admin-api/index.js'
+import { BEFORE_STOPPING, NO_QUORUM_ADVICE } from '../../operator/admin-api/membership.js'
 import { CliError, EXIT } from '../errors.js'
 import { requireContractDir, seconds } from '../options.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
@@ -31,9 +33,6 @@ const POLL_MS = 200
 const DEFAULT_WAIT_S = 60
 const CANCEL_S = 10
 const FORCE_ADVICE = ' (--force does it anyway)'
-/** Every change takes effect through a ledger, so `--force` is of no use without a quorum. */
-const NO_QUORUM_ADVICE =
-  'No change takes effect while the network has no quorum: `hp-p2p status` names the missing validators, and says what to do'
 
 export interface ApprovalOptions {
   force?: boolean
@@ -51,11 +50,6 @@ interface NodeAnswer {
   error: string | null
   /** Exit code when it failed. */
   exitCode: number
-}
-
-/** Names a program as `deploy` takes it. */
-export function nameProgram(hash: string): string {
-  return hash === ORIGINAL_PROGRAM ? 'original' : hash
 }
 
 export function describeApproval(approval: ConfigApproval): string {
@@ -171,9 +165,6 @@ async function askUntilReady(
 function isFinal({ message }: AdminError): boolean {
   return /^(no validator would be left|there are \d+ validators|the shortest time)/.test(message)
 }
-
-/** Only the removed node knows these, and its operator need not approve. */
-const BEFORE_STOPPING = 'Before that node stops for good, move its integrations, private files and scheduled backups.'
 
 export const NOT_COUNTED =
   'this node is an observer: only the approvals of validators count, so run this command on their nodes'

@@ -5,7 +5,6 @@
 
 import { InvalidArgumentError, Option } from 'commander'
 import type { PublicKey } from '../../base/model/index.js'
-import { abbreviate } from '../../base/util/format.js'
 import { messageOf } from '../../base/util/thrown.js'
 import {
   ConfigError,
@@ -43,18 +42,6 @@ export const loadPeers = (dir: string): Promise<PeerRow[]> => adminRequest(dir, 
 export async function loadShownNames(dir: string): Promise<NodeNames> {
   const names = await loadNames(dir)
   return { ...listClaims(await loadPeers(dir), names, (name) => `calls itself ${name}`), ...names }
-}
-
-/** Returns a function that shortens and names the peers' keys in a text. A command in backticks keeps its keys. */
-export function createLabeller(names: NodeNames, peers: PeerRow[]): (text: string) => string {
-  const all = { ...listClaims(peers, names), ...names }
-  const keys = [...Object.keys(names), ...peers.flatMap(({ publicKey }) => publicKey ?? [])]
-  return (text) =>
-    text.replace(/`[^`]*`|\b[\da-f]{16}(?:[\da-f]{48}\b|\u2026)/g, (word) => {
-      const key = keys.find((each) => each === word || abbreviate(each) === word)
-      if (key === undefined) return word
-      return all[key] === undefined ? abbreviate(key) : `${all[key]} (${abbreviate(key)})`
-    })
 }
 
 export const nameOption = (): Option =>

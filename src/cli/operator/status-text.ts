@@ -4,15 +4,15 @@ import type { WebhookStatus } from '../../base/model/webhook.js'
 import { describeSpan } from '../../base/util/duration.js'
 import { formatCount } from '../../base/util/format.js'
 import type { NodeNames } from '../../config/names.js'
-import { type Condition, DUTIES, SEVERITIES, summarize } from '../../operator/admin-api/conditions.js'
+import { describeUndone } from '../../governance/deploy/undone-words.js'
+import { createLabeller } from '../../operator/admin-api/claimed-names.js'
+import { listCauses, summarize } from '../../operator/admin-api/conditions.js'
 import { describeExecution } from '../../operator/admin-api/execution-words.js'
 import type { NodeStatus, PeerRow } from '../../operator/admin-api/index.js'
-import { describeResilience } from '../../operator/admin-api/resilience-words.js'
+import { describeSurvival } from '../../operator/admin-api/resilience-words.js'
 import { adviseOnWebhook, describeWebhook } from '../../operator/admin-api/webhook-words.js'
-import { describeUndone } from '../deploy/undone.js'
 import { type Field, formatFields, formatMs, formatTime } from '../terminal/output.js'
 import { describeApproval, describeSupport } from './approvals.js'
-import { createLabeller } from './node-names.js'
 import { describeKind } from './open-network.js'
 import { shortAddress } from './peer-table.js'
 
@@ -75,58 +75,14 @@ function formatWebhook(webhook: WebhookStatus, dir: string): string[] {
   return [`${webhook.name} (${webhook.origin}) ${describeWebhook(webhook)}`, ...(advice ? [`-> ${advice}`] : [])]
 }
 
-function formatResilience({ resilience, quorum, conditions }: NodeStatus, label: (key: string) => string): string[] {
-  if (resilience === undefined || resilience.closes === false) return []
-  const { found, remedy } = describeResilience(resilience, quorum, label)
-  // An alarm has the remedy that matters now.
-  const hasAlarm = conditions.some(({ severity }) => severity !== 'note')
-  const rejected = conditions.filter(({ code }) => code === 'party-line-rejected').length
-  if (rejected > 0) return [`${found} for ledgers, but ${rejected} fewer for signing`]
-  return [remedy === null || hasAlarm ? found : `${found} -> ${remedy}`]
-}
-
-/** Joins the conditions that differ only in their peer, and in the details in closing parentheses. */
-function groupBySymptom(conditions: Condition[]): Condition[] {
-  const groups = new Map<string, Condition[]>()
-  const symptomOf = ({ cause }: Condition): string => cause.replace(/ \([^()]*\)$/, '')
-  for (const each of conditions) {
-    const { code, subject = '', remedy, cause } = each
-    const id = [code, remedy, /^[\da-f]{64}$/.test(subject) ? symptomOf(each).replace(subject, '') : cause].join()
-    groups.set(id, [...(groups.get(id) ?? []), each])
-  }
-  return [...groups.values()].map((group) => {
-    const first = group[0] as Condition
-    if (group.length === 1 || first.subject === undefined) return first
-    const isSame = new Set(group.map(({ cause, subject = '' }) => cause.replace(subject, ''))).size === 1
-    const who = `each of ${group.map(({ subject }) => subject).join(', ')}`
-    return { ...first, cause: (isSame ? first.cause : symptomOf(first)).replace(first.subject, who) }
-  })
-}
-
-/** Shows each root cause, as severe as the worst of its consequences. */
-function formatCauses(conditions: Condition[], label: (text: string) => string): Field[] {
-  const roots = groupBySymptom(conditions.filter(({ causedBy }) => causedBy === undefined))
-  const fields = roots.map((root): Field => {
-    const effects = conditions.filter(({ causedBy }) => causedBy === root.code)
-    const all = [root, ...effects]
-    const worst = SEVERITIES.find((each) => all.some(({ severity }) => severity === each)) ?? root.severity
-    const broken = DUTIES.filter((duty) => all.some(({ breaks }) => breaks.includes(duty)))
-    // Users' errors name these codes.
-    const codes = effects.filter(({ breaks }) => breaks.length > 0).map(({ code }) => code)
-    const harm = `breaks ${broken.join(', ')}${codes.length === 0 ? '' : `; causes ${codes.join(', ')}`}`
-    return [
-      worst,
-      [`${root.code}${broken.length === 0 ? '' : ` (${harm})`}: ${label(root.cause)}`, `-> ${label(root.remedy)}`]
-    ]
-  })
-  return SEVERITIES.flatMap((each) => fields.filter(([severity]) => severity === each))
-}
-
 export function formatStatus(status: NodeStatus, names: NodeNames, dir: string, peers: PeerRow[] = []): string {
   const { conditions } = status
   const label = createLabeller(names, peers)
   const facts = formatFacts(status, label, dir)
-  const list = conditions.length === 0 ? [] : [formatFields(formatCauses(conditions, label))]
+  const causes = listCauses(conditions).map(
+    ({ severity, title, cause, remedy }): Field => [severity, [`${title}: ${label(cause)}`, `-> ${label(remedy)}`]]
+  )
+  const list = conditions.length === 0 ? [] : [formatFields(causes)]
   return [summarize(conditions), ...list, facts].join('\n\n')
 }
 
@@ -141,7 +97,7 @@ function formatFacts(status: NodeStatus, labelPeers: (text: string) => string, d
       'quorum',
       `${quorum.present} of ${quorum.validators} validators in touch, ${quorum.needed} needed to close a ledger`
     ],
-    ['survives', formatResilience(status, label)],
+    ['survives', describeSurvival(status, label) ?? []],
     ['network', describeKind(status.isClosed)],
     ['peers', formatLinks(status)],
     ['users', formatUsers(status)],

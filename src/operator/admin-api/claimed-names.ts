@@ -1,3 +1,4 @@
+import { abbreviate } from '../../base/util/format.js'
 import type { PeerRow } from './types.js'
 
 type Names = Record<string, string>
@@ -16,4 +17,16 @@ export function listClaims(
   for (const { publicKey: key, claimedName: name, waitingSinceMs } of peers)
     if (key && name && waitingSinceMs === undefined && !taken.has(name.toLowerCase())) claims[key] = format(name, key)
   return claims
+}
+
+/** Returns a function that shortens and names the peers' keys in a text. A command in backticks keeps its keys. */
+export function createLabeller(names: Names, peers: PeerRow[]): (text: string) => string {
+  const all = { ...listClaims(peers, names), ...names }
+  const keys = [...Object.keys(names), ...peers.flatMap(({ publicKey }) => publicKey ?? [])]
+  return (text) =>
+    text.replace(/`[^`]*`|\b[\da-f]{16}(?:[\da-f]{48}\b|\u2026)/g, (word) => {
+      const key = keys.find((each) => each === word || abbreviate(each) === word)
+      if (key === undefined) return word
+      return all[key] === undefined ? abbreviate(key) : `${all[key]} (${abbreviate(key)})`
+    })
 }

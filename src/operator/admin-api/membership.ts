@@ -59,3 +59,11 @@ export interface ConfigView {
   reachesQuorum: boolean
   pending: PendingChangeView[]
 }
+
+/** Every change takes effect through a ledger, so `--force` is of no use without a quorum. */
+export const NO_QUORUM_ADVICE =
+  'No change takes effect while the network has no quorum: `hp-p2p status` names the missing validators, and says what to do'
+
+/** Only the removed node knows these, and its operator need not approve. */
+export const BEFORE_STOPPING =
+  'Before that node stops for good, move its integrations, private files and scheduled backups.'

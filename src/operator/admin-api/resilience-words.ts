@@ -2,6 +2,7 @@
 
 import type { PublicKey } from '../../base/model/index.js'
 import { formatCount } from '../../base/util/format.js'
+import type { PublicCondition } from './conditions.js'
 import type { NodeStatus, Resilience } from './types.js'
 
 const NAMED_MAX = 3
@@ -44,4 +45,18 @@ export function describeResilience(
   const why = unreported.length === 0 ? '' : `: the links of ${name(unreported)} are not known`
   if (survives.least > 0) return { found: `at least ${least}${why}`, remedy: null }
   return { found: `an unknown number of failures, at most ${survives.most}${why}`, remedy: null }
+}
+
+/** The line `survives` of `status`, or null while no ledger closes. */
+export function describeSurvival(
+  { resilience, quorum, conditions }: Pick<NodeStatus, 'resilience' | 'quorum'> & { conditions: PublicCondition[] },
+  nameOf: (key: PublicKey) => string
+): string | null {
+  if (resilience === undefined || resilience.closes === false) return null
+  const { found, remedy } = describeResilience(resilience, quorum, nameOf)
+  // An alarm has the remedy that matters now.
+  const hasAlarm = conditions.some(({ severity }) => severity !== 'note')
+  const rejected = conditions.filter(({ code }) => code === 'party-line-rejected').length
+  if (rejected > 0) return `${found} for ledgers, but ${rejected} fewer for signing`
+  return remedy === null || hasAlarm ? found : `${found} -> ${remedy}`
 }

@@ -130,7 +130,10 @@ describe("the manual's procedures under load, with four validators", { timeout: 
       })
     await net.underLoad(async () => {
       expect(await set('roundtime', '900')).toMatchObject({ code: 0, stderr: '' })
-      expect(await set('threshold', '100')).toMatchObject({ code: 0, stderr: '' })
+      expect(await set('threshold', '100')).toMatchObject({
+        code: 0,
+        stderr: expect.stringContaining('every validator')
+      })
       await net.expectProgress()
       expect(await set('threshold', '67')).toMatchObject({ code: 0, stderr: '' })
       // Two operators approve it in time, and the third is forced. The fourth validator is gone by then.

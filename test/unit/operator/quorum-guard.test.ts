@@ -105,7 +105,10 @@ describe('between the approval and its ledger', () => {
     delete peers[key(4)]
     expect(node.approvals.own).toEqual([])
     // Nor does that approval stand in the way of another.
-    expect(await ask(node, threshold(100))).toMatchObject({ outcome: 'pending', notes: [] })
+    expect(await ask(node, threshold(100))).toMatchObject({
+      outcome: 'pending',
+      notes: [expect.stringContaining('would need every validator')]
+    })
   })
 
   it('an approval that is safe only together with another waits until that one is in force', async () => {
