@@ -219,7 +219,7 @@ async function recordAdapted(): Promise<string> {
   await client.close()
   await awaitNextLedger('adapted-network/node1')
   await stop()
-  return throws
+  return throws.trimEnd()
 }
 
 /** Leaves a tool whose messages are command lines, and a file that its node has set aside. Returns what it lists. */
@@ -241,7 +241,7 @@ async function recordCommand(): Promise<string> {
   await awaitNextLedger(node)
   await stop()
   assert.ok(existsSync(join(node, 'state/.hp-times')) && !existsSync(join(node, 'state/stray')))
-  return items
+  return items.trimEnd()
 }
 
 /**

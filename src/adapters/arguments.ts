@@ -41,7 +41,7 @@ function toPairs(given: readonly string[]): Pair[] {
 
 /** Stored programs have these, and a deploy tells the operator that they end. */
 const isRetired = (pair: Pair): boolean =>
-  /^(inherited|keeplocks|keepcache)=|^(portrule=first|scratch=false)$/.test(pair.join('='))
+  /^(inherited|keeplocks|keepcache|scratch)=|^portrule=first$/.test(pair.join('='))
 
 function decodeValue({ type }: Option, texts: string[]): unknown {
   if (type === 'list') return texts.filter((text) => text !== '')

@@ -122,11 +122,8 @@ export class Mirror {
     this.build(IDLE_COPY_MS)
   }
 
-  /**
-   * Links the data paths into this state, and initialises them there unless it is read-only. The program must not be
-   * running.
-   */
-  attach(stateDir: string, isReadOnly = false): void {
+  /** Links the data paths into this state, and initialises them there. The program must not be running. */
+  attach(stateDir: string): void {
     this.build()
     if (this.#bin === undefined) return
     this.#stateDir = resolve(stateDir)
@@ -137,7 +134,7 @@ export class Mirror {
     // The program may have stored paths of a mirror that still fitted into /tmp.
     if (isInOwnPlace) relink(this.#bin, `${TMP_PLACE}/bin`)
     relink(this.#linkedState, join(this.#bin, '../state'))
-    for (const path of isReadOnly ? [] : this.#data) provideData(path, this.#source, this.#stateDir)
+    for (const path of this.#data) provideData(path, this.#source, this.#stateDir)
     this.#resetLocal()
     for (const folder of this.#code.keys()) {
       const names = new Set([...this.#listNamed(folder).map(({ name }) => name), ...this.#listCompanions(folder)])

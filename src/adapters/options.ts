@@ -44,8 +44,8 @@ export interface AdapterOptions {
   input?: 'stdin' | 'arguments'
   /** What a user's arguments must begin with, as in `["list", "remote add"]`. It needs `"input": "arguments"`. */
   subcommands?: string[]
-  /** It has no effect: a read may always write scratch files. */
-  scratch?: boolean
+  /** With `true`, a text without a final line end gets one, as `bc` needs, and a text answer loses its last one. */
+  lines?: boolean
   /**
    * Adds the first 4 KiB of standard error to the answer, and the last words on both streams to the error of a command that
    * fails. That text must be the same on all nodes.
@@ -108,10 +108,10 @@ export interface AdapterOptions {
   maxbody?: number
   /**
    * The files, folders and SQLite tables whose changes by a read are thrown away, as in `["state/tmp/", "table:hits"]`. It
-   * replaces the default, which is `["cache/", ".cache/", "__pycache__/", "*.log"]`, and lacks `cache/` and `*.log` under `stdio`.
+   * replaces the default, which is `["cache/", ".cache/", "__pycache__/", "*.log"]`, and is empty under `stdio`.
    */
   disposable?: string[]
-  /** With `false`, the commands do not compile a Python server's modules, so the server does that at each start. */
+  /** With `false`, the commands do not compile a Python program's modules, so it does that at each start. */
   bytecode?: boolean
   /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. */
   local?: string[]
@@ -210,16 +210,11 @@ export const OPTIONS = {
   world: SWITCH,
   times: SWITCH,
   entropy: { ...SWITCH, adapter: 'http', default: true },
-  bytecode: { ...SWITCH, adapter: 'http' },
+  bytecode: SWITCH,
   home: SWITCH,
   copypackages: SWITCH,
   verbatim: { ...SWITCH, adapter: 'http' },
-  scratch: {
-    ...SWITCH,
-    accepts: (value) => value === true,
-    must: 'be removed, and then the files of "local" are deleted from the state after each run',
-    adapter: 'stdio'
-  },
+  lines: { ...SWITCH, adapter: 'stdio' },
   writes: {
     ...listOf(WRITING_PATHS_MAX, isPathPattern, 'paths as a URL spells them, such as ["/logout", "/confirm/*"]'),
     adapter: 'http'

@@ -86,7 +86,10 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
     createSubscribeCalls(subscriptions),
     new TimeCalls(signed.proveTime),
     confirmCalls,
-    new FormCalls(async () => chain.agreed.interface !== 'hotpocket' && (await http.readsFrames()))
+    new FormCalls(async () => ({
+      frames: chain.agreed.interface !== 'hotpocket' && (await http.readsFrames()),
+      lineEnds: await http.isCommand()
+    }))
   ]
 
   chain.follow('dequeue', proofs)

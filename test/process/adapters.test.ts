@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { encodeRequestBatch } from '../../src/base/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../src/base/crypto/index.js'
+import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { installed, SERVER, talk, talkToDevnet } from '../helpers/devnet-talk.js'
 import { MAIN } from '../helpers/node-process.js'
@@ -34,8 +35,8 @@ describe('the stdio adapter', () => {
     ).toEqual(printed)
   })
 
-  it('is reached by the curl line of devnet', async () => {
-    const args = [MAIN, 'devnet', '-n', '1', '--adapter', 'stdio', '--contract', 'cat']
+  it('is reached by the curl line of devnet, and gets the bytes that a user sends by any way', async () => {
+    const args = [MAIN, 'devnet', '-n', '1', '--adapter', 'stdio', '--contract', 'base64']
     const devnet = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
     const ended = once(devnet, 'exit')
     try {
@@ -45,7 +46,18 @@ describe('the stdio adapter', () => {
         if (printed.includes('/v1/request')) break
       }
       const [, body = '', url = ''] = /curl --data-binary (\S+) (\S+)/.exec(printed) ?? []
-      expect(await (await fetch(url, { method: 'POST', body })).text()).toBe('hello')
+      const answerTo = (text: string) => `${btoa(text)}\n`
+      for (const route of [url, url.replace(/request$/, 'read')])
+        for (const text of [body, 'abc\n'])
+          expect(await (await fetch(route, { method: 'POST', body: text })).text()).toBe(answerTo(text))
+      const client = async (flags: string[], piped?: string) => {
+        const words = ['client', `ws://${new URL(url).host}`, '--timeout', '60', ...flags]
+        const { stdout, stderr } = await runCli(words, undefined, piped)
+        return stdout || stderr
+      }
+      expect(await client(['--request', 'abc'])).toBe(answerTo('abc'))
+      expect(await client(['--send', 'abc'])).toBe(answerTo('abc\n'))
+      expect(await client(['--lines'], 'a\nb\r\nc')).toBe(['a\n', 'b\r\n', 'c'].map(answerTo).join(''))
     } finally {
       devnet.kill()
       await ended

@@ -10,7 +10,7 @@ const AGREED_STATE = '/hp-agreed-state'
  * the same paths as in ledgers. Undefined without a sandbox.
  */
 export const agreedStateDir = IS_SANDBOXED && fs.existsSync(AGREED_STATE) ? AGREED_STATE : undefined
-/** The folder on the disk in which a command's sandboxed read may write. */
+/** The folder on the disk in which a command's read may write on a node of release 0.12. */
 export const READ_ROOM = '/hp-read-room'
 /** Each server for reads has a copy, so a large store of media is not copied whole. Databases always are. */
 const OTHER_BYTES_MAX = 1024 ** 3

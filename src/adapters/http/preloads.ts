@@ -140,9 +140,9 @@ redirect()
 `
 
 /** Python looks for bytecode only beside a source, or below one prefix that would hide that of its own library. */
-const PYTHON_BYTECODE = `
+export const PYTHON_BYTECODE = `
 def use_bytecode():
-    import sys
+    import os, sys
     loaders = sys.modules["_frozen_importlib_external"]
     usual = loaders.cache_from_source
     # The adapter puts the program's folder last. A script's folder is known by its real path.

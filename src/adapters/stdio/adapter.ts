@@ -1,12 +1,13 @@
 /**
  * The stdio adapter runs the program once for each message, in the manner of CGI. The message is its standard input,
  * or a command line (command-line.ts), and its standard output is the answer. A run that fails or times out becomes a
- * refusal, and whatever it has written is undone (../undo-request.ts).
+ * refusal, and whatever it has written is undone (../undo-request.ts). Without the option `lines`, no byte is changed.
  */
 
 import { isUtf8 } from 'node:buffer'
 import { rmSync } from 'node:fs'
 import { type Ledger, Refusal, type Request } from '../../sdk/contract.js'
+import { running } from '../../sdk/node/ledger-secrets.js'
 import { LedgerBudget, toAnswer } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
 import { despiteModes, findBelow } from '../files.js'
@@ -83,8 +84,8 @@ export class StdioAdapter {
     const number = String(this.#budget?.requests ?? 0)
     const mirror = this.#openMirror(readOnly)
     if (mirror.bin === undefined && this.#options.data !== undefined) await asStart(() => mirror.build())
-    mirror.attach(this.#stateDir, readOnly)
     if (!readOnly) {
+      mirror.attach(this.#stateDir)
       this.#local.prepare()
       this.#local.noteStart()
     }
@@ -106,7 +107,7 @@ export class StdioAdapter {
     if (words !== '') console.error(words)
     if (run.cut !== null || run.failure?.includes('not found')) console.error(`[adapter] ${run.failure}`)
     const said = this.#options.stderr && run.cut === null ? run.stderr : Buffer.alloc(0)
-    const answer = withoutLineEnd(Buffer.concat([run.stdout, said]))
+    const answer = this.#shape(Buffer.concat([run.stdout, said]))
     if (!readOnly && run.failure === null) mirror.fillCopiedLinks()
     const stray = readOnly || run.failure !== null ? null : mirror.collect()
     if (stray !== null) console.error(`[adapter] ${describeStray(stray)}`)
@@ -194,7 +195,7 @@ export class StdioAdapter {
   #read(line: CommandLine, env: Record<string, string>, mirror: Mirror): Promise<Run> {
     const runner = (place: Place) => this.#run(line, { ...env, HP_READONLY: '1' }, place)
     this.#reader ??= new CommandReader(this.#options, this.#stateDir, mirror, this.#folders)
-    return this.#reader.serve(line, runner)
+    return this.#reader.serve(runner)
   }
 
   #write(line: CommandLine, env: Record<string, string>): Promise<Run> {
@@ -203,8 +204,17 @@ export class StdioAdapter {
 
   /** @throws Refusal */
   #parse(message: Buffer): CommandLine {
-    if (this.#options.input !== 'arguments') return { args: [], input: withLineEnd(message) }
-    const line = parseCommandLine(message, this.#options.subcommands)
-    return { ...line, input: line.input.length === 0 ? line.input : withLineEnd(line.input) }
+    const { input, lines, subcommands } = this.#options
+    const sent = lines ? message : Buffer.concat([message, Buffer.from(running.lineEnd ?? '')])
+    if (input !== 'arguments') return { args: [], input: lines ? withLineEnd(sent) : sent }
+    const line = parseCommandLine(sent, subcommands)
+    return lines && line.input.length > 0 ? { ...line, input: withLineEnd(line.input) } : line
+  }
+
+  /** The library answers a plain line with a line, which it ends itself. An answer of several lines gets a frame. */
+  #shape(output: Buffer): Buffer {
+    if (this.#options.lines) return withoutLineEnd(output)
+    const isLine = running.lineEnd !== undefined && output.indexOf(LF) === output.length - 1
+    return isLine ? output.subarray(0, -1) : output
   }
 }

@@ -7,6 +7,8 @@
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
+import { BYTECODE } from '../data.js'
+import { PYTHON_BYTECODE } from '../http/preloads.js'
 import { FIXED_FOLDER, IS_SANDBOXED, makePrivateFolder } from '../machine.js'
 import { TMP_PLACE } from '../mirror-code.js'
 import { PREBUILT } from './prebuilt.js'
@@ -71,5 +73,12 @@ export class RunFolders {
 
   provide(name: Helper): string {
     return writeHelper(name, this.root)
+  }
+
+  /** Returns the variables that make Python use the program's bytecode, if it has any. */
+  providePython(): Record<string, string> {
+    if (!fs.existsSync(`bin/${BYTECODE}`)) return {}
+    fs.writeFileSync(`${this.root}/sitecustomize.py`, PYTHON_BYTECODE)
+    return { PYTHONPATH: this.root }
   }
 }

@@ -69,6 +69,7 @@ export function runCommand({ words, input, folders, ...start }: Command, options
   const child = startProgram(words, {
     ...start,
     ...(HAS_HELPERS && !start.guard && { guard: [folders.provide('write-guard'), 'off', '', ''] }),
+    env: { ...start.env, ...folders.providePython() },
     home,
     runFolder: folders.root,
     preload: () => folders.provide('entropy'),
@@ -102,10 +103,6 @@ export function runCommand({ words, input, folders, ...start }: Command, options
   return new Promise((resolve) => {
     // Only this node lacks the processes or the memory, so the request must not be blamed.
     child.on('error', (error) => failLedger(`the program could not be started: ${error.message}`))
-    // The guard of a read kills its group. A daemon that has left it must not hold the pipes until the timeout.
-    child.on('exit', (_, signal) => {
-      if (start.guard && signal === 'SIGKILL') endings.push(endProcesses(listSandboxed, 0))
-    })
     child.on('close', async (code, signal) => {
       await Promise.all(endings)
       cancelTimeout()

@@ -231,7 +231,9 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
       const subject = subjectOf(seed, senders, copies)
       settings = seed.keys?.binsettings
       if (seed.note !== null) printNote(seed.note)
-      const inputs = sent.map(({ text }) => Buffer.from(text))
+      // A command gets them as it gets the lines that are typed into `dev`.
+      const lineEnd = adapterOf(settings) === 'stdio' ? '\n' : ''
+      const inputs = sent.map(({ text }) => Buffer.from(text + lineEnd))
       if (!isHotPocket && adaptedCommandOf(subject) !== null)
         return await checkAdapted(named, seed, inputs, { senders, copies, workDir, signal, options, shown })
       const { progress } = shown

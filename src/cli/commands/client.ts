@@ -370,7 +370,7 @@ export function addClientCommand(program: Command): void {
     )
     .option('--key <file>', 'the user\u2019s key file, created with mode 0600 if missing (default: a new user)')
     .addOption(phraseOption())
-    .option('--send <text>', 'send this and wait until it is executed; repeatable', collect)
+    .option('--send <text>', 'send this as a line, and wait until it is executed; repeatable', collect)
     .option('--request <text>', 'send a signed request to a contract that uses a contract library; repeatable', collect)
     .option('--ticket <file>', 'with --request: write each request\u2019s ticket to this new file before it is sent')
     .option('--outcome <ticket>', 'print the answer to the request of a ticket, or of each in a file')

@@ -3,6 +3,8 @@ import { HotPocketClient, HotPocketClientError, type KeyPair } from '../../clien
 import type { Cluster } from '../devnet/cluster.js'
 import { userUrls } from '../devnet/ports.js'
 import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../user/session.js'
+import { adapterOf } from './adapters/advice.js'
+import type { Project } from './project.js'
 import { ShownEvents } from './shown-events.js'
 
 const TIMEOUT_MS = 60_000
@@ -14,11 +16,13 @@ const READ = /^\/read(?: |$)/
 export class Conversation {
   private constructor(
     readonly session: UserSession,
-    private readonly events: ShownEvents
+    private readonly events: ShownEvents,
+    private readonly project: Project
   ) {}
 
   static async open(
     cluster: Cluster,
+    project: Project,
     keyPair: KeyPair | undefined,
     show: (answer: Answer) => void
   ): Promise<Conversation> {
@@ -26,19 +30,21 @@ export class Conversation {
     const client = await HotPocketClient.connect(userUrls(cluster.network), options)
     const session = new UserSession(client, show, '\n', 'if-possible')
     await session.learnRate()
-    return new Conversation(session, await ShownEvents.open(client, show))
+    return new Conversation(session, await ShownEvents.open(client, show), project)
   }
 
   /** Sends a line, as a read if it begins with `/read`, and waits until it is answered. */
-  async say(line: string): Promise<void> {
+  async say(line: string, end = '\n'): Promise<void> {
     const { session } = this
+    session.isCommand = adapterOf(this.project.program.manifest.settings) === 'stdio'
     if (line === '') return
     if (!READ.test(line)) {
-      session.sendLine(line)
+      session.sendLine(line, end)
       return await session.waitUntilSettled(TIMEOUT_MS)
     }
     try {
-      session.show(answerOf(await session.client.read<Message>(line.replace(READ, ''))))
+      const message = line.replace(READ, '') + (session.isCommand ? end : '')
+      session.show(answerOf(await session.client.read<Message>(message)))
       session.countRead('done')
     } catch (error) {
       if (!(error instanceof HotPocketClientError) || error.code !== 'contract_error') throw error

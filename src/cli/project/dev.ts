@@ -17,7 +17,7 @@ import { type Network, openNetwork } from '../devnet/network.js'
 import { userUrls } from '../devnet/ports.js'
 import { CliError, usageError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
-import { formatAnswer, openPrompt, type Prompt, readLines, showPlain } from '../terminal/lines.js'
+import { formatAnswer, type Line, openPrompt, type Prompt, readLines, showPlain } from '../terminal/lines.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 import { hintOnSilence } from './adapters/advice.js'
@@ -60,7 +60,7 @@ class DevRun {
   #isReset = false
   #hasAdvised = false
   /** The awaited line of the pipe, which outlasts a restart of the nodes. */
-  #nextLine: Promise<IteratorResult<string>> | null = null
+  #nextLine: Promise<IteratorResult<Line>> | null = null
   readonly #show = (text: string): void => (this.#prompt?.show ?? printNote)(text)
   readonly #output = new MergedOutput(this.#show)
   readonly #piped = readLines(process.stdin)
@@ -78,13 +78,13 @@ class DevRun {
       return openNetwork({ dir, nodes, basePort, contract: undefined, prepared, hasColdNode: true, signal })
     }
     await this.#withCluster(open, async (cluster) => {
-      const conversation = await Conversation.open(cluster, undefined, showPlain)
+      const conversation = await Conversation.open(cluster, this.project, undefined, showPlain)
       hintOnSilence(conversation.session.events, this.project.program.manifest.settings, this.#show)
       const sayAll = async () => {
         let isEmpty = true
         for await (const line of process.stdin.isTTY === true ? [] : this.#piped) {
           isEmpty = false
-          await conversation.say(line)
+          await conversation.say(...line)
         }
         for (const line of isEmpty ? cluster.network.sample : []) await conversation.say(line)
       }
@@ -163,7 +163,7 @@ class DevRun {
         this.#show(`${printable(error.message)}; the old program keeps running`)
       })
     const keyPair = await loadOrCreateKeyFile(join(network.dir, 'user.key'))
-    const conversation = await Conversation.open(cluster, keyPair, (answer) =>
+    const conversation = await Conversation.open(cluster, project, keyPair, (answer) =>
       this.#prompt === null ? showPlain(answer) : this.#show(formatAnswer(answer))
     )
     const { settings } = project.program.manifest
@@ -178,8 +178,8 @@ class DevRun {
     printLine(`The state is ${network.isNew ? 'new' : 'that of the last run'}. Saved edits go to all nodes.`)
     const leaving = new AbortController()
     const watching = watchProject({ project, cluster, output: this.#output, show: this.#show, options }, leaving.signal)
-    const say = (line: string) =>
-      conversation.say(line).catch((error: unknown) => {
+    const say = (line: string, end?: string) =>
+      conversation.say(line, end).catch((error: unknown) => {
         if (!leaving.signal.aborted) this.#show(printable(messageOf(error)))
       })
     try {
@@ -214,15 +214,15 @@ class DevRun {
     else if (!cluster.signal.aborted) cluster.interrupt()
   }
 
-  async #listen(cluster: Cluster, say: (line: string) => Promise<void>, left: AbortSignal): Promise<void> {
+  async #listen(cluster: Cluster, say: Conversation['say'], left: AbortSignal): Promise<void> {
     // Leaving a `for await` would close the pipe, whose remaining lines are meant for the next network.
     while (!left.aborted) {
       this.#nextLine ??= this.#piped.next()
       const next = await this.#nextLine
       if (next.done || left.aborted || cluster.signal.aborted) break
       this.#nextLine = null
-      if (next.value.trim() === RESET) return
-      await say(next.value)
+      if (next.value[0].trim() === RESET) return
+      await say(...next.value)
     }
     await cluster.waitForInterrupt()
   }

@@ -34,20 +34,23 @@ export function formatAnswer({ kind, text }: Answer): string {
   return kind === 'output' ? printableLines(text) : `(${printable(text)})`
 }
 
+export type Line = [text: string, end: string]
+
 /** Reads a stream line by line, with backpressure. Throws at a line that is not UTF-8, whose letters would change. */
-export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<string> {
+export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<Line> {
   let number = 0
-  const decode = (parts: Buffer[]): string => {
+  const decode = (parts: Buffer[], end: string): Line => {
     const bytes = Buffer.concat(parts)
-    if (isUtf8(bytes)) return bytes.toString().replace(++number === 1 ? /^\ufeff|\r$/g : /\r$/, '')
-    throw new CliError(`line ${number + 1} of the input is not UTF-8: convert it, for example with iconv`)
+    const text = bytes.toString().replace(++number === 1 ? /^\ufeff|\r$/g : /\r$/, '')
+    if (isUtf8(bytes)) return [text, bytes.at(-1) === 13 ? `\r${end}` : end]
+    throw new CliError(`line ${number} of the input is not UTF-8: convert it, for example with iconv`)
   }
   let parts: Buffer[] = []
   let size = 0
   for await (const chunk of input) {
     let rest = Buffer.from(chunk)
     for (let end = rest.indexOf(10); end >= 0; end = rest.indexOf(10)) {
-      yield decode([...parts, rest.subarray(0, end)])
+      yield decode([...parts, rest.subarray(0, end)], '\n')
       parts = []
       size = 0
       rest = rest.subarray(end + 1)
@@ -56,13 +59,13 @@ export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<s
     size += rest.length
     if (size > MAX_LINE_BYTES) throw new Error(`a line is longer than ${MAX_LINE_BYTES} bytes`)
   }
-  if (size > 0) yield decode(parts)
+  if (size > 0) yield decode(parts, '')
 }
 
 /** Sends every line of the stream and waits for the answers. Throws with the exit code unless all lines are done. */
 export function sendLines(session: UserSession, input: NodeJS.ReadableStream, timeoutMs: number): Promise<void> {
   /** The lines before an unreadable one still get their answers. */
-  async function* readOrSettle(): AsyncGenerator<string> {
+  async function* readOrSettle(): AsyncGenerator<Line> {
     try {
       yield* readLines(input)
     } catch (error) {
@@ -72,14 +75,14 @@ export function sendLines(session: UserSession, input: NodeJS.ReadableStream, ti
   }
   return runScript(session, async () => {
     await session.matchAnswers(timeoutMs, true)
-    for await (const line of readOrSettle()) {
+    for await (const [line, end] of readOrSettle()) {
       if (line === '') {
         session.skipLine()
         continue
       }
       await session.waitUntilSettled(timeoutMs, MAX_OPEN - 1)
       await session.waitForTurn()
-      session.sendLine(line)
+      session.sendLine(line, end)
     }
     await session.waitUntilSettled(timeoutMs)
   })

@@ -18,25 +18,27 @@ import type { Verdict } from './verdicts.js'
 const RETRY_MS = 250
 const NULL = Buffer.from('null')
 
+export interface Form {
+  frames?: boolean
+  /** The program is a command, which must get each line with its end. */
+  lineEnds?: boolean
+}
+
 /**
  * Asks the node whether its contract answers frames. An `hpport` and a node of release 0.12 cannot tell.
  *
  * @param findFailure gives the error with which the connection has ended for good
  */
-export async function answersFrames(
-  line: CallLine,
-  timeoutMs: number,
-  findFailure: () => Error | null
-): Promise<boolean> {
+export async function askForm(line: CallLine, timeoutMs: number, findFailure: () => Error | null): Promise<Form> {
   let reason = 'the node does not answer'
-  const ask = async (ending: Ending): Promise<boolean> => {
+  const ask = async (ending: Ending): Promise<Form> => {
     const signal = toAbortSignal(ending)
     for (; !signal.aborted; await pause(RETRY_MS, signal)) {
       const failure = findFailure()
       if (failure !== null) throw failure
       const { calls } = line
       if (calls === null) continue
-      if (!calls.serves('form')) return false
+      if (!calls.serves('form')) return {}
       const reply = await new Promise<Uint8Array | string>((resolve) => {
         ending.addEventListener('abort', () => resolve(reason))
         calls.open(FORM_CALL, new Uint8Array(), {
@@ -45,7 +47,7 @@ export async function answersFrames(
           loss: ({ message }) => resolve(message)
         })
       })
-      if (typeof reply !== 'string') return Object(tryParseJson(decodeText(reply))).frames === true
+      if (typeof reply !== 'string') return Object(tryParseJson(decodeText(reply)))
       reason = reply
     }
     throw new CliError(`nothing was sent, because ${reason}: try again, or ask another node`)

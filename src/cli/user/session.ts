@@ -18,7 +18,7 @@ import { NOT_TAKEN, RawOutputs } from '../../client/signed/raw-inputs.js'
 import { Terms } from '../../client/signed/terms.js'
 import { isWellFormed, toJson } from '../../sdk/node/exact-json.js'
 import { CliError, EXIT, ScriptFailure } from '../errors.js'
-import { answersFrames, type LineAnswer, LineAnswers } from './line-answers.js'
+import { askForm, type LineAnswer, LineAnswers } from './line-answers.js'
 import { exitCodeOf, type Verdict } from './verdicts.js'
 
 /** The notices that a session's client must request. */
@@ -106,6 +106,8 @@ export class UserSession {
   #answers: LineAnswers | null = null
   /** What an output is shown as, if it is not a line's answer. */
   #looseKind: Answer['kind'] = 'output'
+  /** True if the program is a command, which gets each line exactly as it has ended. */
+  isCommand = false
   /** The last ledger that has settled an input. */
   settledSeq = 0
   /** When an input was last settled. */
@@ -150,7 +152,9 @@ export class UserSession {
    */
   async matchAnswers(timeoutMs: number, isAligned: boolean): Promise<boolean> {
     const line = LINES.get(this.client)
-    if (line === undefined || !(await answersFrames(line, timeoutMs, () => this.#failure))) return false
+    const form = line && (await askForm(line, timeoutMs, () => this.#failure))
+    if (form?.frames !== true) return false
+    this.isCommand = form.lineEnds === true
     if (isAligned) this.#looseKind = 'notice'
     this.#answers = new LineAnswers((answer) => {
       if (answer.isFiller && !isAligned) return
@@ -160,9 +164,10 @@ export class UserSession {
   }
 
   /** Sends one line as an input; its line end lets an `fdlist` contract tell inputs apart. */
-  sendLine(line: string): void {
+  sendLine(line: string, end = this.lineEnd): void {
     if (this.#failure !== null) throw this.#failure
-    const { id: frameId, content = Buffer.from(line + this.lineEnd) } = this.#answers?.frame(line) ?? {}
+    const [framed, plain] = this.isCommand ? [line + end, line + end] : [line, line + this.lineEnd]
+    const { id: frameId, content = Buffer.from(plain) } = this.#answers?.frame(framed) ?? {}
     if (this.#signs) return void this.#sendSigned(content, frameId)
     const { challenge, publicKey } = this.client
     const ordinal = this.client.send(content.toString())

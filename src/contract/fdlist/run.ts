@@ -12,7 +12,7 @@ import { MessageChannel } from '../party-line/message-channel.js'
 import { describeExit, type Exit } from '../process/start.js'
 import { adapterOf, withAgreedPath } from '../run/agreed-world.js'
 import { linkOwnFiles } from '../run/own-files.js'
-import { hasRoom, makeRoom, planStateCopy, SPOOL } from '../run/read-room.js'
+import { hasRoom, makeRoom, planStateCopy, readsOnCopy, SPOOL } from '../run/read-room.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import { checkShebang } from '../shebang.js'
 import type { StartSpec } from '../start/types.js'
@@ -110,7 +110,7 @@ function usualSpecOf({ spec, options, execution, tools }: RunContext): StartSpec
   if (tools.sandbox.fact.active) {
     const room = hasRoom(execution, options) ? makeRoom(options) : undefined
     const isServer = room !== undefined && adapterOf(execution.program ?? options) === 'http'
-    const stateCopy = isServer ? planStateCopy(spec, options) : undefined
+    const stateCopy = room !== undefined && (isServer || readsOnCopy(dir)) ? planStateCopy(spec, options) : undefined
     const shown = stateCopy === undefined ? { mounts: [{ from: stateDir, at: usualState }] } : { mounts: [], stateCopy }
     const spool = isServer ? makeRoom(options, SPOOL) : undefined
     const view = { dirAt: dir, isReadOnly: true, room, spool, ...shown, links: [] }

@@ -1,9 +1,8 @@
 /**
- * Where the http adapter's sandboxed reads keep their copy of the state. Programs show and store absolute paths, so the copy
+ * Where an adapter's sandboxed reads keep their copy of the state. Programs show and store absolute paths, so the copy
  * lies where ledgers have the state. It is in memory while it is small, and else in a folder on the disk, the room.
- * The stdio adapter has the agreed state in that place, because most of its reads need no copy.
  */
-import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync } from 'node:fs'
+import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CLOSE_WATCH, MEMORY_WATCH } from '../../base/model/close-watch.js'
@@ -45,6 +44,10 @@ export function withCloseWatch(spec: StartSpec, room: ReadRoom | undefined): Sta
 /** The other half of the folder in memory is for what reads write. */
 export const fitsMemory = ({ limits }: StartSpec, room: ReadRoom | undefined): boolean =>
   (room?.stateBytes() ?? 0) <= limits.tmpBytes / 2
+
+/** The stdio adapter of release 0.12 expects the agreed state in the copy's place. Its last line states its version. */
+export const readsOnCopy = (dir: string): boolean =>
+  !/ version 0\.12\.\S+\s*$/.test(readFileSync(join(dir, 'bin/hp-adapter.mjs'), 'latin1').slice(-128))
 
 export function planStateCopy(spec: StartSpec, { readOnly }: RunnerOptions): View['stateCopy'] {
   if (readOnly === undefined) return undefined

@@ -22,6 +22,7 @@ import { encodeFileOfRead, openPartQuestion } from './file-parts.js'
 import { FileStore } from './files.js'
 import { encode, type Message, splitMessages } from './framing.js'
 import { Jobs } from './jobs.js'
+import { running } from './ledger-secrets.js'
 import { ANNOUNCE, Announcements } from './lists/announcements.js'
 import { type BudgetFacts, marks } from './marks.js'
 import { checkMigrations, MigrationFailure, prepareMigrations } from './migration-sums.js'
@@ -290,7 +291,7 @@ export class Execution {
     const [question, input] = readOnly && !isRaw ? openPartQuestion(given) : [null, given]
     const whole = (): Message[] => [{ id: question?.id ?? '-', payload: isRaw ? input : input.replace(/\n$/, '') }]
     let count = 0
-    for (const { id, payload, quote = '' } of isRaw || readOnly ? whole() : splitMessages(input)) {
+    for (const { id, payload, quote = '', lineEnd } of isRaw || readOnly ? whole() : splitMessages(input)) {
       let checkUse = (): void => {}
       const ask = (): unknown => {
         const stopped = obstacle ?? marks.request(user, place, count)
@@ -299,6 +300,7 @@ export class Execution {
         if (!readOnly && !isRaw && payload?.startsWith(UPLOAD_MARK)) return this.#serveUpload(user, payload)
         const [request, check] = requestOf(user, payload, readOnly)
         checkUse = check
+        running.lineEnd = lineEnd
         return this.#contract.handle(request, this.#ledger)
       }
       const describe = (): string => describeRequest(user, id, payload, readOnly)

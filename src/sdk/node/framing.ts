@@ -14,6 +14,8 @@ export interface Message {
   payload: string | null
   /** The frame itself, if the user asked to have it repeated before the answer. */
   quote?: string
+  /** What a plain line has ended with, which may be nothing. */
+  lineEnd?: string
 }
 
 const START = '\x1e'
@@ -41,9 +43,11 @@ function unescapePayload(payload: string): string | null {
 }
 
 export function* splitMessages(input: string): Generator<Message> {
-  for (const [line] of input.matchAll(LINE)) {
+  for (const { 0: line, index } of input.matchAll(LINE)) {
     if (!line.startsWith(START)) {
-      yield { id: null, payload: line.replace(/\r$/, '') }
+      const payload = line.replace(/\r$/, '')
+      const lineEnd = line.slice(payload.length) + (input[index + line.length] === '\n' ? '\n' : '')
+      yield { id: null, payload, lineEnd }
       continue
     }
     const [head = '', id = '-', kind] = /^.([\w-]{1,64}) (request|confirm) /.exec(line) ?? []

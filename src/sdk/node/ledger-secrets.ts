@@ -13,4 +13,6 @@ export const running: {
   }
   /** Once an adapter is told to end: the time of the ledger for which that happens. */
   farewellMs?: number
+  /** Set while the message is a plain line: the end that the user has sent, and that its request lacks. */
+  lineEnd?: string | undefined
 } = {}

@@ -62,7 +62,7 @@ class Marks {
   /** A request that runs for this long logs its stack, because the node would kill it without any trace. */
   get stuckMs(): number {
     const { budget } = this.#facts
-    return budget === undefined ? STUCK_MS : Math.min(STUCK_MS, 0.5 * (this.proposedMs || budget))
+    return budget === undefined ? STUCK_MS : Math.min(STUCK_MS, 0.5 * budget)
   }
 
   /** The budget of a job. */

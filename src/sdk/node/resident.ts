@@ -12,6 +12,7 @@ import type { Cache } from './cache.js'
 import { type Contract, Execution, type Facts } from './execution.js'
 import { running } from './ledger-secrets.js'
 import { toText } from './lines.js'
+import { marks } from './marks.js'
 import { EVENTS } from './outputs.js'
 import type { Line, Listener } from './party.js'
 import { watchForLoops } from './stuck.js'
@@ -145,7 +146,8 @@ export async function serveResident(fds: [number, number], contract: Contract): 
   // Log rotation sends this signal to whole services. It would open a debugger, with the node's rights where no sandbox is.
   process.on('SIGUSR1', () => {})
   const channel = new Channel(fds)
-  const watch = watchForLoops()
+  // An adapter has its own timeout, and its stack says nothing about the program that it waits for.
+  const watch = marks.proposedMs === 0 ? watchForLoops() : null
   let seen: { state?: string | undefined; lcl?: string; time?: string } = {}
   let cache: Cache = {}
   for (let job = await channel.nextJob(); job !== null; job = await channel.nextJob()) {
@@ -167,13 +169,13 @@ export async function serveResident(fds: [number, number], contract: Contract): 
       contract
     )
     await withoutExit(async () => {
-      watch.begin()
+      watch?.begin()
       const outputs = await execution.run()
       const unwatch = watchLeftovers()
       // What a handler has left running belongs to this ledger, as it does in a process that exits.
       await new Promise<void>(whenIdle)
       unwatch()
-      watch.end()
+      watch?.end()
       let frames = ''
       for (const [user, data] of outputs)
         frames += user === EVENTS ? frameOf('events', '-', data) : frameOf('output', user, data)

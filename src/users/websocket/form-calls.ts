@@ -9,11 +9,11 @@ export class FormCalls implements CallService {
   readonly kind = FORM_CALL
   readonly name = 'form'
 
-  constructor(private readonly answersFrames: () => Promise<boolean>) {}
+  constructor(private readonly findForm: () => Promise<{ frames: boolean; lineEnds: boolean }>) {}
 
   serve(call: Call): void {
-    this.answersFrames().then(
-      (frames) => call.answer(Buffer.from(JSON.stringify({ frames }))),
+    this.findForm().then(
+      (form) => call.answer(Buffer.from(JSON.stringify(form))),
       () => call.refuse('unavailable', 'this node cannot tell just now whether the contract uses a library')
     )
   }

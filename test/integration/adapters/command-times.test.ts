@@ -12,7 +12,11 @@ const FILES = { 'bin/db': '1', 'state/Makefile': 'page: price\n\t@cp price page\
 const LIST = 'find . -printf "%p %T@\\n" | sort; ls -A; stat -c "%n %.9Y" . * d/*'
 
 const open = (adapteroptions: Partial<AdapterOptions> = {}, json = {}, keys = {}) =>
-  openAdapted({ adapter: 'stdio', binary: 'sh', adapteroptions, ...json }, FILES, keys)
+  openAdapted(
+    { adapter: 'stdio', binary: 'sh', adapteroptions: { lines: true, ...adapteroptions }, ...json },
+    FILES,
+    keys
+  )
 
 describe("a command's files", skipFor(findTracingLack()), () => {
   it('show make and cp -u what has changed, within a ledger and after a restart', installed('make'), async () => {
@@ -48,6 +52,33 @@ describe("a command's files", skipFor(findTracingLack()), () => {
       'stat -c %.9Y $HOME/a'
     ])
       expect([await read(script)], script).toEqual((await send([script])).answers)
+  })
+
+  it('have those times in a read by any path, whatever an earlier read has done', installed('sqlite3'), async () => {
+    const { send, read } = await open()
+    await send(['echo > a; ln -s a link', 'sqlite3 db "create table t(a)"'])
+    const scripts = [
+      'stat -c %.9Y /hp-contract/state/a',
+      'stat -c %.9Y - < a',
+      'stat -c %.9Y d',
+      'stat -c %.9Y .',
+      'stat -c %.9Y link',
+      'stat -c %.9Y db',
+      'cd d; stat -c %.9Y ../../state/d/old; pwd -P'
+    ]
+    const { answers } = await send(scripts)
+    for (const [at, script] of scripts.entries()) {
+      expect(await read('echo > lock; echo > d/lock; rm lock d/lock; echo done')).toBe('done')
+      expect(await read(script), script).toBe(answers[at])
+    }
+  })
+
+  it('do not seem to get a new time from a read', async () => {
+    const { send, read } = await open()
+    const { answers } = await send(['echo > a', 'stat -c %.9Y a'])
+    for (const script of ['touch a', 'touch -d @1000 a', 'echo > a', 'echo > b; mv b a'])
+      expect(await read(`${script}; echo saved`), script).toMatch(/nothing was saved.*"state\/a"/)
+    expect(await read('stat -c %.9Y a')).toBe(answers[1])
   })
 
   it('get the same record whether or not a node has restarted', async () => {

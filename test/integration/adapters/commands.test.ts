@@ -1,25 +1,61 @@
 /** Command-line programs under the stdio adapter, with the node's own runner, sandbox and tracer. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs'
+import { appendFileSync, chmodSync, existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { type AdapterOptions, checkOption } from '../../../src/adapters/options.js'
+import type { AdapterOptions } from '../../../src/adapters/options.js'
 import { LOG_FILES } from '../../../src/base/logs/index.js'
+import { keysOf } from '../../../src/cli/debug/check/scenario.js'
 import { contractPaths } from '../../../src/config/index.js'
 import { openAdapted, prepareAdapted } from '../../helpers/adapted.js'
 import { installed } from '../../helpers/devnet-talk.js'
-import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
+import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
 
 const ADAPTER = resolve('dist/program/hp-adapter.mjs')
 const REFUSED = 'nothing was saved: send a request'
+const WITH_X64_OPENSSL = process.arch === 'x64' ? installed('openssl') : needs('x86-64', false)
 const FILES = { 'bin/db.json': '1', 'state/a': 'first', 'state/folder/b': 'second', 'state/old.log': 'x' }
 
-/** By default the program is a shell, so each message is a script. */
+/** By default the program is a shell, so each message is a script. Its answers lack their last line end. */
 const open = (adapteroptions: Partial<AdapterOptions> = {}, json = {}, keys = {}) =>
-  openAdapted({ adapter: 'stdio', binary: 'sh', adapteroptions, ...json }, FILES, keys)
+  openAdapted(
+    { adapter: 'stdio', binary: 'sh', adapteroptions: { lines: true, ...adapteroptions }, ...json },
+    FILES,
+    keys
+  )
 
 describe('a command', skipFor(findTracingLack()), () => {
+  it('gets the bytes of a request, a read and a plain line, and answers with its own', async () => {
+    const json = { adapter: 'stdio', binary: 'sh', binargs: ['-c', 'od -An -tx1 | tr -d " "'] }
+    const { send, read } = await openAdapted(json, FILES)
+    expect((await send(['a', 'a\n'])).answers).toEqual(['61\n', '610a\n'])
+    expect([await read('a'), await read('a\n')]).toEqual(['61\n', '610a\n'])
+    const users = [{ key: keysOf('user').publicKey, inputs: [Buffer.from('a\nb\r\nc')] }]
+    const { outputs } = (await send([], { users })).outcome
+    expect(outputs.map(({ content }) => Buffer.from(content).toString())).toEqual(['610a\n620d0a\n63\n'])
+  })
+
+  it("uses the bytecode of its Python modules, and not Python's compiler", NEEDS_PYTHON, async () => {
+    const main =
+      'import sys\nsys.addaudithook(lambda name, args: name == "compile" and print(args[1]))\nimport tool\nprint("ran")'
+    const json = { adapter: 'stdio', binary: 'python3', binargs: ['bin/main.py'] }
+    const { send, read } = await openAdapted(json, { 'bin/main.py': main, 'bin/tool/__init__.py': 'VALUE = 1' })
+    expect([...(await send([''])).answers, await read('')]).toEqual(['ran\n', 'ran\n'])
+  })
+
+  it("may be slow without the adapter's stack in its log", async () => {
+    const { send, dir } = await open()
+    expect((await send(['sleep 5.5; echo slept >&2'])).status).toBe('ok')
+    await expect.poll(() => readFileSync(join(contractPaths(dir).log, LOG_FILES.stderr), 'utf8')).toBe('slept\n')
+  })
+
+  it('hides RDRAND and RDSEED from OpenSSL, whose variable BoringSSL reads too', WITH_X64_OPENSSL, async () => {
+    const [settings = ''] = (await (await open()).send(['openssl info -cpusettings'])).answers
+    const [usual = 0n, extended = 0n] = settings.match(/0x[0-9a-f]+/g)?.map(BigInt) ?? []
+    expect([usual > 0n, (usual >> 62n) & 1n, (extended >> 18n) & 1n]).toEqual([true, 0n, 0n])
+  })
+
   it('gets its arguments unchanged, streams that have names, and shows its exit code', async () => {
     const script = '[ "$1" = fail ] && exit 42; printf "<%s>" "$@"; cat /dev/stdin > /dev/stdout'
     const { send, read } = await open({ input: 'arguments' }, { binargs: ['-c', script, 'sh'] })
@@ -102,15 +138,16 @@ describe('a command', skipFor(findTracingLack()), () => {
     const logging = 'echo >> "old".log; echo >> "new".log; echo done'
     expect(await read(logging)).toMatch(/nothing was saved.*old.log.*new.log.*"disposable"/)
     expect(await (await open({ disposable: ['*.log'] })).read(logging)).toBe('done')
-    expect(await read('c=.cache; mkdir $c; echo > $c/index; echo done')).toBe('done')
     const mapped = `python3 -Sc 'import mmap; f = open("a", "r+b"); m = mmap.mmap(f.fileno(), 0); m[0] += 1'`
     for (const change of ['echo > trip.log', 'rm *.log', mapped]) expect(await read(change), change).toContain(REFUSED)
   })
 
-  it('does not seem to save a note in a folder named cache', async () => {
+  it.each(['cache', '.cache', '__pycache__'])('does not seem to save a note in a folder named %s', async (folder) => {
     const { send, read } = await open()
-    await send(['mkdir -p notes/cache'])
-    expect(await read('name=cache/redis; echo a > notes/$name.txt && echo saved')).toContain(REFUSED)
+    await send([`mkdir -p notes/${folder}`])
+    expect(await read('cd notes/*c[ah]* 2>/dev/null || cd notes/.c*; echo a > redis.txt && echo saved')).toContain(
+      REFUSED
+    )
   })
 
   it('needs "disposable" for a folder named cache', async () => {
@@ -196,26 +233,33 @@ describe('a command', skipFor(findTracingLack()), () => {
     expect((await missing.send([''])).answers[0]).toContain('was not found')
   })
 
-  it('may print and store its working directory again in a read', async () => {
+  it('has the same working directory in a read', async () => {
     const { send, read } = await open()
-    expect((await send(['pwd | tee place'])).answers).toEqual([await read('pwd | tee place')])
-    expect(await read('pwd >> place')).toContain(REFUSED)
+    expect([...(await send(['pwd -P'])).answers, await read('pwd -P')]).toEqual(Array(2).fill('/hp-contract/state'))
   })
 
-  it('needs no copy of a large state until a read writes', installed('sqlite3'), async () => {
+  it('reads a state that has outgrown the memory', installed('sqlite3'), async () => {
     const { send, read, node } = await open()
-    const listRoom = () => readdirSync(join(node.state.metaDir, 'replicas/reader-1/room'))
-    await send(['sqlite3 db "create table t(a); insert into t values (zeroblob(34e6))"'])
-    const count = 'sqlite3 db "select count(*) from t"'
-    expect(await read(`mkdir -p folder; echo > $TMPDIR/a; echo > /dev/null; ${count}; pwd`)).toBe(
-      '1\n/hp-contract/state'
-    )
-    expect([await read('exit 3'), listRoom()]).toEqual(['the program exited with 3', []])
     const ask = (script: string) => expect.poll(() => read(script), { timeout: 60_000 })
+    const count = 'sqlite3 db "select count(*) from t"'
+    await ask('cat a').toBe('first')
+    await send(['sqlite3 db "create table t(a); insert into t values (zeroblob(34e6))"'])
+    await ask(`${count}; pwd`).toBe('1\n/hp-contract/state')
+    expect(readdirSync(join(node.state.metaDir, 'replicas/reader-1/room'))).toContain('db')
     await ask('sqlite3 db "insert into t values (1)" 2>/dev/null; echo saved').toMatch(/send a request.*"table:t"/)
-    expect(listRoom()).toHaveLength(1)
     await send(['sqlite3 db "pragma journal_mode = wal; insert into t values (1), (2)"'])
     await ask(count).toBe('3')
+  })
+
+  it('neither writes nor dates the agreed state, where a node of release 0.12 shows that beside the copy', async () => {
+    const { send, read, dir } = await open()
+    // This node lays out the reads of such an adapter as that release does.
+    chmodSync(join(dir, 'bin/hp-adapter.mjs'), 0o644)
+    appendFileSync(join(dir, 'bin/hp-adapter.mjs'), '//! hp-p2p adapter, version 0.12.0\n')
+    const { answers } = await send(['cat /hp-contract/state/a; stat -c %.9Y a; pwd -P'])
+    expect([await read('cat /hp-contract/state/a; stat -c %.9Y a; pwd -P')]).toEqual(answers)
+    for (const script of ['echo 2>/dev/null >> /hp-contract/state/a; echo saved', 'stat -c %Y /hp-contract/state/a'])
+      expect(await read(script), script).toMatch(/outside the read's copy.*send a request/)
   })
 
   it('gets agreed bytes in libgcrypt', installed('gpg'), async () => {
@@ -231,11 +275,12 @@ describe('a command', skipFor(findTracingLack()), () => {
   })
 })
 
-it('takes "scratch": true, and tells a project with "scratch": false what its removal does', () => {
-  expect([checkOption('scratch', true), checkOption('scratch', false)]).toEqual([
-    null,
-    expect.stringContaining('deleted')
-  ])
+it('takes the option "scratch" of release 0.12, which asks for nothing', async () => {
+  const { contract } = await prepareAdapted(
+    { adapter: 'stdio', binary: 'sh', adapteroptions: { scratch: true } },
+    FILES
+  )
+  expect(contract.binargs).toEqual(['bin/hp-adapter.mjs', 'stdio', 'timeout=60', '--', 'sh'])
 })
 
 it('refuses a list of subcommands that would restrict nothing', async () => {

@@ -43,5 +43,5 @@ it('a pause that is longer than the timeout fails no command, no exchange and no
   await delay(50)
   writeFileSync(join(state, 'resumed'), '')
   response.end()
-  expect(await results).toMatchObject(['done', { status: 200 }, true])
+  expect(await results).toMatchObject(['done\n', { status: 200 }, true])
 }, 120_000)

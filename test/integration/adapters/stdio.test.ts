@@ -35,21 +35,27 @@ describe('the stdio adapter', () => {
   it('runs the program in the state, and tells it user and time', async () => {
     const { ask } = await open()
     const script = 'cat a; echo " $HP_USER $HP_TIME $HP_LEDGER $HP_REQUEST $HP_READONLY"; echo private >&2'
-    expect(await ask(script, 'bob', true)).toBe('first bob 1234 abcd 0 1')
-    expect(await ask(script)).toBe('first ann 1234 abcd 1 ')
+    expect(await ask(script, 'bob', true)).toBe('first bob 1234 abcd 0 1\n')
+    expect(await ask(script)).toBe('first ann 1234 abcd 1 \n')
   })
 
   it("sets SOURCE_DATE_EPOCH to the ledger's time, unless the project sets it", async () => {
     const { ask } = await open()
-    expect(await ask('echo $SOURCE_DATE_EPOCH')).toBe('1234')
+    expect(await ask('echo $SOURCE_DATE_EPOCH')).toBe('1234\n')
     PROGRAM_VARIABLES.SOURCE_DATE_EPOCH = '7'
     onTestFinished(() => void delete PROGRAM_VARIABLES.SOURCE_DATE_EPOCH)
-    expect(await ask('echo $SOURCE_DATE_EPOCH $HP_TIME')).toBe('7 1234')
+    expect(await ask('echo $SOURCE_DATE_EPOCH $HP_TIME')).toBe('7 1234\n')
   })
 
-  it('ends a text with a line end, and leaves other bytes alone', async () => {
-    expect(await (await open({}, ['wc', '-c'])).ask('abc')).toMatch(/^ *4$/)
-    expect(await (await open({}, ['cat'])).ask(Buffer.of(255, 10))).toEqual(Buffer.of(255, 10))
+  it.each(['abc', 'abc\n', 'a\r\n\n', '\n', ''])('passes %j on and back as it is', async (text) => {
+    const [plain, withArguments] = [await open({}, ['cat']), await open({ input: 'arguments' }, ['cat'])]
+    expect([await plain.ask(text), await withArguments.ask(`-\n${text}`)]).toEqual([text, text])
+    expect(Number(await (await open({}, ['wc', '-c'])).ask(text))).toBe(text.length)
+  })
+
+  it('ends a text with a line end under the option "lines", and leaves other bytes alone', async () => {
+    expect(await (await open({ lines: true }, ['wc', '-c'])).ask('abc')).toMatch(/^ *4$/)
+    expect(await (await open({ lines: true }, ['cat'])).ask(Buffer.of(255, 10))).toEqual(Buffer.of(255, 10))
   })
 
   it.each([
@@ -74,7 +80,7 @@ describe('the stdio adapter', () => {
 
   it('shows standard error if the program asks for that', async () => {
     const { ask } = await open({ stderr: true })
-    expect(await ask('echo out; echo err >&2')).toBe('out\nerr')
+    expect(await ask('echo out; echo err >&2')).toBe('out\nerr\n')
     await expect(ask('echo why >&2; exit 1')).rejects.toThrow('the program exited with 1: why')
   })
 

@@ -127,10 +127,13 @@ it('the client sends no message that would arrive as another', () => {
 
 it('piped lines lose their byte order mark, and stop at a line in another encoding', async () => {
   const chunks = ['\xef\xbb', '\xbfa\r\n\xc3', '\xa9\nCaf\xe9\nb\n'].map((text) => Buffer.from(text, 'latin1'))
-  const lines: string[] = []
+  const lines: string[][] = []
   const read = async () => {
     for await (const line of readLines(Readable.from(chunks))) lines.push(line)
   }
   await expect(read()).rejects.toThrow('line 3 of the input is not UTF-8')
-  expect(lines).toEqual(['a', 'é'])
+  expect(lines).toEqual([
+    ['a', '\r\n'],
+    ['é', '\n']
+  ])
 })

@@ -71,7 +71,7 @@ describe('data beside the code', () => {
     const project = { 'bin/db': 'built', 'bin/other': 'new', 'state/db': 'live', 'bin/var/cache/.env': '' }
     const { send } = await openAdapted({ ...SHELL, data: ['bin/db', 'bin/other', 'bin/var'] }, project)
     const { answers } = await send(['cd "$HP_BIN"; cat db other; ls -A var var/cache'])
-    expect(answers).toEqual(['livenewvar:\ncache\n\nvar/cache:'])
+    expect(answers).toEqual(['livenewvar:\ncache\n\nvar/cache:\n'])
   })
 
   it('keeps its content when it is moved or copied to another folder', async () => {
@@ -186,13 +186,13 @@ describe('an acknowledged write', () => {
       `(setsid sh -c 'echo; exec >&-; ${wait}; echo > ${name}' 2>/dev/null &) | read line;`
     const failing = `${daemon('left', 'until [ -e kept ]; do sleep 0.02; done')} exit 1`
     const { answers } = await send([failing, daemon('kept', 'sleep 0.2'), 'ls'])
-    expect(answers).toEqual(['the program exited with 1', '', 'kept'])
+    expect(answers).toEqual(['the program exited with 1', '', 'kept\n'])
   })
 
   it('may come from a process that a command leaves in the background', async () => {
     const { send } = await openAdapted({ ...SHELL, adapteroptions: { linger: 20_000 } }, {})
     const { answers } = await send(['(sleep 0.2; echo kept > late) >/dev/null 2>&1 &', 'cat late'])
-    expect(answers).toEqual(['', 'kept'])
+    expect(answers).toEqual(['', 'kept\n'])
   })
 })
 

@@ -10,6 +10,15 @@ describe('the stdio adapter', () => {
     expect(await talk(['bc', '--adapter', 'stdio'], ['2^70'])).toEqual(['1180591620717411303424'])
   })
 
+  it('ends the lines of `dev` and `check` as a terminal does, and those of a pipe as they were', async () => {
+    const json = { adapter: 'stdio', binary: 'sh', binargs: ['-c', 'read -r line && echo "<$line>" || echo open'] }
+    const project = writeTree(await makeTempDir(), { 'contract.json': JSON.stringify(json), 'bin/readme.txt': '' })
+    const { stdout } = await runCli(['dev', project, '--once', '--nodes', '1'], undefined, 'a\n/read b\nc')
+    expect(stdout).toBe('<a>\n<b>\nopen\n')
+    const strict = join(writeTree(await makeTempDir(), { tool: '#!/bin/sh\nread -r line && echo $line\n' }), 'tool')
+    expect(await runCli(['check', strict, '--adapter', 'stdio', '--rounds', '1'])).toMatchObject({ code: 0 })
+  })
+
   it('gets the hints of a check that passes, and short lines of one that fails', async () => {
     const folder = writeTree(await makeTempDir(), {
       lenient: `#!/bin/sh\necho "No module named 'humanize'" >&2\n`,

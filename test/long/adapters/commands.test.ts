@@ -61,7 +61,7 @@ it('make sees a changed file on four validators of two releases, across a kill a
   ...TRACED
 }, async () => {
   const project = writeTree(await makeTempDir(), {
-    'contract.json': JSON.stringify({ adapter: 'stdio', binary: 'sh', adapteroptions: { timeout: 60 } }),
+    'contract.json': JSON.stringify({ adapter: 'stdio', binary: 'sh', adapteroptions: { timeout: 60, lines: true } }),
     'bin/readme.txt': '',
     'state/Makefile': 'page: price\n\t@cp price page; echo built\n'
   })

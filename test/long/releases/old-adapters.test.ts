@@ -68,7 +68,7 @@ it('stops once before a deploy that deletes the local files of a command, by its
   )
 
   expect(await deploy(project, '--accept-defaults')).toMatchObject({ code: 0, stderr: told })
-  expect(await network.request(node, 'echo served')).toBe('served')
+  expect(await network.request(node, 'printf served')).toBe('served')
   const untold = { code: 0, stderr: expect.not.stringContaining('DELETES') }
   expect(await deploy(writeTree(project, { 'bin/version': '2' }))).toMatchObject(untold)
   expect(await deploy('original')).toMatchObject(untold)

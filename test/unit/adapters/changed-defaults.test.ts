@@ -12,7 +12,8 @@ const adapted = (line: string, release = TODAY): Adapted => ({
 
 const INHERITED = 'http writes=/#inherited= writes=/#inherited=*.log writes=/#inherited=table:hits'
 const [HOME, VERBATIM, ENTROPY, TIMES] = ['home', 'verbatim', 'entropy', 'times'].map((key) => `"${key}": false`)
-const [REFUSED, CACHE, DELETES] = ['would ignore the error', '["cache/",', 'DELETES state/a, state/db/log on']
+const LINES = '"lines": true'
+const [HIDDEN_CACHE, CACHE, DELETES] = ['[".cache/",', '["cache/",', 'DELETES state/a, state/db/log on']
 const LOCAL = 'data=bin/db/ local=state/a local=bin/db/log local=bin/tmp/'
 
 const CASES: [release: number, old: string, now: string, named: (string | undefined)[]][] = [
@@ -26,14 +27,14 @@ const CASES: [release: number, old: string, now: string, named: (string | undefi
   [12, 'http home=false times=false verbatim=false', 'http', [HOME, VERBATIM, TIMES]],
   [12, 'http home=false verbatim=false', 'http home=false verbatim=true', []],
   [5, 'stdio', 'http', [HOME, TIMES]],
-  [10, `stdio ${LOCAL}`, `stdio ${LOCAL}`, [DELETES, REFUSED, TIMES]],
-  [11, 'stdio scratch=true stderr=true', 'stdio stderr=true', [CACHE, '"stdout": false', TIMES]],
-  [12, 'stdio', 'stdio', [REFUSED]],
-  [12, `stdio ${LOCAL}`, `stdio scratch=true ${LOCAL}`, [DELETES]],
-  [12, `stdio input=stdin scratch=false ${LOCAL}`, `stdio input=stdin ${LOCAL}`, [DELETES, TIMES]],
-  [12, `stdio scratch=true ${LOCAL}`, `stdio ${LOCAL}`, []],
-  [12, `stdio input=arguments ${LOCAL}`, `stdio input=arguments ${LOCAL}`, []],
-  [12, 'stdio scratch=true writes=/#keepcache=true', 'stdio', [CACHE]]
+  [10, `stdio ${LOCAL}`, `stdio ${LOCAL}`, [DELETES, LINES, CACHE, TIMES]],
+  [11, 'stdio scratch=true stderr=true', 'stdio stderr=true', [LINES, CACHE, '"stdout": false', TIMES]],
+  [12, 'stdio', 'stdio', [LINES, CACHE]],
+  [12, `stdio ${LOCAL}`, `stdio lines=false disposable= ${LOCAL}`, [DELETES]],
+  [12, `stdio input=stdin scratch=false ${LOCAL}`, `stdio input=stdin ${LOCAL}`, [DELETES, LINES, CACHE, TIMES]],
+  [12, `stdio scratch=true ${LOCAL}`, `stdio ${LOCAL}`, [LINES, HIDDEN_CACHE]],
+  [12, `stdio input=arguments ${LOCAL}`, `stdio input=arguments ${LOCAL}`, [LINES, HIDDEN_CACHE]],
+  [12, 'stdio scratch=true writes=/#keepcache=true', 'stdio', [LINES, CACHE]]
 ]
 
 it.each(CASES)('over release 0.%i with "%s", a deploy of "%s" names %j', (release, old, now, named) => {
@@ -45,7 +46,7 @@ it.each(CASES)('over release 0.%i with "%s", a deploy of "%s" names %j', (releas
 
   // Each option that it shows is valid, and settles its change.
   for (const change of changes) {
-    const [, key, json] = /set "(\w+)": (false|\[.*\])/.exec(change) ?? []
+    const [, key, json] = /set "(\w+)": (true|false|\[.*\])/.exec(change) ?? []
     if (key === undefined || json === undefined) continue
     const kept = { ...adapted(now), options: { ...adapted(now).options, [key]: JSON.parse(json) } }
     expect(checkOption(key, JSON.parse(json))).toBeNull()

@@ -74,7 +74,7 @@ describe("a command's options", () => {
   it('pass through the arguments at their largest', () => {
     const subcommands = Array.from({ length: 230 }, (_, at) => `zähle ${at},%`)
     const disposable = Array.from({ length: 32 }, (_, at) => `${at}/`)
-    const options = { input: 'arguments', scratch: true, subcommands, disposable } as const
+    const options = { input: 'arguments', lines: true, subcommands, disposable } as const
     const command: AdaptedCommand = { name: 'stdio', options, words: ['tool'] }
     expect(parseArguments(toArguments(command))).toEqual(command)
     expect(toArguments(command).length).toBeLessThan(64)

@@ -9,11 +9,10 @@ const parse = (pairs: string) => parseArguments(['http', ...pairs.split(' '), '-
 
 describe("an adapter's arguments", () => {
   const options = {
-    ...{ input: 'arguments' as const, maxbody: 8, reads: ['/a', '/b'], scratch: true },
+    ...{ input: 'arguments' as const, maxbody: 8, reads: ['/a', '/b'] },
     ...{ times: true, verbatim: false, writes: ['/*', '!/c'] }
   }
-  const plain =
-    'input=arguments maxbody=8 reads=/a reads=/b scratch=true times=true verbatim=false writes=/* writes=!/c'
+  const plain = 'input=arguments maxbody=8 reads=/a reads=/b times=true verbatim=false writes=/* writes=!/c'
 
   it('are plain', () => {
     expect(toArguments({ name: 'http', options, words: ['app'] }).join(' ')).toBe(`http ${plain} -- app`)

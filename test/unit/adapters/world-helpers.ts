@@ -50,7 +50,9 @@ export function useAdapter() {
         answers.map(({ kind }) => kind === 'error'),
         printed
       ).toEqual(messages.map(() => false))
-      return answers.map(({ payload }) => JSON.parse(Buffer.from(payload).toString().split('\n').at(-1) as string))
+      return answers.map(({ payload }) =>
+        JSON.parse(Buffer.from(payload).toString().trimEnd().split('\n').at(-1) as string)
+      )
     }
     return { runner, run }
   }

@@ -1,5 +1,5 @@
 /**
- * Compiles the modules of a Python server once, into the program. Python would otherwise compile them at each start,
+ * Compiles the modules of an adapted Python program once, into the program. Python would otherwise compile them at each start,
  * which takes seconds, because bin/ is read-only and `__pycache__` is never part of a program.
  *
  * pip's own bytecode is of no use: it holds the time and the folder of the installation, so each build would be another
@@ -45,7 +45,7 @@ export async function withBytecode(
   { workDir, signal }: { workDir: string; signal?: AbortSignal | undefined }
 ): Promise<Listing> {
   const isPython = /^python3?(\.\d+)?$/.test(basename(binary)) && !binary.startsWith('bin/')
-  if (adapter?.name !== 'http' || adapter.options.bytecode === false || !isPython) return listing
+  if (adapter === null || adapter.options.bytecode === false || !isPython) return listing
   // Python never caches the script that it is started with.
   const modules = listing.files.filter(
     ({ path, link }) => path.endsWith('.py') && link === undefined && !args.includes(path)

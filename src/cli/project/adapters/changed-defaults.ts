@@ -45,7 +45,8 @@ export const choosesFirstPort = (program: Adapted): boolean => program.release <
 
 /** Such a command kept the files of `local` in the state, and its reads ran on even if they could not write. */
 const lacksScratch = (program: Adapted): boolean =>
-  hasRetired(program, 'scratch') || (program.release < 13 && !(program.options.scratch ?? program.options.input))
+  hasRetired(program, 'scratch') ? refusesScratch(program) : program.release < 13 && !program.options.input
+const refusesScratch = (program: Adapted): boolean => retiredValues(program, 'scratch').includes('false')
 
 const STDOUT = ofSwitch('stdout', 12, 'Users get the end of the standard output of a command that fails')
 const TIMES = ofSwitch(
@@ -66,19 +67,21 @@ const CHANGES: Change[] = [
   },
   {
     adapter: 'stdio',
-    isFormer: lacksScratch,
-    describe: ({ scratch, input }) =>
-      (scratch ?? input)
-        ? null
-        : 'A read that writes to the state is refused, even if the command would ignore the error. To let it pass, list what it writes in "disposable", such as "cache/"'
+    isFormer: (program) => program.release < 13,
+    describe: ({ lines }) =>
+      lines === undefined
+        ? `A request gets no line end added, and its answer keeps its last one. ${keepBy('lines', true)}`
+        : null
   },
   {
     adapter: 'stdio',
-    isFormer: (program) => hasRetired(program, 'keepcache') || (program.release < 12 && !lacksScratch(program)),
-    describe: ({ disposable }) =>
-      disposable
-        ? null
-        : `A read that writes to a folder named cache is refused. ${keepBy('disposable', ['cache/', '.cache/', '__pycache__/'])}, unless such a folder holds data`
+    isFormer: (program) => program.release < 13,
+    describe: ({ disposable }, old) => {
+      if (disposable) return null
+      const hadCache = hasRetired(old, 'keepcache') || old.release < 12 || lacksScratch(old)
+      const list = [...(hadCache ? ['cache/'] : []), '.cache/', '__pycache__/']
+      return `A read that writes or touches any file of the state is refused, even if the command would ignore the error. To let its caches pass, set "disposable": ${JSON.stringify(list)}, unless such a folder holds data`
+    }
   },
   {
     adapter: 'http',
@@ -116,7 +119,7 @@ const CHANGES: Change[] = [
     isFormer: (program) =>
       program.name === 'http'
         ? program.options.times === false
-        : TIMES.isFormer(program) || (hasRetired(program, 'scratch') && !program.options.times),
+        : TIMES.isFormer(program) || (refusesScratch(program) && !program.options.times),
     describe: (options, old) => (options.world === false ? null : TIMES.describe(options, old))
   }
 ]

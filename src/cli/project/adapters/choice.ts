@@ -49,11 +49,13 @@ export function adapterOptionsOption(): Option {
 export function readAdapterOptions(value: unknown): Partial<AdapterOptions> {
   if (!isJsonObject(value))
     throw new WrongValue(`must be an object such as { "timeout": 2 }; it is ${showValue(value)}`)
-  for (const [key, each] of Object.entries(value)) {
+  // The manual of release 0.12 advises this option, which asks for what every command does.
+  const entries = Object.entries(value).filter(([key, each]) => key !== 'scratch' || each !== true)
+  for (const [key, each] of entries) {
     const fault = checkOption(key, each)
     if (fault !== null) throw new WrongValue(`has ${showValue(key)}: ${showValue(each)}, but ${fault}`)
   }
-  return value
+  return Object.fromEntries(entries)
 }
 
 /** Splits arguments at spaces, except within single or double quotes. Nothing else has a meaning. */

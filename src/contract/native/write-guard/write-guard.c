@@ -1,13 +1,12 @@
 /*
  * Runs a command, and reports whether it tries to write to a read-only folder. The exit code does not tell that, because a
- * program may ignore the error. The stdio adapter uses this for reads (src/adapters/stdio/reader.ts). Needs Linux 5.9.
+ * program may ignore the error. The stdio adapter uses this for a read that can reach the agreed state beside its copy
+ * (src/adapters/stdio/reader.ts). Needs Linux 5.9.
  *
- *   write-guard stop|note|off FOLDER REPORT MEMORY_KIB CPU_SECONDS PROGRAM [ARGUMENT...]
+ *   write-guard note|off FOLDER REPORT MEMORY_KIB CPU_SECONDS PROGRAM [ARGUMENT...]
  *
- * Each attempt appends a byte to the file REPORT. With `stop`, the first one kills the process group, and whatever cannot be
- * judged counts as an attempt too. With `note`, the command runs on.
- * If the folder has a record of agreed times, `stop` also holds for a look at a file's time or at that record. The real times
- * are wrong, and the sandbox does not let the guard write to the caller's memory.
+ * Each attempt appends a byte to the file REPORT, and the command runs on. If the folder has a record of agreed times, a look
+ * at a file's time by its name counts too, because the real times are wrong.
  * It also sets the limits that are not 0, and searches PATH. That saves the shell, whose start costs as much as the guard.
  * With `off`, it does nothing else, and works on any Linux.
  *
@@ -39,7 +38,7 @@
 #define SYS_FCHMODAT2 452
 #define RECORD "/.hp-times"
 
-enum kind { CHANGES_FILE, CHANGES_NAME, MAKES_FOLDER, OPENS, LOCKS, BINDS, TELLS_TIME, LISTS };
+enum kind { CHANGES_FILE, CHANGES_NAME, MAKES_FOLDER, OPENS, LOCKS, BINDS, TELLS_TIME };
 
 /*
  * `fd` and `path` are indexes of arguments. With a `mask`, the call counts only if its flags have one of those bits, or for
@@ -57,7 +56,6 @@ static const struct rule { short call; signed char kind, fd, path; short mask; }
     {SYS_fchmod, CHANGES_FILE, 0, NONE, 0},    {SYS_fchownat, CHANGES_FILE, 0, 1, 0},
     {SYS_utimensat, CHANGES_FILE, 0, 1, 0},    {SYS_bind, BINDS, NONE, 1, 0},
     {SYS_statx, TELLS_TIME, 0, 1, AT_EMPTY_PATH}, {SYS_newfstatat, TELLS_TIME, 0, 1, AT_EMPTY_PATH},
-    {SYS_getdents64, LISTS, 0, NONE, 0},
 #ifdef __x86_64__
     {SYS_stat, TELLS_TIME, NONE, 0, 0},        {SYS_lstat, TELLS_TIME, NONE, 0, 0},
     {SYS_open, OPENS, NONE, 0, WRITING},       {SYS_creat, CHANGES_FILE, NONE, 0, 0},
@@ -75,8 +73,7 @@ enum verdict { HARMLESS, UNKNOWN, WRITES, SEES_TIME };
 
 static const char *guarded;
 static long report;
-static int stops, watches_times;
-static struct stat guarded_facts;
+static int watches_times;
 static struct seccomp_notif asked;
 static struct seccomp_notif_resp answer;
 
@@ -91,7 +88,7 @@ static long install_filter(void) {
 #define EMIT(operation, value, skipped_if_false) *next++ = (struct sock_filter){operation, 0, skipped_if_false, value}
   EMIT(BPF_LD | BPF_W | BPF_ABS, __builtin_offsetof(struct seccomp_data, nr), 0);
   for (const struct rule *rule = RULES; rule < RULES + RULE_COUNT; rule++) {
-    if (rule->kind >= TELLS_TIME && !watches_times) continue;
+    if (rule->kind == TELLS_TIME && !watches_times) continue;
     EMIT(BPF_JMP | BPF_JEQ, rule->call, rule->mask ? 4 : 1);
     if (rule->mask) {
       EMIT(BPF_LD | BPF_W | BPF_ABS, __builtin_offsetof(struct seccomp_data, args[flags_index(rule)]), 0);
@@ -169,10 +166,9 @@ static long open_database(const char *path, int flags) {
 }
 
 /* Shells and SQLite look at the folders of each path, and SQLite at its database, without caring for their times. */
-static enum verdict judge_look(char *path, enum kind kind) {
+static enum verdict judge_look(char *path) {
   struct stat facts;
   if (SYS(newfstatat, AT_FDCWD, path, &facts, 0) < 0) return HARMLESS;
-  if (kind == LISTS) return facts.st_dev == guarded_facts.st_dev && facts.st_ino == guarded_facts.st_ino ? SEES_TIME : HARMLESS;
   if (!S_ISREG(facts.st_mode) || judge_place(path, 1) == HARMLESS) return HARMLESS;
   return SYS(close, open_database(path, 0)) == 0 ? HARMLESS : SEES_TIME;
 }
@@ -215,15 +211,15 @@ static enum verdict judge_call(const struct rule *rule) {
   if (is_equal(name, "/dev/fd/", 8)) put_caller(path, name + sizeof "/dev" - 1);
   else if (is_equal(name, "/proc/self/", 11)) put_caller(path, name + sizeof "/proc/self" - 1);
   else if (*name) put_text(put_text(rest, "/"), name);
-  if (rule->kind >= TELLS_TIME) return judge_look(path, rule->kind);
+  if (rule->kind == TELLS_TIME) return judge_look(path);
   if (rule->kind == MAKES_FOLDER && exists(path, 0)) return HARMLESS;
   enum verdict verdict = judge_place(path, rule->kind != CHANGES_NAME);
   return verdict == WRITES && rule->kind == OPENS && lend_database(path, flags) ? HARMLESS : verdict;
 }
 
 static void act_on(enum verdict verdict) {
-  if (verdict == HARMLESS || (verdict == UNKNOWN && !stops)) return;
-  if (SYS(write, report, "w", 1) != 1 || stops) SYS(kill, 0, SIGKILL);
+  if (verdict == HARMLESS || verdict == UNKNOWN) return;
+  if (SYS(write, report, "w", 1) != 1) SYS(kill, 0, SIGKILL);
 }
 
 /* Serves calls until the process `pidfd` ends. Returns 0 if no process has the filter any more. */
@@ -273,11 +269,10 @@ _Noreturn void run(long *stack) {
   set_limit(RLIMIT_DATA, words[3], 1024);
   set_limit(RLIMIT_CPU, words[4], 1);
   if (*words[0] == 'o') execute(words + 5, environment);
-  stops = *words[0] == 's';
   guarded = words[1];
   static char record[PATH_BYTES + sizeof RECORD];
   put_text(put_text(record, guarded), RECORD);
-  watches_times = stops && exists(record, 0) && SYS(newfstatat, AT_FDCWD, guarded, &guarded_facts, 0) == 0;
+  watches_times = exists(record, 0);
   /* The listener gets the lowest free descriptor, so the report and the pidfd must find that one taken. */
   SYS(dup3, 0, LISTENER, O_CLOEXEC);
   report = SYS(openat, AT_FDCWD, words[2], O_WRONLY | O_APPEND | O_CLOEXEC);
@@ -286,7 +281,7 @@ _Noreturn void run(long *stack) {
   long child = SYS(clone, CLONE_FILES | CLONE_VFORK | CLONE_PIDFD | SIGCHLD, 0, &pidfd);
   if (child == 0) {
     SYS(close, LISTENER);
-    if (install_filter() != LISTENER) act_on(UNKNOWN);
+    if (install_filter() != LISTENER) act_on(WRITES);
     execute(words + 5, environment);
   }
   if (child < 0) end(CANNOT_EXECUTE);

@@ -56,7 +56,9 @@ export interface HttpParts extends ProgramParts {
   log: Logger
 }
 
-export function createHttpService(parts: HttpParts): HttpService & LedgerListener & Pick<ApiNode, 'readsFrames'> {
+export function createHttpService(
+  parts: HttpParts
+): HttpService & LedgerListener & Pick<ProgramInForce, 'readsFrames' | 'isCommand'> {
   const { config, networkId, ledgers, chain, engine, requests, reads, integrations } = parts
   const program = new ProgramInForce(parts)
   const undatedKeys = new UndatedKeys(ledgers)
@@ -120,6 +122,7 @@ export function createHttpService(parts: HttpParts): HttpService & LedgerListene
     fallbacks,
     admit: (exchange, serve) => tokens.admit(exchange, serve),
     readsFrames: node.readsFrames,
+    isCommand: () => program.isCommand(),
     ledgerClosed: (ledger) => {
       if (typeof config.history === 'number' && integrations.list().length > 0) keysOfIntegrations.follow(ledger)
     },

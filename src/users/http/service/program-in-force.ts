@@ -69,6 +69,11 @@ export class ProgramInForce {
     })
   }
 
+  isCommand(): Promise<boolean> {
+    const { contract } = this.#parts.config
+    return this.use(async (_, { program }) => (program ?? contract).settings?.includes('adapter=stdio') === true)
+  }
+
   async readsFrames(): Promise<boolean> {
     const { chain, config } = this.#parts
     // This interface keeps messages apart itself, and the node gives them without frames.

@@ -56,7 +56,7 @@ interface Source {
 }
 
 function findSource(file: Buffer, hasPreload: boolean): Source | undefined {
-  // OpenSSL, as in Node.js, contains such code and does not use it.
+  // OpenSSL and BoringSSL contain such code, which the agreed world turns off by this variable.
   if (file.toString('latin1', 0, ELF.length) !== ELF || file.includes('OPENSSL_ia32cap')) return undefined
   const known = SOURCES.find(({ text, isPreloaded }) => !(isPreloaded && hasPreload) && file.includes(text))
   return known ?? (asksProcessor(file) ? { found: `${PROCESSOR} by RDRAND` } : undefined)
