@@ -1,7 +1,7 @@
 /** An unsafe treasury, on which the check must fail. It signs each payment in the request that takes its number. */
 import { createTreasury } from './treasury.js'
 
-const ANSWER = '    return describe(ask.id, state.get('
+const ANSWER = '    return describe(ask.id, orderOf(ask.id, ledger))\n  },'
 
 export default createTreasury([
   [' && order.boundIn !== ledger.hash', ''],

@@ -83,7 +83,7 @@ export function createTreasury(edits: [from: string, to: string][] = []): Wallet
     verifySigned: async (events) =>
       (events as { blob: string }[]).map(({ blob }) => {
         const shares = sharesOf(blob)
-        if (new Set(shares.map(({ signer }) => signer)).size !== QUORUM) throw new Error(`not valid: ${blob}`)
+        if (new Set(shares.map(({ signer }) => signer)).size < QUORUM) throw new Error(`not valid: ${blob}`)
         return String(shares[0]?.payment)
       }),
     // The tests of the keys have bare signatures, and a payment's blob begins with its type.

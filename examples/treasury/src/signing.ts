@@ -3,12 +3,14 @@ import { createPublicKey, verify as verifyWithOpenSsl } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import type { Ledger } from 'hp-p2p/contract'
 import { deriveAddress, sign, verify } from 'ripple-keypairs'
-import { decode, encode, encodeForMultiSigning, multisign, type Payment, type SignerListSet, Wallet } from 'xrpl'
+import { decode, ECDSA, encode, encodeForMultiSigning, type Payment, type SignerListSet, Wallet } from 'xrpl'
 
 export const QUORUM = 3
 export type Transaction = Payment | SignerListSet
 /** Each signer's XRPL address, by the public key of its validator. */
 export type Signers = Record<string, string>
+/** One transaction as each signer has signed it, by address. */
+export type Signatures = Record<string, string>
 /** What a signer sends on the party line. All other nodes send null. */
 type Share = { key: string; signed: string[] }
 
@@ -31,15 +33,15 @@ function readWallets(): Wallet[] {
       return read()
     } catch {
       // The error might quote the seed.
-      console.error(`${path} is not a readable XRPL seed, or folder of them`)
+      console.error(`${path} cannot be read, or is not an XRPL seed: one word that begins with "s"`)
       return []
     }
   }
+  // Wallets disagree on the algorithm of a seed that does not begin with "sEd".
+  const derive = (seed: string) => Object.values(ECDSA).map((algorithm) => Wallet.fromSeed(seed, { algorithm }))
   return orNothing('signer', () => (existsSync('signer') ? readdirSync('signer') : []))
     .filter((name) => name.endsWith('.seed'))
-    .flatMap((name) =>
-      orNothing(`signer/${name}`, () => [Wallet.fromSeed(readFileSync(`signer/${name}`, 'utf8').trim())])
-    )
+    .flatMap((name) => orNothing(`signer/${name}`, () => derive(readFileSync(`signer/${name}`, 'utf8').trim())))
 }
 
 /** Runs one `collect`, and returns what each signer has signed, by address. */
@@ -65,8 +67,8 @@ async function gather(
   return new Map(shares.map(({ key, signed }) => [deriveAddress(key), signed]))
 }
 
-/** Returns the transactions, ready to submit, or null if too few signers have taken part. */
-export async function signTogether(txs: Transaction[], signers: Signers, ledger: Ledger): Promise<string[] | null> {
+/** Returns how many signers have taken part, and their signatures of each transaction. */
+export async function signTogether(txs: Transaction[], signers: Signers, ledger: Ledger) {
   const isSigned = ({ key, signed }: Share, Account: string) =>
     txs.every((tx, at) => {
       const blob = signed[at] as string
@@ -76,9 +78,10 @@ export async function signTogether(txs: Transaction[], signers: Signers, ledger:
       return blob === expected && isValid(encodeForMultiSigning(tx, Account), TxnSignature, key)
     })
   const signWith = (wallet: Wallet) => txs.map((tx) => wallet.sign(tx, true).tx_blob)
-  // The fee depends on the number of signatures, so each transaction gets exactly the quorum.
-  const chosen = [...(await gather(signers, ledger, signWith, isSigned)).values()].slice(0, QUORUM)
-  return chosen.length < QUORUM ? null : txs.map((_, at) => multisign(chosen.map((signed) => signed[at] as string)))
+  const shares = [...(await gather(signers, ledger, signWith, isSigned))]
+  const signaturesOf = (at: number): Signatures =>
+    Object.fromEntries(shares.map(([address, signed]) => [address, signed[at] as string]))
+  return { count: shares.length, signatures: txs.map((_, at) => signaturesOf(at)) }
 }
 
 /** Lets the signers sign a text that is no transaction. Returns the addresses of those that have not. */

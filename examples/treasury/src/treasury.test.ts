@@ -4,7 +4,16 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { startNetwork, type TestNetwork, type TestValidator } from 'hp-p2p/testing'
 import { deriveAddress, generateSeed, verify } from 'ripple-keypairs'
-import { decode, decodeAccountID, encode, encodeForMultiSigning, hashes, type Payment, validate, Wallet } from 'xrpl'
+import {
+  classicAddressToXAddress,
+  decode,
+  decodeAccountID,
+  encode,
+  encodeForMultiSigning,
+  type Payment,
+  validate,
+  Wallet
+} from 'xrpl'
 
 const CONTRACT = new URL('../bin/contract.mjs', import.meta.url)
 const [ACCOUNT, PAYEE] = [Wallet.generate().address, Wallet.generate().address]
@@ -14,7 +23,7 @@ const makeWallets = () =>
 const signersOf = ({ validators }: TestNetwork, wallets: Wallet[]) =>
   Object.fromEntries(wallets.map(({ address }, at) => [validators[at]?.key, address]))
 
-type Signed = { id: string; sequence: number; hash: string; blob: string }
+type Signed = { id: string; sequence: number; invoiceId: string; blob: string }
 
 /** `keys` has the wallets of each validator. `seed` runs once in the folder of each. */
 async function start(keys: Wallet[][], validators = 4) {
@@ -31,8 +40,8 @@ async function start(keys: Wallet[][], validators = 4) {
     network,
     treasurer,
     validator: (at: number) => network.validators[at] as TestValidator,
-    open: (wallets: Wallet[]) =>
-      treasurer.request({ do: 'open', account: ACCOUNT, sequence: 7, signers: signersOf(network, wallets) }),
+    open: (wallets: Wallet[], sequence = 7) =>
+      treasurer.request({ do: 'open', account: ACCOUNT, sequence, signers: signersOf(network, wallets) }),
     pay: (id: string, more = {}) => treasurer.request<Signed>({ do: 'pay', id, to: PAYEE, drops: '1000', ...more }),
     signed: () => network.events.map(({ value }) => value as Signed)
   }
@@ -45,16 +54,17 @@ async function startOpen(validators = 4) {
     validators
   )
   await started.open(wallets)
+  await started.network.advanceToJob('check-signers')
   return { ...started, wallets }
 }
 
-/** Checks a transaction as an XRPL server would, and returns its fields. */
-function check({ blob, hash, sequence }: Signed, wallets: Wallet[]) {
+/** Checks a transaction as an XRPL server would, and returns its fields. Exactly these wallets must have signed it. */
+function check({ blob, invoiceId, sequence }: Signed, wallets: Wallet[]) {
   validate(decode(blob))
   const { Signers = [], ...tx } = decode(blob) as unknown as Payment
-  assert.deepEqual([hashes.hashSignedTx(blob), tx.Account, tx.Sequence], [hash, ACCOUNT, sequence])
+  assert.deepEqual([tx.InvoiceID, tx.Account, tx.Sequence], [invoiceId, ACCOUNT, sequence])
   const ids = Signers.map(({ Signer }) => Buffer.from(decodeAccountID(Signer.Account)).toString('hex'))
-  assert.deepEqual([ids.length, ids], [3, [...new Set(ids)].sort()])
+  assert.deepEqual([ids.length, ids], [wallets.length, [...new Set(ids)].sort()])
   for (const { Account, SigningPubKey, TxnSignature } of Signers.map(({ Signer }) => Signer)) {
     assert.ok(wallets.some(({ address }) => address === Account) && deriveAddress(SigningPubKey) === Account)
     assert.ok(verify(encodeForMultiSigning(tx, Account), TxnSignature, SigningPubKey))
@@ -92,17 +102,21 @@ test('a payment keeps its number through a refused collect and a retry', async (
   validator(1).isDown = false
   await network.advance(2)
   assert.deepEqual(
-    signed().map((each) => check(each, wallets).Sequence),
+    signed().map((each) => check(each, wallets.slice(1)).Sequence),
     [7]
   )
 })
 
 test('only the treasurer orders, and nothing that the XRP Ledger would never take', async () => {
-  const { network, pay, open, wallets } = await startOpen()
+  const { network, pay } = await startOpen()
   const stranger = network.user('stranger')
   await assert.rejects(stranger.request({ do: 'pay', id: 'a', to: PAYEE, drops: '1' }), /only the TREASURER/)
   await assert.rejects(stranger.request({ do: 'rotate', id: 'a', signers: {} }), /only the TREASURER/)
-  await assert.rejects(open(wallets), /already open/)
+  await assert.rejects(
+    stranger.read({ do: 'statement', from: '2000-01-01', until: '2999-01-01' }),
+    /only the TREASURER/
+  )
+  await assert.rejects(pay('a', { to: classicAddressToXAddress(PAYEE, 7, false) }), /to: is an X-address/)
   await assert.rejects(pay('a', { to: ACCOUNT }), /cannot pay itself/)
   await assert.rejects(pay('a', { to: 'rrrrrrrrrrrrrrrrrrrrrhoLvTp' }), /^Error: to: /)
   await assert.rejects(pay('a', { to: `${PAYEE}x` }), /^Error: to: /)
@@ -184,16 +198,75 @@ test('the old signers sign a rotation, and the new ones what follows', async () 
   )
 })
 
-test('the hourly test finds a key that is gone', async (context) => {
-  const { network, validator } = await startOpen()
+test('the submitter can leave out any one signer, also one whose spare was down', async () => {
+  const { network, treasurer, validator, pay, signed, wallets } = await startOpen()
+  const without = (at: number) => treasurer.read<Signed>({ do: 'get', id: 'a', without: wallets[at]?.address })
+  await assert.rejects(treasurer.request({ do: 'sign-again', id: 'a' }), /no order a has been signed/)
+  validator(0).isDown = true
+  await pay('a')
+  await network.advance()
+  await assert.rejects(without(1), /send sign-again/)
+  validator(0).isDown = false
+  await treasurer.request({ do: 'sign-again', id: 'a' })
+  assert.deepEqual(check(signed()[1] as Signed, wallets), check(signed()[0] as Signed, wallets.slice(1)))
+  for (const at of wallets.keys()) check(await without(at), wallets.toSpliced(at, 1))
+})
+
+test('open can be corrected until an order is bound', async () => {
+  const { open, pay, wallets } = await startOpen()
+  await open(wallets, 91_000_005)
+  assert.equal((await pay('a')).sequence, 91_000_005)
+  await assert.rejects(open(wallets), /has bound an order/)
+})
+
+test('an id in two spellings is one order', async () => {
+  const { network, pay, signed } = await startOpen()
+  await Promise.all([pay('INV-7'), pay('inv-7')])
+  await network.advance()
+  assert.deepEqual([await pay('Inv-7')], signed())
+})
+
+test('a statement has the orders of its days, in pages', async () => {
+  const { network, treasurer, pay } = await startOpen()
+  type Statement = { orders: { id: string; date: string; state: string; to: string; drops: string }[]; page?: string }
+  const list = (from: string, until = from, page?: string) =>
+    treasurer.read<Statement>({ do: 'statement', from, until, page })
+  await pay('first')
+  await network.advance(86_400)
+  await Promise.all(Array.from({ length: 500 }, (_, at) => pay(`p${at}`)))
+  const { orders, page } = await list('2000-01-01', '2999-01-01')
+  const { date = '', state, to, drops } = orders[0] ?? {}
+  assert.deepEqual([state, to, drops, orders.length], ['signed', PAYEE, '1000', 500])
+  assert.deepEqual((await list(date.slice(0, 10))).orders, orders.slice(0, 1))
+  const rest = await list('2000-01-01', '2999-01-01', page)
+  assert.deepEqual([rest.orders.map(({ id, state }) => `${id} ${state}`), rest.page], [['p499 waiting'], undefined])
+})
+
+test('a seed works with either algorithm, and the log names one that is unusable', async (context) => {
+  const seed = generateSeed({ algorithm: 'ecdsa-secp256k1' })
+  const wallets = makeWallets().with(0, Wallet.fromSeed(seed, { algorithm: 'ed25519' as never }))
+  const mnemonic = { address: 'words', seed: 'these are twelve words' } as Wallet
+  const { open } = await start(wallets.map((wallet) => [wallet, mnemonic]))
   const log = context.mock.method(console, 'error', () => {})
+  await open(wallets)
+  assert.match(`${log.mock.calls[0]?.arguments[0]}`, /^signer.words.seed .* not an XRPL seed/)
+})
+
+test('a job fails, so that status warns, when a key is gone', async () => {
+  const { network, validator, wallets } = await startOpen()
   // A validator sends while its own folder is the current one.
   validator(0).lie = (vote) => {
     rmSync('signer', { recursive: true, force: true })
     return vote
   }
-  await network.advanceToJob('test-keys')
-  assert.equal(log.mock.callCount(), 0)
-  await network.advanceToJob('test-keys')
-  assert.match(`${log.mock.calls[0]?.arguments[0]}`, /leaves out this node's own value/)
+  await network.advanceToJob('check-signers')
+  await assert.rejects(network.advanceToJob('check-signers'), RegExp(`the key of ${wallets[0]?.address}`))
+})
+
+test('that job runs at once when a payment gets fewer signatures than the last', async () => {
+  const { network, validator, pay, wallets } = await startOpen()
+  validator(3).isDown = true
+  await pay('a')
+  await network.advance()
+  await assert.rejects(network.advance(2), RegExp(`the key of ${wallets[3]?.address}`))
 })

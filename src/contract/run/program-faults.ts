@@ -47,7 +47,7 @@ export function findProgramFaults(printed: string, ledger: Hash): ProgramFault[]
       found: `the ${job}${cause === undefined ? '' : ` (${cause})`}`,
       remedy: job.endsWith('seconds')
         ? 'if this lasts, repair the validators that log/contract.stderr.log names as rejected or silent'
-        : 'correct the program, or let it unschedule the job; `hp-p2p query --jobs` lists all jobs, and a node keeps errors in log/contract.stderr.log'
+        : 'read why in log/contract.stderr.log, and remove the cause or correct the program; `hp-p2p query --jobs` lists all jobs'
     })
   const [, edited] = EDITED.exec(reported) ?? []
   if (edited !== undefined)

@@ -1,11 +1,14 @@
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { readFile, rm, writeFile } from 'node:fs/promises'
+import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { createKeyPair } from '../../../dist/base/crypto/index.js'
+import { HotPocketClient } from '../../../dist/client/node.js'
+import { createTreasury } from '../../../scripts/wallet/treasury.js'
 import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
 import { runCli } from '../../helpers/cli.js'
 import { Cluster, makeTempDir } from '../../helpers/cluster.js'
@@ -32,7 +35,30 @@ it('the example treasury has the right types, and passes its own tests', SLOW, a
   const env = { ...process.env, NODE_EXTRA_CA_CERTS: process.env.HP_REGISTRY_CA_CERTS }
   const running = promisify(execFile)('npm', ['test'], { cwd, env })
   const { stdout } = await running.catch((error) => expect.fail(error.message + error.stdout))
-  expect(stdout).toMatch(/ pass 8\n. fail 0\n/)
+  expect(stdout).toMatch(/ pass 14\n. fail 0\n/)
+})
+
+it('every node warns once the treasury has lost a signer, until its key is back', SLOW, async () => {
+  const [contract, keyPair] = [await makeTempDir(), createKeyPair()]
+  // A cluster's nodes do not get the `env` of contract.json.
+  const treasury = createTreasury([['process.env.TREASURER', `'${keyPair.publicKey}'`]])
+  vi.stubEnv('NODE_EXTRA_CA_CERTS', process.env.HP_REGISTRY_CA_CERTS)
+  await treasury.makeProject(contract, keyPair.publicKey)
+  vi.unstubAllEnvs()
+  const cluster = await Cluster.start({ contract })
+  await treasury.placeKeys(cluster.nodes)
+  const client = await HotPocketClient.connect(cluster.node(0).userUrl, { keyPair, sign: true })
+  onTestFinished(() => client.close())
+  await vi.waitFor(() => treasury.open(client, 1), { timeout: 120_000 })
+  const warns = ({ conditions }: NodeStatus) =>
+    conditions.some(({ cause }) => /job check-signers has failed/.test(cause))
+  const [keys, away] = [join(cluster.node(3).dir, 'signer'), join(await makeTempDir(), 'signer')]
+
+  await rename(keys, away)
+  await client.request(treasury.order(0).message)
+  await cluster.waitUntil('a warning on all nodes', async () => (await cluster.statuses()).every(warns))
+  await rename(away, keys)
+  await vi.waitUntil(async () => !(await cluster.statuses()).some(warns), { timeout: 300_000, interval: 1000 })
 })
 
 it("the guide's median fetches its prices in the sandbox", SLOW, async () => {
