@@ -257,13 +257,16 @@ export class Faults {
     }
     // Records cut off at the end, or spoilt there, cannot be told from ones whose writing was interrupted.
     const { excused } = this.watch
-    const isNewExcuse = kind === 'journal-damaged' && what !== null && !excused.has(node.publicKey)
-    if (isNewExcuse) excused.add(node.publicKey)
+    const before = excused.get(node.publicKey) ?? -1
+    const isExcused = kind === 'journal-damaged' && what !== null
+    if (isExcused) excused.set(node.publicKey, Infinity)
     this.#tell(index, what ?? 'nothing to damage')
     await delay(holdMs)
     const applied = await this.#startSpoilt(index, node, kind)
-    // A node that has refused its journal knows that it has lost votes, as after a deletion.
-    if (isNewExcuse && applied.includes(REMOVE_JOURNAL)) excused.delete(node.publicKey)
+    if (!isExcused) return
+    // It can have forgotten votes only up to the ledger after its tip. One that has refused its journal knows of the loss.
+    const tip = Math.max(this.watch.newest, (await node.status())?.seq ?? 0)
+    excused.set(node.publicKey, applied.includes(REMOVE_JOURNAL) ? before : tip + 1)
   }
 
   /**

@@ -34,8 +34,8 @@ export class Watch {
   /** Nodes that are down because we want it. */
   readonly #down = new Set<number>()
   readonly #recovering = new Map<number, Recovering>()
-  /** Nodes whose journal we spoilt in a way that nobody can see: they may contradict themselves. */
-  readonly excused = new Set<string>()
+  /** Nodes whose journal we spoilt in a way that nobody can see, each with the last ledger in which it may contradict itself. */
+  readonly excused = new Map<string, number>()
   /** Longest time between two ledgers of the network, ms. */
   longestPauseMs = 0
   #newest = 0
@@ -187,7 +187,9 @@ export class Watch {
     }
     for (const warning of conditions.map(({ cause }) => cause)) {
       const [, key] = /validator ([0-9a-f]{64}) signed two/.exec(warning) ?? []
-      if (key !== undefined && !this.excused.has(key)) this.fail(`node ${node} says: ${warning}`)
+      if (key === undefined) continue
+      const last = Math.max(...[...warning.matchAll(/for ledger (\d+)/g)].map(([, signed]) => Number(signed)))
+      if (!(last >= 0 && last <= (this.excused.get(key) ?? -1))) this.fail(`node ${node} says: ${warning}`)
     }
   }
 

@@ -76,7 +76,7 @@ export class TwinsRun implements Run {
   ) {
     this.timeline = new Timeline(options.onLine)
     this.#watch = new Watch(network, this.timeline)
-    this.#watch.excused.add(network.node(TWINS[0]).publicKey)
+    this.#watch.excused.set(network.node(TWINS[0]).publicKey, Infinity)
     this.#random = new Random(options.seed)
   }
 
