@@ -218,7 +218,7 @@ export class StateStore {
   undoOutsideChanges(root: Hash): Promise<boolean> {
     return this.#run('checking the state', async () => {
       const { outsideChange } = this
-      if (this.#directory.scannedRoot === root) await this.#directory.evictStrangers()
+      if (this.#directory.scannedRoot === root) await this.#directory.evictForeignEntries()
       else this.#directory.suspect()
       if (this.#directory.scannedRoot === root) return this.outsideChange !== outsideChange
       if (this.committedRoot !== root) throw new StateError('snapshot-damaged', DAMAGED)
@@ -337,7 +337,7 @@ export class StateStore {
    */
   recover(agreed: Hash, options: { reread?: boolean } = {}): Promise<'clean' | 'restored' | 'unknown'> {
     return this.#run('recovering the state', async () => {
-      await this.#directory.evictStrangers()
+      await this.#directory.evictForeignEntries()
       if (options.reread === true) this.#directory.forget()
       const isRepaired = await this.#snapshot.check(options.reread)
       const hasSnapshot = this.#snapshot.root === agreed
@@ -410,7 +410,7 @@ export class StateStore {
       const wanted = this.#directory.scannedRoot ?? this.committedRoot
       const isCommitted = wanted === this.committedRoot
       try {
-        await this.#directory.evictStrangers()
+        await this.#directory.evictForeignEntries()
         if (copy === 'state') this.#directory.forget()
         await this.#snapshot.check(copy === 'snapshot')
         if (copy === 'state' && (await this.#directory.findOrRestore(wanted)) !== wanted) return false

@@ -63,7 +63,7 @@ import {
 } from './tracked.js'
 
 /** An entry that the expected tree lacks, or has with other content. */
-export interface Stranger {
+export interface ForeignEntry {
   file: string | Buffer
   /** The path inside the state, which is '' for something in the place of the state directory itself. */
   rel: string
@@ -93,7 +93,7 @@ export interface ScanOptions {
   /**
    * What to do with an entry that cannot be part of a state. With 'remove', an unreadable file counts as missing. The
    * file is kept until it is replaced, because a later read may succeed. With 'list', every entry that differs from
-   * `wanted` counts as missing, and is added to `strangers`.
+   * `wanted` counts as missing, and is added to `foreign`.
    */
   unsupported: 'throw' | 'remove' | 'list'
   /** Called for each file that counts as missing because it cannot be read. */
@@ -157,7 +157,7 @@ function hasContentOf(found: TreeNode, wanted: TreeNode | undefined): boolean {
 }
 
 /** True for the errors that an entry causes which another user owns, or which somebody is changing just now. */
-function isOfStranger(error: unknown): boolean {
+function isForeignError(error: unknown): boolean {
   return isStateError(error, 'unsupported-entry') || isInterference(error) || isUnreadable(error) || isDenied(error)
 }
 
@@ -179,7 +179,7 @@ export class Scanner {
     patchedFiles: 0,
     patchedBytes: 0
   }
-  readonly strangers: Stranger[] = []
+  readonly foreign: ForeignEntry[] = []
   /** The latest ctime that an entry had before the scan could normalise it. */
   newestCtimeNs = 0n
   /** True if a file has another inode than at the last scan. */
@@ -203,7 +203,7 @@ export class Scanner {
           throw new StateError('unsupported-entry', `the state directory itself ${found}`)
         }
         if (this.#options.unsupported === 'list' && stat !== undefined) {
-          this.strangers.push({ file: dir, rel: '', isAdded: true })
+          this.foreign.push({ file: dir, rel: '', isAdded: true })
           return NOTHING_TRACKED
         }
         await removeTree(dir, this.#options.scratchDir)
@@ -265,7 +265,7 @@ export class Scanner {
     return removed
   }
 
-  /** Returns undefined if the entry is missing or a stranger. */
+  /** Returns undefined if the entry is missing or foreign. */
   async #compareEntry(parent: Visit, name: string, known: Tracked | undefined): Promise<Tracked | undefined> {
     const file = `${parent.dir}/${name}`
     const wanted = parent.wanted?.children.get(name)
@@ -273,14 +273,14 @@ export class Scanner {
       const found = await this.#scanEntry(parent, name, known)
       if (found === undefined || hasContentOf(found.node, wanted)) return found
     } catch (error) {
-      if (!isOfStranger(error)) throw error
+      if (!isForeignError(error)) throw error
       if (isNotAFile(error) && !fs.existsSync(file)) return undefined
     }
     return this.#list(file, parent.prefix + name, wanted)
   }
 
   #list(file: string | Buffer, rel: string, wanted: TreeNode | undefined): undefined {
-    this.strangers.push({ file, rel, isAdded: wanted === undefined })
+    this.foreign.push({ file, rel, isAdded: wanted === undefined })
   }
 
   /** Returns undefined if the entry is missing or was removed. */

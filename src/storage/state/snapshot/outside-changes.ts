@@ -14,7 +14,7 @@ import { formatCount } from '../../../base/util/format.js'
 import { type Bounds, BYTES_MAX, SetAside } from '../../../base/util/set-aside.js'
 import { errorCodeOf, messageOf } from '../../../base/util/thrown.js'
 import { isDenied, isNotAFile, StateError } from '../disk/errors.js'
-import type { Stranger } from '../scan/scanner.js'
+import type { ForeignEntry } from '../scan/scanner.js'
 import type { Change } from '../tree/changes.js'
 
 /** A nightly cleanup keeps the report up, and a single accident does not. */
@@ -70,15 +70,15 @@ export class OutsideChanges {
   }
 
   /**
-   * Moves the strangers out of the state directory.
+   * Moves the foreign entries out of the state directory.
    *
-   * @param lacking the changes that bring the directory back, once the strangers are gone
+   * @param lacking the changes that bring the directory back, once those are gone
    * @returns true if a folder of the state was made anew for that, so that the last scan is outdated
    */
-  async evict(strangers: readonly Stranger[], lacking: readonly Change[]): Promise<boolean> {
+  async evict(foreign: readonly ForeignEntry[], lacking: readonly Change[]): Promise<boolean> {
     this.#hasRemadeFolder = false
-    const added = strangers.filter(({ isAdded }) => isAdded)
-    const edited = strangers.filter(({ isAdded }) => !isAdded)
+    const added = foreign.filter(({ isAdded }) => isAdded)
+    const edited = foreign.filter(({ isAdded }) => !isAdded)
     const goesOn = this.#tally !== null && Date.now() - (this.#last?.atMs ?? 0) < ONE_REPORT_MS
     const tally: Tally = goesOn ? { ...this.#tally } : {}
     const keptIn = goesOn ? [...(this.#last?.keptIn ?? [])] : []
@@ -108,10 +108,10 @@ export class OutsideChanges {
     return this.#hasRemadeFolder
   }
 
-  async #moveAside(kind: 'state-added' | 'state-edited', strangers: readonly Stranger[]): Promise<string> {
+  async #moveAside(kind: 'state-added' | 'state-edited', foreign: readonly ForeignEntry[]): Promise<string> {
     const why = `files were ${kind === 'state-added' ? 'added to' : 'edited in'} state/ from outside`
     const fill = async (folder: string) => {
-      for (const stranger of strangers) await this.#move(stranger, folder)
+      for (const entry of foreign) await this.#move(entry, folder)
     }
     const bounds = kind === 'state-added' ? this.#boundsOfAdded() : undefined
     return path.basename(await this.#aside.gather(kind, why, fill, bounds))
@@ -124,7 +124,7 @@ export class OutsideChanges {
     return { entries: ADDED.entries, bytes }
   }
 
-  async #move({ file, rel }: Stranger, folder: string): Promise<void> {
+  async #move({ file, rel }: ForeignEntry, folder: string): Promise<void> {
     // A name need not be UTF-8.
     const inside = rel === '' ? Buffer.from('/state') : Buffer.from(file).subarray(Buffer.byteLength(this.#stateDir))
     const kept = Buffer.concat([Buffer.from(folder), inside])

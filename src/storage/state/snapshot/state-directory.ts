@@ -151,7 +151,7 @@ export class StateDirectory {
   }
 
   /** Evicts what has changed since the last scan. */
-  async evictStrangers(): Promise<void> {
+  async evictForeignEntries(): Promise<void> {
     const expected = this.#restingTree
     if (expected !== undefined) await this.#evict(expected)
   }
@@ -184,7 +184,7 @@ export class StateDirectory {
    * @param isSpare another copy exists, so content that overfills the disk may be given up
    */
   async tryScan(isSpare: boolean): Promise<Hash | undefined> {
-    await this.evictStrangers()
+    await this.evictForeignEntries()
     try {
       const root = await this.#scanAll()
       this.newerFiles = this.#snapshot.isIntact ? [] : await this.#listNewerFiles()
@@ -253,7 +253,7 @@ export class StateDirectory {
   /** Removes what has been added to the committed state. This needs nothing from the snapshot's files. */
   async freeRoom(): Promise<void> {
     const { tree } = this.#snapshot
-    await this.evictStrangers()
+    await this.evictForeignEntries()
     await this.#snapshot.discard()
     this.expectWrites()
     // Unreadable files are left to the restore, which sets them aside.
@@ -316,21 +316,21 @@ export class StateDirectory {
     if (!sameNode(expected, this.#tracked?.node)) this.#watcher?.reset()
     try {
       const [found, scanner] = await this.#track({ unsupported: 'list', wanted: expected, limits: NO_LIMITS })
-      const { strangers } = scanner
+      const { foreign } = scanner
       const lacking = await planChanges(found.node, expected)
       this.#hasReplacedFiles ||= scanner.hasReplacedFiles || lacking.length > 0
-      const isChanged = strangers.length > 0 || lacking.length > 0
-      if (isChanged && (await this.#options.guard?.changes.evict(strangers, lacking))) {
+      const isChanged = foreign.length > 0 || lacking.length > 0
+      if (isChanged && (await this.#options.guard?.changes.evict(foreign, lacking))) {
         this.forget()
         this.#hasReplacedFiles = true
         return await this.#evict(expected)
       }
       // Something else had taken the directory's place.
-      if (strangers[0]?.rel === '') await fs.promises.mkdir(this.#dir)
+      if (foreign[0]?.rel === '') await fs.promises.mkdir(this.#dir)
       this.#scannedRoot = rootOf(found.node)
       return found
     } catch (error) {
-      // Strangers may be left, so no execution may follow without a restore.
+      // Foreign entries may be left, so no execution may follow without a restore.
       this.#wasTouched = this.#hasReplacedFiles = true
       throw error
     }
