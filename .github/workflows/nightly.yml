@@ -56,7 +56,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: "24"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: .github/prepare-runner long
       - run: npm ci
       # A command that root runs becomes the owner of its directory, and so would a test's process that calls one.

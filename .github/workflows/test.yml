@@ -62,7 +62,7 @@ jobs:
         with:
           node-version: "24"
       # It brings Node.js 26, linters, and other builds of SQLite.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: .github/prepare-runner ci
       # A command that root runs becomes the owner of its directory, and so would a test's process that calls one.
       - run: sudo chown -R root .
