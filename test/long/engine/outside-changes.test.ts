@@ -10,7 +10,7 @@ import '../../integration/storage/state/outside-changes.test.js'
 const conditionsOf = async (node: NodeProcess) => (await node.waitFor('its status', () => true)).conditions ?? []
 
 describe.each(['resident', 'one-shot', 'command', 'server'] as const)('a %s program', (kind) => {
-  it('never sees a change from outside on its only validator, whether that runs or not', async () => {
+  it('does not see a change from outside while its only validator is idle, stopped or killed', async () => {
     const { cluster, file } = await startArchive(kind, 1)
     const node = cluster.node(0)
     for (const name of ['january', 'february']) await file(name)
