@@ -126,7 +126,7 @@ describe('an upload', OPTIONS, () => {
     ],
     [
       'openapi-generator for TypeScript',
-      'openapi-generator-cli generate -i api.json -g typescript-fetch --operation-id-name-mappings request=sendRequest -o fetch-client >&2; tsx generated.ts'
+      'openapi-generator-cli generate -i api.json -g typescript-fetch -o fetch-client >&2; tsx generated.ts'
     ],
     [
       'openapi-python-client',

@@ -56,6 +56,6 @@ it('every body has a schema, without which generators leave it out', async () =>
   expect([bodies.length > 0, bodies.filter((body) => !('schema' in body))]).toEqual([true, []])
 })
 
-it('keeps the name by which generated clients send a request', async () => {
-  expect(JSON.stringify(await readDescription())).toContain('"operationId":"request"')
+it('names no operation `request`, which is a method of the base class of openapi-generator’s TypeScript client', async () => {
+  expect(JSON.stringify(await readDescription())).toContain('"operationId":"sendRequest"')
 })
