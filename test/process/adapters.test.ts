@@ -22,7 +22,7 @@ describe('the stdio adapter', () => {
   })
 
   it("runs the README's session with sqlite3 as printed", installed('sqlite3'), async () => {
-    const [command = '', , ...session] = (await readSample('README.md', 'hp-p2p')).trimEnd().split('\n')
+    const [command = '', , ...session] = (await readSample('README.md', 'Unmodified programs')).trimEnd().split('\n')
     const words = command.replace('$ npm run demo -- ', '').match(/'[^']*'|\S+/g) ?? []
     const typed = session.filter((line) => line.startsWith('> ')).map((line) => line.slice(2))
     const printed = session.filter((line) => !line.startsWith('> '))

@@ -64,7 +64,7 @@ function compare(row: RowName, { value, ratio }: Summary): string[] {
 function describeInReadme(starts: readonly Start[]): string {
   const lines = README_ROWS.map((row) => compare(row, requirePublishable(starts, row, BANK)))
   const count = Math.min(...README_ROWS.map((row) => figuresOf(starts, row).length))
-  return `hp-p2p ${releaseOf(starts)} and CometBFT ran the same small bank on four validators that shared ${setupOf(starts).machine.split(' (')[0]}, in ${count} fresh runs. ${describeDelay(starts)} ${RETURNING} The ratios depend on the machine. [Performance](docs/figures.md) has the method, the confidence intervals, and verified reads.
+  return `hp-p2p ${releaseOf(starts)} and CometBFT ran the same small bank on four validators that shared ${setupOf(starts).machine.split(' (')[0]}, in ${count} fresh runs. ${describeDelay(starts)} ${RETURNING} The ratios depend on the machine. [Performance](docs/figures.md) has the method and the confidence intervals.
 
 ${formatTable(['', 'hp-p2p', 'CometBFT', 'Ahead'], lines)}`
 }
