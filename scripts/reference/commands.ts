@@ -7,7 +7,7 @@ import { blocks, fenced, table } from './markdown.js'
 const WIDTH = 100
 /** A shorter description is quicker to read again than to look up. */
 const SHARED_MIN_CHARS = 36
-const CONVENTIONS = `\`hp-p2p COMMAND --help\` prints the same options, with notes and examples. \`hp-p2p --version\` prints the release.
+const CONVENTIONS = `\`hp-p2p COMMAND --help\` explains every option, also the rarer ones that this page only names, and has examples. \`hp-p2p --version\` prints the release.
 
 - \`<dir>\` is the node directory, and \`--json\` prints the result as JSON.
 - \`[dir...]\` names running validators on this machine, each of which [approves](../operation.md#add-and-remove-validators) the change.
@@ -33,6 +33,7 @@ const GUIDES: Record<string, string> = {
   'forget-votes': '[Lost votes](../recovery.md#lost-votes)',
   recover: '[A lost quorum](../recovery.md#a-lost-quorum)'
 }
+const RARE_OPTIONS = /^(Less often|For HotPocket):\n((?: .*\n)+)/gm
 const EXAMPLES = /^Examples?:\n( .*\n)+/m
 
 /** Returns what `--help` prints, with or without the notes that a command adds after its options. */
@@ -79,6 +80,7 @@ function describe(name: string, command: Command, firstUsers: Map<string, string
     .replace(' [options]', `${hasOptions ? ' [options]' : ''}${json ? ' [--json]' : ''}`)
     .replace(/^Commands:\n( .*\n)+\n/m, '')
     .replace(USUAL_ARGUMENT, '')
+    .replace(RARE_OPTIONS, (_, title, lines) => `${title}: ${lines.match(/(?<=^ {2}(-\w, )?)--[\w-]+/gm).join(', ')}\n`)
     .replace(EXAMPLES, WITH_EXAMPLES.includes(name) ? '$&' : '')
     .replace(/^\w+:\n\n/gm, '')
   return blocks(fenced('text', help.trim()), repeated, guide === undefined ? '' : `See ${guide}.`)
