@@ -3,13 +3,6 @@ import type { WholeProfile } from './profile.js'
 
 const mayCrash = ({ crashEveryMs, crashOnIoRate }: WholeProfile): boolean => crashEveryMs + crashOnIoRate > 0
 
-/** The check before an execution would notice a wrong state and repair it, and so hide the fault of another part. */
-const UNCHECKED = {
-  file: 'engine/replication/execution/ledger-runs.ts',
-  from: ' || !(await stateRepair.undoOutsideChanges(ledger.header.result.stateRoot))',
-  to: ''
-}
-
 /** Faults in what a node makes of its own disk, ledgers and executions. */
 export const DISK_MUTANTS: WholeMutant[] = [
   {
@@ -256,8 +249,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
         file: 'engine/replication/execution/executor.ts',
         from: 'if (!mayCommit(result, agreed, this.#runs.firstConfig))',
         to: 'if (false)'
-      },
-      UNCHECKED
+      }
     ],
     expected: ['state', 'fatal', 'no-progress'],
     needs: ({ flaky }) => flaky > 0,
@@ -278,8 +270,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'state not looked at after a restart',
     replacements: [
-      { file: 'engine/replication/execution/resume.ts', from: ' || !(await recover(state, root))', to: '' },
-      UNCHECKED
+      { file: 'engine/replication/execution/resume.ts', from: ' || !(await recover(state, root))', to: '' }
     ],
     expected: ['state', 'false-result', 'no-progress', 'fatal'],
     needs: mayCrash

@@ -81,6 +81,19 @@ const COUNTED_PARTS: Replacement = {
   to: '{ ...engine, debugCollections: () => parts, servePeers'
 }
 
+/** The node logs this whenever the check before an execution finds another state than it expects. */
+export const STATE_CHECK_FIRED = 'the check before an execution has found a wrong state'
+const REPORTED_STATE_CHECK: Replacement = {
+  file: 'engine/replication/execution/state-repair.ts',
+  from: 'isChanged = await state.undoOutsideChanges(root)',
+  to: `const report = () => this.#options.log.warn('${STATE_CHECK_FIRED}')
+    isChanged = await state.undoOutsideChanges(root).catch((error) => {
+      if (isStateError(error, 'snapshot-damaged')) report()
+      throw error
+    })
+    if (isChanged) report()`
+}
+
 const drawFraction = (): number => runningProcess().machine.random.fraction()
 
 let unchanged: Promise<Program> | undefined
@@ -93,7 +106,8 @@ export function loadProgram(faults: readonly Replacement[] = []): Promise<Progra
 }
 
 async function createProgram(faults: readonly Replacement[]): Promise<Program> {
-  const code = await compile(applyReplacements('src', [...faults, ...SMALL_LIMITS, ...OLDER_RELEASES, COUNTED_PARTS]))
+  const changes = [...faults, ...SMALL_LIMITS, ...OLDER_RELEASES, COUNTED_PARTS, REPORTED_STATE_CHECK]
+  const code = await compile(applyReplacements('src', changes))
   const limitSetters: ((isSmall: boolean) => void)[] = []
   const module = { exports: {} as Exports }
   const hooks = { limitSetters, runningWire, drawFraction }

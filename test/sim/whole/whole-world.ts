@@ -27,7 +27,7 @@ import { LoadScenes } from './load-scenes.js'
 import type { WholeMark } from './marks.js'
 import { Operators } from './operators.js'
 import { drawWholeProfile, fitWhole, type WholeProfile } from './profile.js'
-import { loadProgram, type Program } from './program.js'
+import { loadProgram, type Program, STATE_CHECK_FIRED } from './program.js'
 import { keyPairOf, SimSigner, useRealSignatures } from './quick-keys.js'
 import { Raises } from './raises.js'
 import { describeGroups } from './retry-checks.js'
@@ -98,8 +98,6 @@ class WholeWorld implements Stage {
   readonly #consensus: ConsensusConfig
   readonly nodes: WholeNode[]
   readonly #byKey: ReadonlyMap<string, WholeNode>
-  /** The last life in which each node has executed a ledger. */
-  readonly #executedIn = new Map<WholeNode, number>()
   readonly #liars = new Map<WholeNode, Liar>()
   /** Nodes that take part after the faults. */
   healed: WholeNode[] | null = null
@@ -263,10 +261,7 @@ class WholeWorld implements Stage {
         onLedger: (of, ledger) => this.#onLedger(of, ledger),
         onUp: (of) => this.#onUp(of),
         onLog: (of, level, message) => this.#onLog(of, level, message),
-        onExecution: (of, execution) => {
-          this.#executedIn.set(of, of.lives)
-          this.#deploys.checkExecution(of, execution)
-        },
+        onExecution: (of, execution) => this.#deploys.checkExecution(of, execution),
         conductOf: (of, seq) => this.#conducts.of(of, seq),
         users: (of) => ({
           onSent: (user, id) => this.checks.inputSent(id, user.signer.publicKey, `${user.name} ${of.lives}`),
@@ -420,9 +415,8 @@ class WholeWorld implements Stage {
     this.note(`${node.name} ${level}: ${message}`)
     if (message.includes('is not the agreed one (')) this.marks.add('result of an own execution not agreed')
     if (message.startsWith('the state of ledger') && message.includes('in place')) this.marks.add('state copied')
-    // Here only a stopped node loses files. A running one that undoes a change has left it there itself.
-    if (message.includes('by something other than the contract') && this.#executedIn.get(node) === node.lives)
-      this.checks.fail('state', `${node.name} has taken its own files for a change from outside`)
+    // Here only a stopped node loses files, which its start repairs. So this check would hide a fault of the node itself.
+    if (message === STATE_CHECK_FIRED) this.checks.fail('state', `${node.name}: ${message}`)
     if (message.includes('signed two proposals')) this.marks.add('evidence')
     if (message.includes('this validator does not vote')) this.marks.add('validator silent')
     if (message.includes('ledger files were damaged')) this.marks.add('ledger dropped at start')
