@@ -321,7 +321,7 @@ async function recordBackfill(): Promise<NonNullable<Sample['backfill']>> {
   return { networkId, greeting, name, firstSeq }
 }
 
-/** Leaves a web server whose adapter has learnt to wait for its late writes. Returns what it has saved, and when. */
+/** Leaves a web server that saves after it has responded. Returns what it has saved, and when. */
 async function recordLateServer(): Promise<Pick<Sample, 'lateNotes' | 'savedMs'>> {
   await mkdir('server/bin', { recursive: true })
   await writeFile('server/bin/app.cjs', LATE_SERVER)
@@ -334,8 +334,6 @@ async function recordLateServer(): Promise<Pick<Sample, 'lateNotes' | 'savedMs'>
   await writeFile('server/contract.json', JSON.stringify(manifest))
   const { userUrls, stop } = await start('--dir', 'server-network', '--contract', './server', '--nodes', '1')
   const post = async () => (await fetch(`${userUrls[0]?.replace(/^ws/, 'http')}/a`, { method: 'POST' })).text()
-  const hasLearnt = async () => (await post()) !== '' && existsSync('server-network/node1/state/.hp-late-save')
-  await waitUntil('the adapter has learnt to wait', hasLearnt, { everyMs: 1000 })
   const lateNotes = await post()
   await awaitNextLedger('server-network/node1')
   const { savedMs } = await askLateServer(userUrls[0] as string)

@@ -12,6 +12,8 @@ type Pair = [key: string, text: string]
 
 /** There may be more subcommands than a program may have arguments, so they are one text under this key. */
 const SUBCOMMAND_LIST = 'subcommandlist'
+/** Nodes of release 0.12 take only true and false for `keepreader`. */
+const KEEP_FOR_SQLITE = 'keepreaderfor=sqlite'
 /** Stored programs of release 0.12 and earlier have some options as patterns of `writes` that no request has. */
 const AS_PATTERN =
   /^writes=\/#((?:disposable|entropy|inherited|input|keepcache|keeplocks|maxbody|reads|scratch|stdout|subcommands|times|verbatim)=|keepreader$|!\/)/
@@ -22,6 +24,7 @@ function split(argument: string): Pair {
 }
 
 function toPair(argument: string): Pair {
+  if (argument === KEEP_FOR_SQLITE) return ['keepreader', 'sqlite']
   if (!AS_PATTERN.test(argument)) return split(argument)
   const rest = argument.slice('writes=/#'.length)
   if (rest === 'keepreader') return [rest, 'true']
@@ -41,7 +44,7 @@ function toPairs(given: readonly string[]): Pair[] {
 
 /** Stored programs have these, and a deploy tells the operator that they end. */
 const isRetired = (pair: Pair): boolean =>
-  /^(inherited|keeplocks|keepcache|scratch)=|^portrule=first$/.test(pair.join('='))
+  /^(overtime|restart|inherited|keeplocks|keepcache|scratch)=|^portrule=first$/.test(pair.join('='))
 
 function decodeValue({ type }: Option, texts: string[]): unknown {
   if (type === 'list') return texts.filter((text) => text !== '')
@@ -55,6 +58,7 @@ const isUnset = (key: string, value: unknown): boolean =>
   key === 'keepreader' ? !value : Array.isArray(value) && value.length === 0 && key !== 'disposable'
 
 function encode(key: string, texts: string[]): string[] {
+  if (key === 'keepreader' && texts[0] === 'sqlite') return [KEEP_FOR_SQLITE]
   if (key === 'subcommands') return [`${SUBCOMMAND_LIST}=${texts.map(encodeURIComponent).join()}`]
   return texts.length === 0 ? [`${key}=`] : texts.map((text) => `${key}=${text}`)
 }

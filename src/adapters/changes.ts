@@ -3,17 +3,13 @@
  * That needs neither a copy of the state nor an earlier listing. The adapters use it to decide whether a failed
  * request must be undone, and to notice writes that come after a response.
  */
-import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { isLogOfScript } from './database-logs.js'
 import { readStart, withFile } from './file-blocks.js'
-import { hasCoarseTime, nextFileTime, SECOND_NS } from './file-clock.js'
+import { hasCoarseTime, SECOND_NS } from './file-clock.js'
 import { orElse } from './machine.js'
 
 export { fileClock, nextFileTime } from './file-clock.js'
-
-/** `watchContent` reads only this much, and counts each path as at least a block. */
-const COMPARED_BYTES = { all: 16 * 2 ** 20, block: 4096 }
 
 /** True for the files that SQLite changes even when it only reads a database in WAL mode. */
 export const isMadeByReading = (path: string, size: bigint | undefined): boolean =>
@@ -36,8 +32,6 @@ const TEXT_CONTROLS = [9, 10, 13, 27]
 export class FileChanges {
   /** The path that was found last. A program mostly writes the same file again, so checking it first saves the walk. */
   #last = ''
-  /** The inode of each folder, as `listSince` has last seen it. */
-  #folders = new Map<string, bigint>()
 
   /** @param isIgnored tells the paths whose changes do not count */
   constructor(
@@ -55,50 +49,12 @@ export class FileChanges {
     return this.#find(timeNs, (path) => this.isLog(path), excused)
   }
 
-  /**
-   * Lists all that was written at this time or later, each folder before its content. Folders end with a slash. What lies
-   * in a folder that was moved keeps its times, and is listed too.
-   */
+  /** Lists all that was written at this time or later, each folder before its content. Folders end with a slash. */
   listSince(timeNs: bigint): string[] {
-    const found: string[] = []
-    const inodes = new Map<string, bigint>()
-    const folders = [{ folder: './', isInMoved: false }]
-    for (const { folder, isInMoved } of folders) {
-      const stats = this.#statOf(folder)
-      if (stats === undefined) continue
-      inodes.set(folder, stats.ino)
-      const isNew = isSince(stats, timeNs)
-      const isMoved = isInMoved || (isNew && folder !== './' && this.#folders.get(folder) !== stats.ino)
-      if (isNew || isMoved) found.push(folder)
-      for (const { path, isFolder } of this.#list(folder)) {
-        if (isFolder) folders.push({ folder: `${path}/`, isInMoved: isMoved })
-        else if (isMoved || this.#isNew(path, timeNs)) found.push(path)
-      }
-    }
-    this.#folders = inodes
-    return found
-  }
-
-  /** Returns a test of whether a path has got other content since now. What is too large to compare counts as changed. */
-  watchContent(): (path: string) => boolean {
-    const digestOf = (path: string) =>
-      orElse(() => this.#statOf(path)?.isFile() && hash('sha256', fs.readFileSync(`${this.root}/${path}`)), false)
-    const before = new Map<string, ReturnType<typeof digestOf>>()
-    let room = COMPARED_BYTES.all
-    for (const path of this.listSince(0n)) {
-      const bytes = path.endsWith('/') ? 0 : COMPARED_BYTES.block + Number(this.#statOf(path)?.size ?? 0)
-      if (bytes > room) continue
-      room -= bytes
-      before.set(path, digestOf(path))
-    }
-    return (path) => !before.has(path) || before.get(path) !== digestOf(path)
-  }
-
-  /** Returns a function that lists the files, other than logs, which have got other content since now. */
-  async watchData(): Promise<() => string[]> {
-    const isChanged = this.watchContent()
-    const sinceNs = await nextFileTime()
-    return () => this.listSince(sinceNs).filter((path) => !path.endsWith('/') && !this.isLog(path) && isChanged(path))
+    const all = ['./']
+    for (const path of all)
+      if (path.endsWith('/')) for (const each of this.#list(path)) all.push(each.path + (each.isFolder ? '/' : ''))
+    return all.filter((path) => this.#isNew(path, timeNs))
   }
 
   /** True for a text file that is named like a log. Databases such as LevelDB keep their data in a binary `.log`. */

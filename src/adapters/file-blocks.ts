@@ -5,7 +5,7 @@ import { orElse } from './machine.js'
 
 /** The node numbers a file's changed blocks by this size too (protocols/resident.md). */
 export const BLOCK_BYTES = 64 * 1024
-/** Access times tell what a server has read, so the adapter must leave them alone. Only a file's owner may ask that. */
+/** The adapter's own reads must not show in a file's access time. Only a file's owner may ask that. */
 export const READ_QUIETLY = fs.constants.O_RDONLY | fs.constants.O_NOATIME
 const BUFFERS = [Buffer.alloc(BLOCK_BYTES), Buffer.alloc(BLOCK_BYTES)] as const
 

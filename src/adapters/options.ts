@@ -16,8 +16,6 @@ export type AdapterName = (typeof ADAPTER_NAMES)[number]
 export const ADAPTER_FILE = 'bin/hp-adapter.mjs'
 /** The folder beside the state that holds the program's private copy of bin/ (mirror.ts) for ledgers, if /tmp has no room. */
 export const MIRROR_FOLDER = 'adapter-program'
-/** The folder beside the state that holds a copy of a server's late writes, during one execution. */
-export const LATE_FOLDER = 'adapter-late-writes'
 /** The contract library's limit for an upload, in MiB. */
 export const MAXBODY_MAX = 100
 export const LINGER_MS_MAX = 20_000
@@ -54,24 +52,22 @@ export interface AdapterOptions {
   /** With `false`, `stderr` never shows a failed command's standard output. */
   stdout?: boolean
   /**
-   * Restarts the servers for reads whenever the state changes, even if only SQLite databases have changed, and after
-   * each read that writes.
+   * Keeps the servers for reads running when the state changes. `"sqlite"` is right for a server that caches no rows of its
+   * SQLite databases, and `true` for one that caches no files either.
    */
-  restart: boolean
-  /**
-   * With `true`, the servers for reads get changed files without a restart, unless they hold them open. That is only right for
-   * a server that keeps none of its files in memory.
-   */
-  keepreader?: boolean
-  /** The milliseconds to wait for a program that saves by a timer. */
+  keepreader?: boolean | 'sqlite'
+  /** The milliseconds by which a program has saved after its answer. Each ledger with requests waits that long, and for no later timer. */
   linger?: number
   /**
-   * The further milliseconds to wait for a save, if a request such as a POST has succeeded and has written nothing. The
-   * default is 1000. With `linger` it is 5000, but at most `timeout`. With `shutdown` or `"linger": 0` it is 0.
+   * With `false`, the server keeps running between ledgers. That is right if it has saved all when it has responded, or
+   * after `linger`.
    */
-  overtime?: number
-  /** With `true`, the server is shut down gracefully after each ledger that had requests. */
-  shutdown?: boolean
+  shutdown: boolean
+  /**
+   * With `true`, the server sees every caller at 127.0.0.1, as behind a proxy on its own machine. That is right if it takes
+   * the caller from `X-Forwarded-For`, and grants nothing to that address.
+   */
+  localproxy?: boolean
   /** With `false`, the program sees each machine's own clock and random bytes, in place of the agreed ones. */
   world?: boolean
   /**
@@ -108,7 +104,7 @@ export interface AdapterOptions {
   maxbody?: number
   /**
    * The files, folders and SQLite tables whose changes by a read are thrown away, as in `["state/tmp/", "table:hits"]`. It
-   * replaces the default, which is `["cache/", ".cache/", "__pycache__/", "*.log"]`, and is empty under `stdio`.
+   * replaces the default, which is `["__pycache__/"]`, and is empty under `stdio`.
    */
   disposable?: string[]
   /** With `false`, the commands do not compile a Python program's modules, so it does that at each start. */
@@ -199,14 +195,18 @@ export const OPTIONS = {
   timeout: { ...between(1, 3600), default: 5 },
   requests: { ...between(1, 65_536), default: 1024 },
   linger: between(0, LINGER_MS_MAX),
-  overtime: { ...between(0, LINGER_MS_MAX), adapter: 'http' },
   port: { ...between(1, 65_535), adapter: 'http' },
   maxbody: { ...between(1, MAXBODY_MAX), adapter: 'http' },
   stderr: { ...SWITCH, adapter: 'stdio', default: false },
   stdout: { ...SWITCH, adapter: 'stdio' },
-  restart: { ...SWITCH, adapter: 'http', default: false },
-  keepreader: { ...SWITCH, adapter: 'http' },
-  shutdown: { ...SWITCH, adapter: 'http' },
+  keepreader: {
+    ...SWITCH,
+    accepts: (value) => SWITCH.accepts(value) || value === 'sqlite',
+    must: 'be true, false or "sqlite"',
+    adapter: 'http'
+  },
+  shutdown: { ...SWITCH, adapter: 'http', default: true },
+  localproxy: { ...SWITCH, adapter: 'http' },
   world: SWITCH,
   times: SWITCH,
   entropy: { ...SWITCH, adapter: 'http', default: true },
@@ -275,9 +275,16 @@ export interface AdaptedCommand {
   retired?: [key: string, text: string][]
 }
 
+/** What to write in the place of the options of release 0.12 that are gone. */
+const REPLACED = new Map([
+  ['overtime', 'remove it, and set "shutdown": false for a server that has saved all when it responds'],
+  ['restart', 'remove it, and in the place of false set "keepreader": "sqlite"']
+])
+
 /** Says what is wrong with an option, or returns null. */
 export function checkOption(key: string, value: unknown): string | null {
   const row = OPTION_ROWS.get(key)
+  if (REPLACED.has(key)) return `that option is gone: ${REPLACED.get(key)}`
   if (row === undefined || row.isInternal) return `it takes only ${OPTION_NAMES.join(', ')}`
   return row.accepts(value) ? null : `${key} must ${row.must}`
 }
@@ -304,15 +311,14 @@ export function describeIdleOptions(name: AdapterName | null, options: Partial<A
       return reason === null ? [] : `${JSON.stringify(pattern)} in "${key}" may never match, because ${reason}`
     })
   )
-  if (options.keepreader && options.restart)
-    ignored.push('"keepreader" has no effect beside "restart": remove one of them')
   return [...ignored, ...unlikely]
 }
 
-/** The defaults of `overtime`. A server with `linger` is known to save by a timer. */
-const OVERTIME_MS = { usual: 1000, withLinger: 5000 }
+/** With `linger` or without `shutdown`, the project has said when its server saves. */
+export const maySaveAnyTime = ({ shutdown, linger }: AdapterOptions): boolean => shutdown && linger === undefined
 
-export function overtimeOf({ overtime, linger, shutdown, timeout }: AdapterOptions): number {
-  const usualMs = linger === undefined ? OVERTIME_MS.usual : Math.min(OVERTIME_MS.withLinger, 1000 * timeout)
-  return Math.min(overtime ?? (linger === 0 || shutdown ? 0 : usualMs), LINGER_MS_MAX - (linger ?? 0))
+/** A ledger for every page is how a server shares the sessions in its memory, which the default of `shutdown` would end. */
+export function checkSessions({ writes, shutdown }: Partial<AdapterOptions>): string | null {
+  if (!writes?.includes('/*') || shutdown !== undefined) return null
+  return '"writes" has "/*", so set "shutdown" too: to false if the server keeps sessions in memory, and otherwise to true'
 }

@@ -5,6 +5,7 @@
  * the request. protocols/retries.md is the specification.
  */
 import { writeFileSync } from 'node:fs'
+import { running } from '../sdk/node/ledger-secrets.js'
 import { marks } from '../sdk/node/marks.js'
 import { flushWarnings } from './program.js'
 
@@ -13,6 +14,8 @@ const TO_NODE = 4
 
 export const CANNOT_UNDO = 'and nodes before wire version 7 cannot undo its writes alone'
 
+const decode = ({ note }: { note: string }): object => JSON.parse(Buffer.from(note, 'base64').toString())
+
 /** The adapters' interface to this mechanism. */
 export const retries = {
   /** False in a network that is below wire version 7. */
@@ -20,16 +23,22 @@ export const retries = {
     return marks.facts.undone !== undefined
   },
 
-  /** True if the node has rolled the state back, and runs this execution again. */
-  get isRepeated(): boolean {
-    return (marks.facts.undone?.length ?? 0) > 0
-  },
-
   /** What the adapter has noted when the current request failed in an earlier run of this execution. */
   noted<Note>(): Note | undefined {
     const { user, index } = marks.current
-    const found = marks.facts.undone?.findLast((each) => each.user === user && each.index === index)
-    return found && (JSON.parse(Buffer.from(found.note, 'base64').toString()) as Note)
+    const own = marks.facts.undone?.filter((each) => each.user === user && each.index === index) ?? []
+    return own.map(decode).findLast((note) => !('atEnd' in note)) as Note | undefined
+  },
+
+  /** What earlier runs of this execution have passed to `undoAtEnd`. */
+  findings<Finding>(): Finding[] {
+    return (marks.facts.undone ?? []).map(decode).flatMap((note) => ('atEnd' in note ? (note.atEnd as Finding) : []))
+  },
+
+  /** Asks for another run for a request that is over. The node blames the one that was marked last. */
+  undoAtEnd(finding: object, { user, index } = marks.current): Promise<never> {
+    marks.request(user, running.facts?.users?.indexOf(user) ?? 0, index)
+    return this.undo({ atEnd: finding })
   },
 
   /** Asks the node to undo the current request. It never resolves, because the node kills this process. */

@@ -119,7 +119,7 @@ export async function writeProject(program: Program, dir: string, cache: string)
   }
   const [binary, ...binargs] = commandOf(program, 'bin', 8000)
   // No request is meant to time out, however slow the machine is.
-  const adapteroptions = { timeout: 25, writes: ['/ledger/*'], linger: program.linger ?? 0 }
+  const adapteroptions = { timeout: 25, writes: ['/ledger/*'], linger: program.linger ?? 0, shutdown: false }
   const json = { adapter: 'http', binary, binargs, adapteroptions, sample: ['POST /list'] }
   await writeFile(join(dir, 'contract.json'), JSON.stringify(json))
 }

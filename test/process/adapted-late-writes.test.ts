@@ -1,9 +1,7 @@
-/** A server that answers first and saves later: with a wrong setting on a node, and in the profiling run of `check`. */
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+/** A server that answers first and saves later: on a node, and in the profiling run of `check`. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { type AdaptedCommand, LATE_FOLDER } from '../../src/adapters/options.js'
+import type { AdaptedCommand } from '../../src/adapters/options.js'
 import { judgeProfile, profileProgram } from '../../src/cli/debug/check/adapters/profile.js'
 import { adaptedCommandOf } from '../../src/cli/debug/check/lab.js'
 import { examineSurroundings } from '../../src/operator/diagnosis/sandbox.js'
@@ -42,7 +40,60 @@ const jsonOf = (adapteroptions: object) => ({
 })
 const statusesOf = ({ answers }: { answers: string[] }) => answers.map((answer) => brief(answer).slice(0, 3))
 
-describe('a POST that saves nothing', NEEDS_WORLD, () => {
+/** Ledgers of the past cost no real waits. */
+const PAST = { timeMs: 1_600_000_000_000 }
+
+describe('with no options, an answered write', NEEDS_WORLD, () => {
+  const SAVE_AT = 'const saveAt = (ms) => Date.now() < ms ? setTimeout(saveAt, ms - Date.now(), ms) : save()'
+  const SESSION = "fs.writeFileSync('session', url)"
+
+  it.each([
+    ['two seconds later and on SIGTERM', AT_END, 'setTimeout(save, 2000)'],
+    ['only on SIGTERM', AT_END, ''],
+    ['every 50 s', 'setInterval(save, 50_000); setInterval(() => {}, 10)', ''],
+    ['by a chain of timers, behind a session', '', `${SESSION}; setTimeout(setTimeout, 9000, save, 30_000)`],
+    ['by the wall clock, behind a session', SAVE_AT, `${SESSION}; saveAt(Date.now() + 4000)`],
+    ['every ten minutes and on SIGTERM', `setInterval(save, 600_000); ${AT_END}`, ''],
+    ['8 s after SIGTERM, and never ends', "process.on('SIGTERM', () => setTimeout(save, 8000))", '']
+  ])('is in its own ledger if the server saves %s', async (_, saving, onRequest) => {
+    const { send, fileOf, node } = await openAdapted(jsonOf({}), notesServer(saving, onRequest))
+    expect(statusesOf(await send(['POST /a', 'POST /crash', 'POST /b'], PAST))).toEqual(['200', '502', '200'])
+    expect(fileOf('notes')).toBe('/a/b')
+    expect((await send(['POST /c'], { ...PAST, continues: false })).answers.map(brief)).toEqual(['200 /a/b/c'])
+    expect(node.runner.lateWrite).toBeNull()
+  })
+
+  it.each([
+    ['every ten minutes', 'setInterval(save, 600_000)', ''],
+    ['by the wall clock after an hour', SAVE_AT, 'saveAt(Date.now() + 3_600_000)']
+  ])('is refused if the server only saves %s, and the other requests stay', async (_, saving, onRequest) => {
+    const atOnce = `if (url === '/login') return ${SESSION}, response.end(); ${onRequest}`
+    const { send, fileOf } = await openAdapted(jsonOf({}), notesServer(saving, atOnce))
+    const { answers } = await send(['POST /login', 'POST /a'])
+    expect(answers.map(brief)).toEqual(['200 ', expect.stringMatching(/^502 .*SIGTERM.*had no effect/)])
+    expect(fileOf('session')).toBe('/login')
+    expect(() => fileOf('notes')).toThrow('ENOENT')
+  })
+
+  it('is refused if the server is still at work when its time to stop is over', async () => {
+    const files = notesServer("process.on('SIGTERM', () => { for (;;); })", SESSION)
+    const { send, fileOf } = await openAdapted(jsonOf({ timeout: 3 }), files)
+    expect(brief((await send(['POST /a'], { isUntimed: true })).answers[0] ?? '')).toMatch(/^502 .*still at work/)
+    expect(() => fileOf('session')).toThrow('ENOENT')
+  })
+
+  it('keeps what a long timer of the server would expire, also after a search', async () => {
+    const saving = `setTimeout(() => notes = '', 3_600_000); process.on('SIGTERM', () => { save(); process.exit() })`
+    const search = "if (url === '/search') return response.end(String(Date.now()))"
+    const { send, fileOf } = await openAdapted(jsonOf({}), { ...notesServer(saving, search), 'state/notes': '/a' })
+    for (const timeMs of [1_800_000_000_000, 1_800_000_002_000]) {
+      expect((await send(['POST /search'], { timeMs })).answers.map(brief)).toEqual([`200 ${timeMs}`])
+      expect(fileOf('notes')).toBe('/a')
+    }
+  })
+})
+
+describe('a server in Python', { ...NEEDS_WORLD, ...NEEDS_PYTHON }, () => {
   const PYTHON = `
 import http.server, signal, threading, time
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -55,30 +106,16 @@ signal.signal(signal.SIGALRM, lambda *_: open("notes", "w").write("alarm"))
 signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=server.shutdown).start())
 server.serve_forever()
 open("notes", "w").write("stopped")`
-  const NODE = `require('http').createServer((_, response) => response.end(String(Math.round(performance.now())))).listen(3000)`
-  /** The ledgers are a second apart, and a wait would take the server's clock further. */
-  async function expectNoWait(send: Awaited<ReturnType<typeof openAdapted>>['send'], minutes = 0): Promise<void> {
-    const readClock = async () => Number(brief((await send(['POST /'], { minutes })).answers[0] ?? '').slice(4))
-    await readClock()
-    expect(-(await readClock()) + (await readClock())).toBeCloseTo(1000, -1)
-  }
 
-  it('is not waited for if Node.js has no timer', async () => {
-    await expectNoWait((await openAdapted(jsonOf({ linger: 100 }), { 'bin/app.js': NODE })).send)
-  })
-
-  it('nor in Python, unless a timer or an alarm may save, and the server still shuts down', NEEDS_PYTHON, async () => {
-    const json = { ...jsonOf({ overtime: 4000, bytecode: false }), binary: 'python3', binargs: ['bin/app.py'] }
-    const { send, fileOf } = await openAdapted(json, { 'bin/app.py': PYTHON })
-    await expectNoWait(send)
+  it('saves by a timer and by an alarm within the ledger', async () => {
+    const json = { ...jsonOf({ bytecode: false }), binary: 'python3', binargs: ['bin/app.py'] }
+    const { send, fileOf } = await openAdapted(json, {
+      'bin/app.py': PYTHON.replace(/signal.signal\(signal.SIGTERM.*/, '')
+    })
     for (const cause of ['timer', 'alarm']) {
       await send([`POST /${cause}`], { minutes: 1 })
       expect(fileOf('notes')).toBe(cause)
     }
-    // The longer alarm is over by the ledgers' time, however fast they are executed.
-    await expectNoWait(send, 2)
-    await send(['POST /'], { minutes: DAY })
-    expect(fileOf('notes')).toBe('stopped')
   })
 
   it.each([
@@ -87,12 +124,12 @@ open("notes", "w").write("stopped")`
       'stop = lambda *_: setattr(server, "_BaseServer__shutdown_request", True)'
     ],
     ['the server has `service_actions`', 'stop = lambda *_: setattr(server, "due", 1)\nserver.service_actions = act']
-  ])('leaves a Python server its way to end if %s', NEEDS_PYTHON, async (_, stopping) => {
+  ])('keeps its way to end if %s', async (_, stopping) => {
     const program = PYTHON.replace(
       /signal.signal\(signal.SIGTERM.*/,
       `def act():\n    if hasattr(server, "due"): server._BaseServer__shutdown_request = True\n${stopping}\nsignal.signal(signal.SIGTERM, stop)`
     )
-    const options = { shutdown: true, timeout: 19, bytecode: false }
+    const options = { timeout: 19, bytecode: false }
     const json = { ...jsonOf(options), binary: 'python3', binargs: ['bin/app.py'] }
     const { send, fileOf } = await openAdapted(json, { 'bin/app.py': program })
     await send(['POST /'])
@@ -100,72 +137,8 @@ open("notes", "w").write("stopped")`
   })
 })
 
-describe('an answered write, with a wrong setting,', NEEDS_WORLD, () => {
-  it('is in its own ledger although `linger` is shorter than the period, and although the request is logged', async () => {
-    const files = notesServer('setInterval(save, 700)', "fs.appendFileSync('app.log', url + '\\n')")
-    const { send, fileOf } = await openAdapted(jsonOf({ linger: 20 }), files)
-    await send(['POST /a'])
-    expect(fileOf('notes')).toBe('/a')
-    // The timer is due just before this request, whose own save is then a whole period away.
-    await send(['POST /b'], { minutes: 1 })
-    expect(fileOf('notes')).toBe('/a/b')
-  })
-
-  it('is in its own ledger after logins that have saved nothing, and the node remembers that it was late', async () => {
-    const files = notesServer('', "if (url === '/api/login') return response.end(); setTimeout(save, 900)")
-    const { send, fileOf, node } = await openAdapted(jsonOf({}), files)
-    for (let login = 0; login < 2; login++) await send(['POST /api/login'])
-    expect(node.runner.lateWrite).toBeNull()
-    await send(['POST /api/note'])
-    expect(fileOf('notes')).toBe('/api/note')
-    expect(node.runner.lateWrite).toMatch(/in ledger 3, the server wrote notes \d+ ms after its response/)
-  })
-
-  it('is in its own ledger behind a session once one was late, also after a restart', async () => {
-    const files = notesServer('', "fs.writeFileSync('session', url); setTimeout(save, 300)")
-    const { send, fileOf } = await openAdapted(jsonOf({}), files)
-    await send(['POST /a'])
-    await send(['POST /b'])
-    expect(fileOf('notes')).toBe('/a/b')
-    await send(['POST /c'], { minutes: 1, continues: false })
-    expect([fileOf('notes'), fileOf('.hp-late-save')]).toEqual(['/a/b/c', '450\n'])
-  })
-
-  it('survives a failed request of the ledger in which it is saved', async () => {
-    const { send, fileOf, dir } = await openAdapted(jsonOf({ linger: 0 }), notesServer('setInterval(save, 20_000)'))
-    await send(['POST /a'])
-    expect(existsSync(join(dir, 'state/notes'))).toBe(false)
-    expect(statusesOf(await send(['POST /crash'], { minutes: 1 }))).toEqual(['502'])
-    expect([fileOf('notes'), existsSync(join(dir, LATE_FOLDER))]).toEqual(['/a', false])
-  })
-
-  it('survives a failed request just after the restart at which it is saved', async () => {
-    const { send, fileOf } = await openAdapted(jsonOf({ linger: 0 }), notesServer(AT_END))
-    await send(['POST /a'])
-    expect(statusesOf(await send(['POST /crash'], { minutes: DAY }))).toEqual(['502'])
-    expect(fileOf('notes')).toBe('/a')
-  })
-
-  it('is saved by a long timer in an idle ledger, and before a restart', async () => {
-    const { send, fileOf } = await openAdapted(jsonOf({}), notesServer('setInterval(save, 50_000)'))
-    await send(['POST /a'])
-    await send([], { minutes: 1 })
-    expect(fileOf('notes')).toBe('/a')
-    await send(['POST /b'], { minutes: DAY })
-    await send([], { minutes: DAY, renews: true })
-    expect(fileOf('notes')).toBe('/a/b')
-  })
-
-  it('is saved just before a restart by a timer that asks the wall clock whether its time has come', async () => {
-    const saving = 'const saveAt = (ms) => Date.now() < ms ? setTimeout(saveAt, ms - Date.now(), ms) : save()'
-    const { send, fileOf } = await openAdapted(jsonOf({}), notesServer(saving, 'saveAt(Date.now() + 4000)'))
-    await send(['POST /a'])
-    await send([], { renews: true })
-    expect(fileOf('notes')).toBe('/a')
-  })
-})
-
 describe('the alarm about lost writes', NEEDS_WORLD, () => {
+  const STAYING = jsonOf({ shutdown: false })
   const AS_GIT = `
     const place = 'objects' + url
     fs.mkdirSync(place + '/closed', { recursive: true })
@@ -175,7 +148,7 @@ describe('the alarm about lost writes', NEEDS_WORLD, () => {
     fs.linkSync(place + '/linked', '.' + url)`
 
   it('is silent for read-only files and hard links, which the node changes between ledgers', async () => {
-    const { send, node } = await openAdapted(jsonOf({}), notesServer('', AS_GIT))
+    const { send, node } = await openAdapted(STAYING, notesServer('', AS_GIT))
     for (const messages of [['PUT /a'], ['PUT /b'], [], ['PUT /c']])
       expect(statusesOf(await send(messages))).toEqual(messages.map(() => '200'))
     await send([], { renews: true })
@@ -184,97 +157,28 @@ describe('the alarm about lost writes', NEEDS_WORLD, () => {
 
   it.each(['read-only', 'linked'])('still sounds for a late write to a %s file', async (name) => {
     const saving = `${AS_GIT}; setTimeout(() => fs.writeFileSync(place + '/${name}', 'y'), 500)`
-    const { send, node } = await openAdapted(jsonOf({}), notesServer('', saving))
+    const { send, node } = await openAdapted(STAYING, notesServer('', saving))
     await send(['PUT /a'])
-    await send([])
+    await send(['PUT /b'])
     expect(node.runner.lateWrite).toContain(`the server wrote objects/a/${name} after`)
+  })
+
+  it('sounds for a save on SIGTERM, which the coming ledger gets', async () => {
+    const { send, node, fileOf } = await openAdapted(STAYING, notesServer(AT_END))
+    await send(['POST /a'])
+    await send([], { minutes: DAY })
+    expect([fileOf('notes'), node.runner.lateWrite]).toEqual(['/a', expect.stringContaining('when it was stopped')])
   })
 
   it('names the file that a GET has saved too late to get a ledger', async () => {
     const saving = "if (url !== '/confirm') return response.end(); setTimeout(save, 2500)"
-    const { read, node } = await openAdapted(jsonOf({}), notesServer('', saving))
+    const { read, node } = await openAdapted(STAYING, notesServer('', saving))
     // A starved adapter may see the save in time, and ask for a ledger.
     while (brief(await read('GET /confirm')) !== '200 /confirm');
     await delay(2600)
     expect(brief(await read('GET /page'))).toBe('200 ')
     const raised = examineSurroundings(node.runner).filter(({ code }) => code === 'lost-write')
     expect(JSON.stringify(raised)).toContain('wrote to state/notes after it had answered a read')
-  })
-})
-
-describe('the clock after a login and a restart', NEEDS_WORLD, () => {
-  /** Returns the time of the first request to the new server, and the one that the old server has stored. */
-  async function restart(atStop: string, ...failing: string[]) {
-    const saving = `process.on('SIGTERM', () => { fs.writeFileSync('stopped', ${atStop}); process.exit() })`
-    const files = { ...notesServer(saving, 'return response.end(String(Date.now()))'), 'state/stopped': 'same' }
-    const { send, fileOf } = await openAdapted(jsonOf({ overtime: 50 }), files)
-    // Ledgers of the past cost no real waits.
-    await send(['POST /login'], { timeMs: LOGIN_MS })
-    const { answers } = await send(['GET /', ...failing], { timeMs: LOGIN_MS + 2000, renews: true })
-    return { nowMs: Number(brief(answers[0] ?? '').slice(4)), stoppedMs: Number(fileOf('stopped')) }
-  }
-  const LOGIN_MS = 1_600_000_000_000
-
-  it.for([[[]], [['POST /crash']]])(
-    'goes on from the time that the old server has stored, beside %j',
-    async ([more]) => {
-      const { nowMs, stoppedMs } = await restart('String(Date.now())', ...(more ?? []))
-      expect([stoppedMs - LOGIN_MS, nowMs - LOGIN_MS]).toEqual([5000, 5002])
-    }
-  )
-
-  it('is that of a node without a server, if the old one has changed nothing', async () => {
-    expect((await restart("'same'")).nowMs).toBe(LOGIN_MS + 2000)
-  })
-})
-
-describe('a background job beside SQLite in WAL mode', { ...NEEDS_PYTHON, ...NEEDS_WORLD }, () => {
-  /** Each path adds a note in memory. The answer has those notes, and the rows that the start has found. */
-  const openServer = (job: string, linger: number) => {
-    const app = `
-import os, socket, sqlite3, threading, time
-connect = lambda: sqlite3.connect('db', isolation_level=None, check_same_thread=False)
-notes, db = [], connect()
-db.executescript('PRAGMA journal_mode=WAL; CREATE TABLE IF NOT EXISTS t(a UNIQUE)')
-assert db.execute('PRAGMA integrity_check').fetchall() == [('ok',)]
-found = ''.join(a for a, in db.execute('SELECT a FROM t'))
-save = lambda: db.executemany('INSERT OR IGNORE INTO t VALUES (?)', [[note] for note in notes])
-def work():
-    while not time.sleep(20): ${job}
-threading.Thread(target=work, daemon=True).start()
-listener = socket.create_server(('127.0.0.1', 8000))
-while connection := listener.accept()[0]:
-    if words := connection.recv(9999).decode().split():
-        notes.append(words[1])
-        if words[1] == '/crash': save(); os._exit(1)
-        connection.sendall(f'HTTP/1.0 200 OK\\r\\n\\r\\n{found}:{"".join(notes)}'.encode())
-    connection.close()`
-    const json = { ...jsonOf({ linger, bytecode: false }), binary: 'python3', binargs: ['-S', 'bin/app.py'] }
-    return openAdapted(json, { 'bin/app.py': app })
-  }
-
-  it('keeps its late save after an undo, without the writes of the failed request', async () => {
-    const { send } = await openServer('save()', 0)
-    await send(['POST /a'])
-    const { answers } = await send(['POST /b', 'POST /crash'], { minutes: 1 })
-    expect(brief(answers[0] ?? '')).toBe('200 /a:/b')
-    await send([], { minutes: 2 })
-    const restarted = await send(['POST /c'], { minutes: 2, continues: false })
-    expect(restarted.answers.map(brief)).toEqual(['200 /a/b:/c'])
-  })
-
-  it('leaves the state of an idle ledger as on a node without a server, if it changes no data', async () => {
-    const { send } = await openServer("db.execute('SELECT * FROM t').fetchall(); open('alive', 'w').close()", 0)
-    await send(['GET /a'])
-    const { stateRoot } = await send([], { minutes: 1 })
-    expect((await send([], { minutes: 2 })).stateRoot).toBe(stateRoot)
-  })
-
-  it('may pause within a transaction of an idle ledger, for as long as in any other', async () => {
-    const { send } = await openServer("db.execute('BEGIN'); save(); time.sleep(0.02); db.execute('COMMIT')", 50)
-    await send(['GET /a'])
-    await send([], { minutes: 1 })
-    expect((await send(['GET /b'], { minutes: 1 })).answers.map(brief)).toEqual(['200 :/a/b'])
   })
 })
 

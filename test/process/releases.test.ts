@@ -498,8 +498,7 @@ describe.each(since(8).filter(isInDepth))('the web server that release 0.%s has 
       const base = await makeTempDir()
       await unpackRelease(name, base)
       const dir = join(base, 'server-network')
-      // A deploy forgets the learnt wait, so the renewed project states it.
-      const adapteroptions = { linger: 1000, keepreader: true, reads: ['/about'] }
+      const adapteroptions = { keepreader: true, reads: ['/about'] }
       const network = await resume(dir, { adapter: 'http', binary: 'node', binargs: ['bin/app.cjs'], adapteroptions })
       const ask = async (method: string) =>
         (await fetch(`${network.userUrls[0]?.replace(/^ws/, 'http')}/b`, { method })).text()

@@ -52,7 +52,7 @@ export async function writeProject(dir: string, scene: Scene, main: string): Pro
   await copyFile(new URL(file, import.meta.url), join(dir, 'bin', file))
   if (!scene.isAdapted) await copyFile(join(dirname(main), '../sdk/contract.js'), join(dir, 'bin/hp-contract.mjs'))
   const program = scene.isAdapted
-    ? { binary: '/usr/bin/python3', adapter: 'http', adapteroptions: { overtime: 0 } }
+    ? { binary: '/usr/bin/python3', adapter: 'http', adapteroptions: { shutdown: false } }
     : { binary: 'node', resident: true, frames: true, budget: 5000, unsignedinputs: 'off', onetimeusers: true }
   await writeFile(join(dir, 'contract.json'), JSON.stringify({ ...program, binargs: [`bin/${file}`] }))
   if (scene.stateMb > 0) {

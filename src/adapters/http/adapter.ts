@@ -127,12 +127,12 @@ export class HttpAdapter {
     return toAnswer(response)
   }
 
-  async endLedger({ hash, time }: Pick<Ledger, 'hash' | 'time'>): Promise<void> {
+  async endLedger({ hash }: Pick<Ledger, 'hash'>): Promise<void> {
     if (this.#writer.isOnTrial) await this.#writer.prove()
-    else if (this.#budget === null) return await this.#writer.endIdleLedger(hash, time)
+    else if (this.#budget === null) return await this.#writer.endIdleLedger()
     this.#writer.isOnTrial = false
     this.#budget = null
-    await this.#writer.endLedger(hash, time)
+    await this.#writer.endLedger(hash)
   }
 
   /** Called when the node has no more work. */

@@ -7,7 +7,8 @@
 import { matches } from './writing-paths.js'
 
 export const ANY_LOG = '*.log'
-export const DEFAULT_DISPOSABLE = ['cache/', '.cache/', '__pycache__/', ANY_LOG]
+/** Python makes these files again from their sources. Any other name may be that of data. */
+export const DEFAULT_DISPOSABLE = ['__pycache__/']
 export const DISPOSABLE_MAX = 32
 export const TABLE = 'table:'
 /** Data beside the code lies in the state under the same path. */
@@ -19,8 +20,6 @@ const NUMBERED_LOG = /^\d+\.log$/
 export interface Change {
   path: string
   table?: string
-  /** The read has deleted or renamed this entry of the agreed state. */
-  isRemoved?: boolean
   /** The file holds data, although it is named like a log. Only an entry that names it or its folder covers it. */
   isStore?: boolean
 }
@@ -46,16 +45,6 @@ function covers(entry: string, { path, table, isStore }: Change): boolean {
   if (!ANCHOR.test(entry)) return (isFolder ? folders : [file]).some((name) => matches(wanted[0] as string, name))
   const names = isFolder ? folders.slice(0, wanted.length) : [...folders, file]
   return names.length === wanted.length && names.every((name, at) => matches(wanted[at] as string, name))
-}
-
-/**
- * True if this text of a request spells the changed path, from the name on that the entry matches. A user has then chosen that
- * name. A server's own logs and caches have names that its callers do not know.
- */
-export function isNamedIn(text: string, entry: string, { path }: Change): boolean {
-  const names = path.split('/')
-  const first = entry.endsWith('/') ? names.findIndex((name) => matches(entry.slice(0, -1), name)) : -1
-  return text.includes(names.slice(first).join('/'))
 }
 
 export const findEntry = (list: readonly string[], change: Change): string | undefined =>

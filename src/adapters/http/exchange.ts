@@ -16,8 +16,6 @@ export type Miss = 'broken' | 'time' | 'size' | 'unread'
 export interface Received extends HttpResponse {
   /** The body goes on beyond the `RESPONSE_BYTES_MAX` bytes that were collected. */
   isCut: boolean
-  /** The times of day at which the request left, and the response's head arrived. */
-  times?: { sentMs: number; headMs: number }
 }
 
 export type Head = Pick<HttpResponse, 'status' | 'headers'>
@@ -50,7 +48,6 @@ export async function exchange(
   const headers = [...request.headers.flat(), ...length, 'connection', 'close']
   const connection = new Connection(address)
   const [first, rest = upload] = connection.split(body)
-  const sentMs = Date.now()
   let cancelTimeout = (): void => {}
   const endMs = runningNow() + timeoutMs
   let isBodyLost = false
@@ -59,11 +56,7 @@ export async function exchange(
     const options = { method, path: target, headers, maxHeaderSize: HEAD_BYTES_MAX, createConnection: () => connection }
     // Node.js takes a flat list of headers too, which keeps their order and repetitions.
     const sent = sendRequest(options as object, (response) => {
-      const head = {
-        status: response.statusCode ?? 0,
-        headers: pairUp(response.rawHeaders),
-        times: { sentMs, headMs: Date.now() }
-      }
+      const head = { status: response.statusCode ?? 0, headers: pairUp(response.rawHeaders) }
       const chunks: Buffer[] = []
       let bytes = 0
       response.on('data', (chunk: Buffer) => {

@@ -1,33 +1,49 @@
 /**
- * Waits for late writes: data that a server saves by a timer, after it has responded and gone quiet. Only a write within
- * its own ledger is as safe as the response. So a ledger's end waits for `linger`, and then for up to `overtime` if a
- * request with an unsafe method has succeeded without writing data. Once the server has saved later than that, a learned
- * wait takes the place of `linger` (learned-wait.ts).
+ * Brings into a ledger what its server saves after it has responded, by a timer or when it is stopped. Only a write within
+ * its own ledger is as safe as the response.
  *
- * late-plan.ts chooses the wait. `overtime` is left out if the tracer sees no timer that could end within it. `linger` and
- * the learned wait never are, as it does not see every cause of a save.
+ * So the server is drained, gets SIGTERM, and is drained again. Draining runs the timers of the next minute, which takes no
+ * real time in the agreed world. Nothing of the server is left afterwards, so it can write nothing later.
+ *
+ * A timer beyond that minute may be a save, but also a job that must not run early, as one that deletes what has expired.
+ * That matters if a request has succeeded and nothing was written for it. The adapter then probes: it runs the timers of a
+ * whole day. If the server writes nothing, as after a login, all is well. Otherwise the ledger is executed again without
+ * the probe, and unless the shutdown makes up for that timer, those requests are refused.
  */
 
-import { fileClock, nextFileTime } from '../changes.js'
-import { type AdapterOptions, overtimeOf } from '../options.js'
-import { warnOperator } from '../program.js'
+import { marks } from '../../sdk/node/marks.js'
+import { runningNow } from '../../sdk/node/running-clock.js'
+import { type FileChanges, nextFileTime } from '../changes.js'
+import { type AdapterOptions, maySaveAnyTime } from '../options.js'
+import { failLedger } from '../program.js'
+import { retries } from '../undo-request.js'
 import { world } from '../world.js'
-import { type LedgerState, type Measurement, POLL_MS, planWait, type WaitPlan, type Watch } from './late-plan.js'
-import type { LearnedWait } from './learned-wait.js'
 import { type HttpRequest, isSafe, SAVES_LATE } from './message.js'
+import type { WebServer } from './server.js'
 
-const REMEDY = 'run `hp-p2p check`, and set the option `linger` or `shutdown` in "adapteroptions" of contract.json'
+const DRAIN_MS = 60_000
+/** A debounced save may ask the wall clock whether its time has come. That clock moves only this far, as jobs go by it. */
+const WALL_MS = 5000
+const PROBE_MS = 25 * 3_600_000
+const POLL_MS = 50
+/** A note has at most 32 KiB. */
+const REFUSED_MAX = 4000
 
-interface Writes {
-  /** Returns a path of the state, other than a log, that was written at this time or later. */
-  findDataSince(timeNs: bigint): string | null
-  /** Brings into the state what has been saved beside the code. */
-  collect(): Promise<unknown>
-}
+const TOO_LATE =
+  'the request has written nothing, and a timer of the server writes more than a minute later. If that is its save, let the server save on SIGTERM too. Otherwise set "linger": 0 in "adapteroptions" of contract.json'
+export const STAYS_BUSY =
+  'the server was still at work when it had to stop, so it may not have saved: raise "timeout" in "adapteroptions" of contract.json, or turn its background work off'
 
-interface LateWrite {
-  path: string
-  afterMs: number
+/** What an abandoned run of this execution has found at its end. */
+type Finding =
+  /** `first` is the number of the first request without a save. */
+  | { kind: 'probed'; first: number; hasTimerWritten: boolean }
+  /** Without `requests`, all are refused. */
+  | { kind: 'refused'; text: string; requests?: number[] }
+
+interface Unsaved {
+  number: number
+  message: typeof marks.current
 }
 
 const mustSave = ({ method, headers }: HttpRequest): boolean =>
@@ -36,107 +52,117 @@ const mustSave = ({ method, headers }: HttpRequest): boolean =>
 export const isAcknowledged = (request: HttpRequest, status: number): boolean => mustSave(request) && status < 400
 
 export class LateWrites {
-  #ledger: LedgerState = 'idle'
-  /** True once the server has written a file later than `linger`. Only its shutdown goes by this. */
-  hasSavedLate = false
-  /** The same, from a wait in vain until the next late write. */
-  mayHoldUnsaved = false
+  /** Counts the requests of this ledger. */
+  #count = 0
+  /** Those that have succeeded without writing data. */
+  #unsaved: Unsaved[] = []
+  /** When the last request began, if it is one of them. */
+  #unsavedSinceNs: bigint | undefined
 
+  /** @param collect brings into the state what has been saved beside the code */
   constructor(
     private readonly options: AdapterOptions,
-    private readonly writes: Writes,
-    private readonly learned: Pick<LearnedWait, 'ms' | 'noteLateWrite' | 'takeSigns' | 'measure'>
+    private readonly changes: Pick<FileChanges, 'findSince' | 'findDataSince'>,
+    private readonly collect: () => Promise<unknown>
   ) {}
 
-  /** True if the wait depends on whether this request writes. An earlier write must then not pass for its own. */
+  /** Call this for each request. Returns the reason if an earlier run has found that it cannot be saved. */
+  admit(): string | undefined {
+    const number = this.#count++
+    for (const found of retries.findings<Finding>())
+      if (found.kind === 'refused' && found.requests?.includes(number) !== false) return found.text
+  }
+
+  /** True if it matters whether this request writes. An earlier write must then not pass for its own. */
   dependsOn(request: HttpRequest): boolean {
-    return mustSave(request) && this.#ledger !== 'unsaved' && overtimeOf(this.options) > 0
+    return maySaveAnyTime(this.options) && mustSave(request)
   }
 
-  /** Records a response. Call it once the server is quiet. */
+  /** Call this once the server is quiet. */
   noteResponse(request: HttpRequest, status: number, beganNs: bigint): void {
-    if (this.#ledger === 'idle') this.#ledger = 'answered'
-    if (this.dependsOn(request) && isAcknowledged(request, status) && this.writes.findDataSince(beganNs) === null)
-      this.#ledger = 'unsaved'
-  }
-
-  /** Waits after a ledger's last request. */
-  async linger(): Promise<void> {
-    const plan = planWait({
-      ledger: this.#ledger,
-      lingerMs: this.options.linger,
-      overtimeMs: overtimeOf(this.options),
-      learnedMs: this.learned.ms,
-      isMeasurementDue: this.#ledger !== 'idle' && this.learned.takeSigns()
-    })
-    await this.#carryOut(plan)
+    const isUnsaved = this.dependsOn(request) && status < 400 && this.changes.findDataSince(beganNs) === null
+    if (isUnsaved) this.#unsaved.push({ number: this.#count - 1, message: marks.current })
+    this.#unsavedSinceNs = isUnsaved ? beganNs : undefined
   }
 
   endLedger(): void {
-    this.#ledger = 'idle'
+    this.#count = 0
+    this.#unsaved = []
   }
 
-  /** Warns of a write that `linger` does not cover. The node knows these words (src/contract/run/late-write-warning.ts). */
-  noteOverdue(path: string, when: string): void {
-    warnOperator(`the server wrote ${path} ${when}. Such a write can be lost, or make the nodes differ: ${REMEDY}`)
-    // A folder alone also changes when a job opens or closes a database, or makes a local file.
-    if (path.endsWith('/')) return
-    this.learned.noteLateWrite(path)
-    this.hasSavedLate = true
-    this.mayHoldUnsaved = false
-  }
+  /** Lets the server save all that it has, and ends it. If it cannot, its requests are undone and this never resolves. */
+  async stop(server: WebServer): Promise<void> {
+    const unsaved = this.#unsaved.splice(0)
+    const hasNoSave = unsaved.length > 0 && (await this.#watch('findDataSince', this.#unsavedSinceNs))
+    const isUnsaved = async () => hasNoSave && (await hasNoSave())
+    if (maySaveAnyTime(this.options)) await this.#drain(server, isUnsaved)
+    else await world.pass(this.options.linger ?? 0)
+    const hasTimer = world.isLogical && world.findFirstTimer(PROBE_MS) !== null
+    if (unsaved[0] === undefined || !hasTimer || !(await isUnsaved())) return await this.#terminate(server)
 
-  async #carryOut(plan: WaitPlan): Promise<void> {
-    if (plan.kind === 'none') return
-    if (plan.kind === 'fixed') return await world.pass(plan.knownMs)
-    // The times of files decide on the other waits, and they can differ between nodes.
-    world.noteGuess()
-    await (plan.kind === 'measure' ? this.#measure(plan) : this.#watch(plan))
-  }
-
-  async #measure({ knownMs, leastMs }: Measurement): Promise<void> {
-    const leftMs = leastMs - (await this.learned.measure(knownMs))
-    this.mayHoldUnsaved ||= this.#ledger === 'unsaved'
-    if (leftMs > 0) await world.pass(leftMs)
-  }
-
-  async #watch(plan: Watch): Promise<void> {
-    const sinceNs = await nextFileTime()
-    const firstMs = world.findFirstTimer(plan.horizonMs)
-    this.mayHoldUnsaved = true
-    if (firstMs === null) {
-      await this.writes.collect()
-      if (this.writes.findDataSince(sinceNs) === null) return await this.#carryOut(plan.withoutTimer)
+    const { number: first, message } = unsaved[0]
+    const probed = retries.findings<Finding>().find((found) => found.kind === 'probed' && found.first === first)
+    if (probed?.kind === 'probed') {
+      await this.#terminate(server)
+      const requests = unsaved.slice(0, REFUSED_MAX).map(({ number }) => number)
+      if (probed.hasTimerWritten && (await isUnsaved()))
+        await this.#undo(server, { kind: 'refused', text: TOO_LATE, requests }, message)
+      return
     }
-    const late = await this.#poll(plan, sinceNs, firstMs ?? 0)
-    if (late === null)
-      return console.error(`[adapter] Note: no save came in ${plan.mostMs} ms. The option "overtime" sets that wait.`)
-    this.mayHoldUnsaved = false
-    if (late.afterMs <= plan.knownMs) return
-    if (!this.hasSavedLate) this.noteOverdue(late.path, `${late.afterMs} ms after its response`)
-    else if (!late.path.endsWith('/')) this.learned.noteLateWrite(late.path)
+    const isUntouched = await this.#watch('findSince')
+    world.runAhead(PROBE_MS, 'both')
+    const hasTimerWritten = !(await isUnsaved())
+    if (!hasTimerWritten) await this.#terminate(server)
+    if (!(await isUntouched())) await this.#undo(server, { kind: 'probed', first, hasTimerWritten }, message)
   }
 
-  /**
-   * Lets the plan's time pass in steps, and returns the last write in it.
-   *
-   * @param firstMs the time of the first timer, which passes in any case
-   */
-  async #poll({ firstStepMs, leastMs, mostMs }: Watch, beganNs: bigint, firstMs: number): Promise<LateWrite | null> {
-    let sinceNs = beganNs
-    let afterMs = 0
-    let late: LateWrite | null = null
-    for (let stepMs = firstStepMs; ; stepMs = POLL_MS) {
-      await world.pass(stepMs)
-      afterMs += stepMs
-      if (afterMs < firstMs) continue
-      await this.writes.collect()
-      const path = this.writes.findDataSince(sinceNs)
-      // The timers stand still until the next step, which waits for longer than a tick of this clock.
-      sinceNs = fileClock() + (world.isLogical ? 1n : 0n)
-      if (path !== null) late = { path, afterMs }
-      const isSaved = late !== null && (path === null || afterMs <= leastMs)
-      if (afterMs >= (isSaved ? leastMs : mostMs)) return late
+  /** Refuses all requests of the ledger. */
+  refuse(server: WebServer, text: string): Promise<never> {
+    return this.#undo(server, { kind: 'refused', text })
+  }
+
+  async #terminate(server: WebServer): Promise<void> {
+    server.terminate()
+    // Many servers only close their port, and a timer then keeps them alive.
+    if (maySaveAnyTime(this.options)) await this.#drain(server, async () => server.isAlive)
+    else {
+      world.releaseTimers()
+      if (!(await server.endsWithin(this.options.timeout * 1000))) await this.#settle(server)
     }
+    await server.kill()
+  }
+
+  /** @param isAwaited says whether real time is to pass for a timer that the agreed world does not run */
+  async #drain(server: WebServer, isAwaited: () => Promise<boolean>): Promise<void> {
+    await this.#settle(server)
+    const endMs = runningNow() + Math.min(WALL_MS, this.options.timeout * 1000)
+    while (world.findFirstTimer(0) === 0 && runningNow() < endMs && (await isAwaited())) await world.pass(POLL_MS)
+    world.runAhead(DRAIN_MS, 'monotonic')
+    if (world.isLogical && world.findFirstTimer(WALL_MS) !== null) {
+      const hasNoSave = await this.#watch('findDataSince')
+      world.skip(WALL_MS)
+      // The save may hold the time, so the next ledger must come after it.
+      if (!(await hasNoSave())) world.owe(WALL_MS)
+    }
+    await this.#settle(server)
+  }
+
+  async #settle(server: WebServer): Promise<void> {
+    if (!(await server.settle(this.options.timeout * 1000))) await this.refuse(server, STAYS_BUSY)
+  }
+
+  /** Returns a test of whether the state is still as it is now, or was at that time. */
+  async #watch(find: 'findSince' | 'findDataSince', fromNs?: bigint): Promise<() => Promise<boolean>> {
+    const sinceNs = fromNs ?? (await nextFileTime())
+    return async () => {
+      await this.collect()
+      return this.changes[find](sinceNs) === null
+    }
+  }
+
+  async #undo(server: WebServer, finding: Finding, message?: Unsaved['message']): Promise<never> {
+    await server.kill()
+    if (retries.areOffered && this.#count > 0) return await retries.undoAtEnd(finding, message)
+    failLedger(finding.kind === 'refused' ? finding.text : TOO_LATE)
   }
 }

@@ -23,7 +23,7 @@ interface Profiled {
   server(): WebServer | null
   /** Brings into the state what has been saved beside the code. The server may be in the middle of a save. */
   collect(): Promise<unknown>
-  awaitSaves(server: WebServer): Promise<void>
+  hold(server: WebServer): Promise<void>
   shutDown(): Promise<void>
 }
 
@@ -57,8 +57,9 @@ export class ProfilingRun implements Run {
     this.#late.noteResponse(request, status, beganNs)
   }
 
-  /** `endLedger` watches for longer. */
-  async linger(): Promise<void> {}
+  stop(): Promise<void> {
+    return this.writer.shutDown()
+  }
 
   async fail(_failure: unknown, _beganNs: bigint, kill: () => Promise<void>): Promise<void> {
     this.#notePorts()
@@ -66,10 +67,10 @@ export class ProfilingRun implements Run {
   }
 
   async endLedger(): Promise<void> {
-    const { mirror, stateDir, awaitSaves, shutDown } = this.writer
+    const { mirror, stateDir, hold, shutDown } = this.writer
     const server = this.writer.server()
     if (server !== null) {
-      await awaitSaves(server)
+      await hold(server)
       await this.#late.watch()
     }
     this.#notePorts()

@@ -1,5 +1,5 @@
 /**
- * Notices that a read has set a short timer, by which it may save after its response. Reads run without the tracer, but /proc
+ * Notices that a read has set a timer, by which it may save after its response. Reads run without the tracer, but /proc
  * names the call in which each thread sleeps, and so its timeout.
  *
  * A runtime shows only its earliest timer. So a timer counts as the read's if it ends before all that the server had already, or
@@ -41,7 +41,7 @@ const TIMER_ABSTIME = 1n
 const WALL_MS_MIN = 5e11
 /** Runtimes round their timeouts, and wake a little late. */
 const SLACK_MS = 3
-/** A timer of about the same length is no longer awaited after this many have saved nothing, unless one has. */
+/** Where it is allowed to guess, a timer of about the same length is not awaited after this many have saved nothing. */
 const VAIN_MAX = 2
 
 /** When a thread's wait ends, by `performance.now()`. That is a range, because /proc does not tell when it began. */
@@ -81,6 +81,9 @@ export class ReadTimers {
   readonly #patience = new Map<number, number>()
   #awaited = 0
 
+  /** @param mayGuess the project has said when its server saves, so timers that seem harmless may be ignored */
+  constructor(private readonly mayGuess: boolean) {}
+
   /** True if a timer may have run since the last read. */
   get hasRunOut(): boolean {
     return this.#firstMs <= performance.now()
@@ -101,16 +104,19 @@ export class ReadTimers {
     this.#seenMs = performance.now()
   }
 
-  /** Call this once the server is quiet. Returns the time by which the read's timers have run, if that is before `endMs`. */
+  /** Call this once the server is quiet. Returns the time by which the read's timers have run, which may be after `endMs`. */
   endRead(server: WebServer, endMs: number): number | null {
     const [before, firstMs, beganMs] = [this.#waits, this.#firstMs, this.#seenMs]
     this.#update(server.threads)
     const nowMs = performance.now()
     const isOfRead = ([id, { lastMs }]: [string, Wait]) => !before.has(id) || lastMs + SLACK_MS < firstMs
     const dues = [...this.#waits].filter(isOfRead).map(([, { lastMs }]) => lastMs + SLACK_MS)
-    const dueMs = Math.max(...dues.filter((ms) => ms > beganMs && ms <= endMs))
+    const dueMs = Math.max(
+      ...dues.filter((ms) => ms > beganMs && Number.isFinite(ms) && (ms <= endMs || !this.mayGuess))
+    )
     this.#awaited = Math.round(Math.log2(Math.max(1, dueMs - nowMs)))
-    return Number.isFinite(dueMs) && this.#patience.get(this.#awaited) !== 0 ? dueMs : null
+    const isIgnored = this.mayGuess && this.#patience.get(this.#awaited) === 0
+    return Number.isFinite(dueMs) && !isIgnored ? dueMs : null
   }
 
   /** Call this once the timers of `endRead` have run, and the server is quiet again. */

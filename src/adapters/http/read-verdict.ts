@@ -5,11 +5,10 @@
  * that change disposable. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
  * ordinary request. A read whose server is still at work gets a ledger too, if it can have one.
  */
-import { unescape as decode } from 'node:querystring'
 import { isNamedAsDatabaseLog } from '../database-logs.js'
-import { type Change, DEFAULT_DISPOSABLE, findEntry, isNamedIn, nameOf } from './disposable.js'
+import { type Change, findEntry, nameOf } from './disposable.js'
 import { headerOf } from './headers.js'
-import { type Header, type HttpRequest, type HttpResponse, WRITES } from './message.js'
+import { type Header, type HttpResponse, WRITES } from './message.js'
 
 export const WROTE = 'hp-wrote'
 export const DROPPED = 'hp-dropped'
@@ -25,7 +24,7 @@ export interface ReadFacts {
   /** What it has written beside the code, outside of `data`. A ledger answers that with an error that names the path. */
   stray: string | null
   status: number
-  /** The server has not gone quiet, so it may have yet to write. */
+  /** The server has not gone quiet, or the read has set a long timer, so it may have yet to write. */
   isBusy?: boolean
   /** The copy lacks room for some files, so the read may have failed for trying to write to one. */
   hasReadOnlyFiles: boolean
@@ -33,34 +32,14 @@ export interface ReadFacts {
   isExcepted: boolean
   /** Its response is too large for a ledger. */
   isLarge?: boolean
-  /** The project has written the list itself. Any other list may match the names that users give their files. */
-  isOwnList?: boolean
-  request?: Pick<HttpRequest, 'target' | 'body'> | null
 }
 
 export type ReadVerdict =
   /** `isInDoubt`: no write has been seen. The answer may go to a caller who can have no ledger. */
   { needsLedger: true; written: string[]; isInDoubt: boolean } | { needsLedger: false; droppedBy: string[] }
 
-/** In a query, a plus may stand for a space. */
-function textOf({ target, body }: Pick<HttpRequest, 'target' | 'body'>): string {
-  return [decode(target), decode(target.replaceAll('+', ' ')), body.toString()].join('\n')
-}
-
-/** Returns the entry that lets this change be thrown away. */
-export function findCover(
-  change: Change,
-  disposable: readonly string[],
-  { isOwnList, request }: Pick<ReadFacts, 'isOwnList' | 'request'>
-): string | undefined {
-  const entry = findEntry(disposable, change)
-  if (isOwnList || entry === undefined) return entry
-  const isNamed = request && DEFAULT_DISPOSABLE.includes(entry) && isNamedIn(textOf(request), entry, change)
-  return change.isRemoved || isNamed ? undefined : entry
-}
-
 export function judgeRead(facts: ReadFacts, disposable: readonly string[]): ReadVerdict {
-  const entries = facts.changes.map((change) => findCover(change, disposable, facts))
+  const entries = facts.changes.map((change) => findEntry(disposable, change))
   const strays = facts.stray === null ? [] : [facts.stray]
   const written = [...strays, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
   const hasWritten = written.length > 0 || (facts.hasReadOnlyFiles && facts.status >= 500)

@@ -4,22 +4,20 @@
  * ledger (read-verdict.ts), and `#answer` acts on that.
  *
  * Reads run one at a time, and each is judged once the server is quiet (../quiet.ts). So whatever has been written since the
- * last one was written by that read. If the server stays busy, the read is left to a ledger. A short timer that the read has
- * set is awaited (read-timers.ts).
+ * last one was written by that read. If the server stays busy, the read is left to a ledger. So is a read that has set a long
+ * timer, and a short one is awaited (read-timers.ts).
  *
- * Before each read, the copy is brought up to date. SQLite databases are refreshed while the server is paused, because
- * SQLite notices such a change. After any other change the server restarts, because it may have cached the file, unless
- * passing-writes.ts finds that it has not, or the option `keepreader` says so.
+ * Nothing tells what a server remembers, so it restarts when a ledger or a read has changed its data. With the option
+ * `keepreader`, the project says what it does not cache, and the copy is put right while the server is paused.
  */
 import { dirname } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { FileChanges, isReaderTable, nextFileTime } from '../changes.js'
+import { isReaderTable, nextFileTime } from '../changes.js'
 import { isDatabaseLog } from '../database-logs.js'
-import type { Entries } from '../files.js'
 import { LocalFiles } from '../local.js'
 import { listHolds, listOpenFiles } from '../machine.js'
 import { Mirror } from '../mirror.js'
-import { type AdapterOptions, disposableOf } from '../options.js'
+import { type AdapterOptions, disposableOf, maySaveAnyTime } from '../options.js'
 import { asStart, markFailedStart, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { agreedStateDir, isNearlyFull } from './copy-layout.js'
@@ -29,7 +27,6 @@ import { hasOnlyNewChangeTime, type Write } from './folder-watch.js'
 import { FIRST_PART, type Header, type HttpRequest, SAVES_LATE, STARTING, WRITES } from './message.js'
 import { NewCookies } from './new-cookies.js'
 import { fetchPart, type Part, type Send } from './parts.js'
-import { keepsAccessTimes, PassingWrites } from './passing-writes.js'
 import { ReadTimers } from './read-timers.js'
 import {
   DROPPED,
@@ -37,7 +34,6 @@ import {
   encodeAnsweredWrite,
   encodeNames,
   encodeNewCookie,
-  findCover,
   judgeRead,
   type ReadFacts,
   WITHOUT_PAGE,
@@ -63,8 +59,6 @@ const COPY_WAIT_MS = 1500
 const SETTLE_MS = 500
 /** The wait after a response may be this long, unless the last one was in vain, or the read's time runs out. */
 const VERDICT_MS = 1500
-/** A later write may have followed the response, which a starved adapter notices late. */
-const PROMPT_MS = 100
 /** The next read waits while one is repeated, so that may take only this share of `timeout`. */
 const REPEAT_SHARE = 0.3
 /** A look at the copy that is younger than this serves the next read too. */
@@ -82,10 +76,8 @@ const TOO_LARGE = 'this request needs a ledger, and its response is too large fo
 /** The empty `WROTE` keeps these ledgers within the node's budget, from which only the paths of `writes` are exempt. */
 const refuseForPort = (): Buffer => ownResponse(405, NO_PORT, WRITES, encodeNames(WROTE, []))
 
-interface Findings extends Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'> {
-  /** A change may have been made through a mapping, so no time tells when. */
-  isUndated: boolean
-}
+type Findings = Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'>
+type Hold = 'appending' | 'other' | undefined
 
 export class ReadServer {
   readonly #copy: StateCopy
@@ -94,27 +86,25 @@ export class ReadServer {
   readonly #local: LocalFiles
   readonly #disposable: readonly string[]
   readonly #cookies = new NewCookies()
-  readonly #timers = new ReadTimers()
+  readonly #timers: ReadTimers
   #server: WebServer | null = null
   #writable: WritableFiles | null = null
-  /** Exists once the server has started. */
-  #passing: PassingWrites | null = null
-  #beforeStart: Entries = new Map()
+  /** What the server's start has written, or null until that has ended. */
+  #ofStart: Set<string> | null = null
   /** The version of the state that the copy knows of. */
   #version: string | null = null
   readonly #reported = new Set<string>()
-  /** The last request that this run of the server has got. */
-  #last: HttpRequest | null = null
   /** When the copy was last found untouched, unless a request has come since. */
   #cleanAtMs: number | null = null
   #isMirrorChanged = false
+  /** True if this run of the server has changed something that is not disposable. */
+  #hasChangedData = false
   /** True once a read has needed a ledger. From then on, the writes of timers must not be blamed on the next read. */
   #writesData = false
   /** False if nobody misses what the last request saves late: a ledger has got it too, or it is a repetition or excepted. */
   #mayLoseSave = false
   #clashEndsMs = 0
   #wasBusy = false
-  #seesReads = false
 
   /** @param copyDirs the places for the copy, the fastest first. They are replaced. */
   constructor(
@@ -130,6 +120,7 @@ export class ReadServer {
     this.#local = new LocalFiles(options, stateDir)
     this.#mirror = new Mirror(options, stateDir, 'adapter-read-program')
     this.#disposable = disposableOf(options)
+    this.#timers = new ReadTimers(!maySaveAnyTime(options))
   }
 
   /** @param changed what the node knows of the changes since an earlier version */
@@ -152,7 +143,7 @@ export class ReadServer {
     this.noteState(version)
     if (performance.now() < this.#clashEndsMs) return refuseForPort()
     await this.#follow()
-    const wasListening = this.#passing !== null
+    const wasListening = this.#ofStart !== null
     const server = this.#server ?? (await asStart(() => this.#start()))
     try {
       if (server === null || !(await server.waitUntilListening(endMs - performance.now())))
@@ -172,7 +163,6 @@ export class ReadServer {
     const send: Send = async (asked, filter) =>
       server.address ? await exchange(server.address, asked, timeout * 1000, { filter, settle }) : 'broken'
     if (this.#copy.times.repair(this.#copy.watch)) await nextFileTime()
-    this.#last = request
     this.#cleanAtMs = null
     await this.#timers.beginRead(server)
     const beganMs = performance.now()
@@ -194,34 +184,21 @@ export class ReadServer {
   async stop(): Promise<void> {
     await this.#server?.kill()
     this.#server = null
-    this.#last = null
     this.#timers.forgetThreads()
     this.#isMirrorChanged = this.#wasBusy = this.#mayLoseSave = false
-    this.#passing = null
+    this.#ofStart = null
   }
 
   get #repeatMs(): number {
     return REPEAT_SHARE * this.options.timeout * 1000
   }
 
-  /** A user's file must be compared and undone as any data is, because its ledger may never come. */
   #isDisposable(path: string): boolean {
-    const facts = { isOwnList: this.options.disposable !== undefined, request: this.#last }
-    return findCover(this.#markStore({ path }), this.#disposable, facts) !== undefined
+    return findEntry(this.#disposable, this.#markStore({ path })) !== undefined
   }
 
-  /** A log that the start has loaded is an append-only store, unless the project's own list says otherwise. */
   #markStore(change: Change): Change {
-    const { path } = change
-    if (!path.endsWith('.log')) return change
-    const isLoaded = this.options.disposable === undefined && this.#passing?.wasReadAtStart(path)
-    return { ...change, isStore: isLoaded || isDatabaseLog(this.#copy.dir, path) }
-  }
-
-  /** What the start has made counts as agreed, because the ledgers' server makes it too. */
-  #removesAgreed({ path, before, after }: Write): boolean {
-    const isAgreed = this.#copy.agreed.has(path) || [path, `${path}/`].some((each) => this.#byStart.paths.has(each))
-    return isAgreed && before !== undefined && before.isDirectory() !== after?.isDirectory()
+    return change.path.endsWith('.log') ? { ...change, isStore: isDatabaseLog(this.#copy.dir, change.path) } : change
   }
 
   /** Finds what the server has changed since the last call. */
@@ -240,7 +217,6 @@ export class ReadServer {
     this.#writable?.follow(dated)
     for (const { path } of found) if (this.#byStart.isHarmless(path, countsTimes)) copy.writes.delete(path)
     const writes = found.filter(({ path }) => copy.writes.has(path))
-    for (const write of writes) this.#passing?.note(write)
     const compare = (path: string): Change[] => {
       // A start script may set the owner of all files, which must not make each session count as written.
       const isDropped = this.#isDisposable(path) && !hasOnlyNewChangeTime(copy.writes.get(path))
@@ -249,14 +225,12 @@ export class ReadServer {
       if (changes.length === 0 && (copy.databaseOf(path) === null || copy.isIntact(path))) copy.forgetWrite(path)
       return changes.map((change) => this.#markStore(change))
     }
-    const removed = new Set(writes.flatMap((write) => (this.#removesAgreed(write) ? write.path : [])))
-    const changes = [...new Set(writes.map(({ path }) => copy.databaseOf(path) ?? path))].flatMap((path) =>
-      compare(path).map((change) => (removed.has(path) ? { ...change, isRemoved: true } : change))
-    )
+    const changes = [...new Set(writes.map(({ path }) => copy.databaseOf(path) ?? path))].flatMap(compare)
+    this.#hasChangedData ||= changes.some((change) => findEntry(this.#disposable, change) === undefined)
     // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
     if (dated.length > 0) await nextFileTime()
     this.#cleanAtMs = changes.length === 0 && !isBusy ? performance.now() : null
-    return { changes, stray, isBusy, isUndated: changes.some(({ path }) => suspects.includes(path)) }
+    return { changes, stray, isBusy }
   }
 
   /** @param leftMs of the read's time, or null if the server is not worth a wait */
@@ -269,18 +243,17 @@ export class ReadServer {
     const isBusy = !(await server.settle(waitMs))
     // A timer that ran out between the scan and this look would be in neither.
     const dueMs = this.#timers.endRead(server, endMs)
-    const facts: ReadFacts & Findings = {
+    const facts: ReadFacts = {
       ...(await this.#scan(server, isBusy, request.method === 'POST')),
-      request,
       status: response.status,
       isExcepted,
       isLarge: header !== null,
-      isOwnList: this.options.disposable !== undefined,
       hasReadOnlyFiles: this.#copy.links.size > 0
     }
     let verdict = judgeRead(facts, this.#disposable)
-    const awaitsTimer = dueMs !== null && !verdict.needsLedger && !facts.isBusy && !isExcepted
-    if (awaitsTimer) {
+    const hasTimer = dueMs !== null && !verdict.needsLedger && !facts.isBusy && !isExcepted
+    if (hasTimer && dueMs > endMs) verdict = judgeRead({ ...facts, isBusy: true }, this.#disposable)
+    else if (hasTimer) {
       await delay(Math.max(0, dueMs - performance.now()))
       const later = await this.#scan(server, !(await server.settle(SETTLE_MS)), request.method === 'POST')
       Object.assign(facts, later, { changes: [...facts.changes, ...later.changes], stray: later.stray ?? facts.stray })
@@ -289,14 +262,7 @@ export class ReadServer {
     }
     this.#wasBusy = facts.isBusy === true
     if (facts.isBusy && !isExcepted && this.#isNews(STAYS_BUSY)) console.error(`[adapter] ${STAYS_BUSY}`)
-    // On a slow machine, a timer may have run out before the look for it.
-    const { sentMs = Date.now(), headMs = Date.now() } = response.times ?? {}
-    const lateNs = BigInt(Math.min(headMs, sentMs + PROMPT_MS)) * 1_000_000n
-    // That search leaves out logs, and would miss a user's file with such a name.
-    const isUsers = ({ path }: Change) => findEntry(this.#disposable, { path }) && !this.#isDisposable(path)
-    const hasSavedLate = () =>
-      facts.isUndated || facts.changes.some(isUsers) || new FileChanges(this.#copy.dir).findDataSince(lateNs) !== null
-    return { facts, verdict, late: verdict.needsLedger && (awaitsTimer || hasSavedLate()) ? [SAVES_LATE] : [] }
+    return { facts, verdict }
   }
 
   async #answer(
@@ -306,7 +272,7 @@ export class ReadServer {
     { mayRepeat, leftMs }: { mayRepeat: boolean; leftMs: number | null }
   ): Promise<Buffer | Miss | 'again'> {
     const [response, header] = [withReadValidators(part.response, this.#copy), part.header]
-    const { facts, verdict, late } = await this.#judge(server, request, part, leftMs)
+    const { facts, verdict } = await this.#judge(server, request, part, leftMs)
     if (verdict.needsLedger && this.#byStart.lacksHashes) return 'again'
     this.#writesData ||= verdict.needsLedger
     this.#mayLoseSave = !verdict.needsLedger && !facts.isExcepted
@@ -328,9 +294,10 @@ export class ReadServer {
         // The repetition has written again, which must not pass for the write of a timer.
         if (this.#server !== null) await this.#observe(server)
       }
-      return toMessage(response, request, [...encodeAnsweredWrite(verdict.written, findReplaced()), ...late])
+      return toMessage(response, request, [...encodeAnsweredWrite(verdict.written, findReplaced()), SAVES_LATE])
     }
-    if (verdict.needsLedger) return ownResponse(405, NEEDS_LEDGER, WRITES, encodeNames(WROTE, verdict.written), ...late)
+    if (verdict.needsLedger)
+      return ownResponse(405, NEEDS_LEDGER, WRITES, encodeNames(WROTE, verdict.written), SAVES_LATE)
     const news = verdict.droppedBy.filter((entry) => this.#isNews(entry))
     const marks: Header[] = news.length > 0 ? [encodeNames(DROPPED, news)] : []
     for (const entry of news) console.error(`[adapter] A read's write is thrown away, because of ${entry}`)
@@ -359,10 +326,12 @@ export class ReadServer {
 
   /** Discards what the last read has written and catches up with the state, by a refresh or by stopping the server. */
   async #follow(): Promise<void> {
-    const [server, copy, passing, last] = [this.#server, this.#copy, this.#passing, this.#last]
+    const [server, copy, { keepreader }] = [this.#server, this.#copy, this.options]
     if (server === null) return
+    if (!keepreader && copy.changed.size > 0) return await this.stop()
     // A server that is still starting is not restarted for a changed database, or a slow one might never finish.
-    if (passing === null) return [...copy.changed].every((path) => copy.databaseOf(path)) ? undefined : this.stop()
+    if (this.#ofStart === null)
+      return [...copy.changed].every((path) => copy.databaseOf(path)) ? undefined : this.stop()
     // A second look would double the cost of a read. What it would have found is found after this read.
     const mayHaveWritten = this.#writesData || this.#timers.hasRunOut
     const isSeen = this.#cleanAtMs !== null && (!mayHaveWritten || performance.now() - this.#cleanAtMs < LOOK_MS)
@@ -373,10 +342,11 @@ export class ReadServer {
     if (copy.writes.size > 0 && isNearlyFull(copy.dir)) return await this.stop()
     for (const path of copy.writes.keys()) if (this.#local.has(path)) copy.writes.delete(path)
     if (copy.writes.size + copy.changed.size === 0 && !this.#isMirrorChanged) return
-    if (this.options.restart || this.#isMirrorChanged) return await this.stop()
-    if (last !== null && !this.options.keepreader) await passing.test(() => this.#repeat(server, last))
+    if (this.#isMirrorChanged || (!keepreader && this.#hasChangedData)) return await this.stop()
+    // What is disposable may stay, since the next change of the state ends this server.
+    if (!keepreader) return copy.writes.clear()
     const pids = server.pids()
-    if (this.#server === null || !(await whileStopped(pids, () => this.#repair(pids, passing)))) await this.stop()
+    if (!(await whileStopped(pids, () => this.#repair(pids)))) await this.stop()
     await nextFileTime()
   }
 
@@ -394,7 +364,7 @@ export class ReadServer {
   }
 
   /** Puts the copy right under a paused server. Returns false if that must restart instead. */
-  #repair(pids: number[], passing: PassingWrites): boolean {
+  #repair(pids: number[]): boolean {
     const copy = this.#copy
     const isOther = (path: string) => copy.databaseOf(path) === null && !this.#local.has(path)
     const paths = [...copy.writes.keys(), ...copy.changed]
@@ -402,33 +372,38 @@ export class ReadServer {
     const holds = paths.some(isOther) ? listHolds(pids, copy.dir) : new Map<string, never>()
     const open = databases.length > 0 ? listOpenFiles(pids) : []
     if (holds === null || open === null || !copy.hasRoomFor([...copy.changed])) return false
-    const remedies = [...copy.writes.values()].flatMap((write) =>
-      isOther(write.path) ? { path: write.path, remedy: passing.chooseRemedy(write, holds.get(write.path)) } : []
-    )
-    for (const path of [...copy.changed].filter(isOther))
-      remedies.push({ path, remedy: passing.canBringIn(path, holds.get(path)) ? 'restore' : 'restart' })
-    const isAddedOrGone = (path: string) => copy.agreed.has(path) !== copy.watch.entries.has(path)
-    for (const each of this.options.keepreader ? remedies : []) {
-      const needsLink = isAddedOrGone(each.path) && this.#mirror.isCompanion(each.path)
-      if (each.remedy === 'restart' && !needsLink && passing.canReplace(each.path, holds.get(each.path)))
-        each.remedy = 'restore'
-    }
-    if (remedies.some(({ remedy }) => remedy === 'restart')) return false
-    if (!databases.every((path) => copy.canRefresh(path) && copy.refresh(path, open))) return false
+    const undone = [...copy.writes.values()].filter((write) => !this.#mayStay(write, holds.get(write.path)))
     // A folder comes before its content.
-    const restored = [...new Set(remedies.flatMap(({ path, remedy }) => (remedy === 'restore' ? path : [])))].sort()
+    const restored = [...new Set([...undone.map(({ path }) => path), ...copy.changed])].filter(isOther).sort()
+    if (!restored.every((path) => this.#canReplace(path, holds.get(path)))) return false
+    if (!databases.every((path) => copy.canRefresh(path) && copy.refresh(path, open))) return false
     for (const path of restored) copy.restore(path, holds.has(path))
-    if (this.options.keepreader) {
-      const folders = new Set(restored.map(dirname).filter((folder) => folder === '.' || copy.agreed.has(folder)))
-      for (const folder of folders) copy.sortListing(folder)
-      for (const path of restored) this.#byStart.paths.delete(path)
-    }
-    for (const path of databases) this.#byStart.paths.delete(path)
+    const folders = new Set(restored.map(dirname).filter((folder) => folder === '.' || copy.agreed.has(folder)))
+    for (const folder of folders) copy.sortListing(folder)
+    for (const path of [...restored, ...databases]) this.#byStart.paths.delete(path)
     this.#writable?.follow(restored, true)
     copy.times.repair(copy.watch)
     copy.writes.clear()
     copy.changed.clear()
     return true
+  }
+
+  /** A disposable log or new folder is left as a read has made it, because the server may rely on it. */
+  #mayStay({ path, before, after }: Write, hold: Hold): boolean {
+    if (after?.isDirectory()) return before === undefined && this.#isDisposable(`${path}/`)
+    const hasGrown = before !== undefined && before.ino === after?.ino && after.size > before.size
+    return this.#isDisposable(path) && (hold === 'appending' || (hasGrown && this.#ofStart?.has(path) === true))
+  }
+
+  /** The state lacks what the start has written, unless a ledger has written it too. */
+  #canReplace(path: string, hold: Hold): boolean {
+    const { watch, agreed, links, changed } = this.#copy
+    const [own, wanted] = [watch.entries.get(path), agreed.get(path)]
+    const isDisposable = this.#isDisposable((own ?? wanted)?.isDirectory() ? `${path}/` : path)
+    if (this.options.keepreader !== true && !isDisposable) return false
+    if (own && wanted ? own.isDirectory() !== wanted.isDirectory() : this.#mirror.isCompanion(path)) return false
+    const isFree = hold === undefined || (hold === 'appending' && isDisposable && wanted !== undefined)
+    return isFree && !links.has(path) && (changed.has(path) || !this.#ofStart?.has(path))
   }
 
   /** Returns null if the copies are not complete yet. */
@@ -439,8 +414,6 @@ export class ReadServer {
     this.#writable = null
     if (!(await this.#copy.rebuild(COPY_WAIT_MS, suspects)) || !this.#mirror.build(COPY_WAIT_MS)) return null
     const { dir, watch } = this.#copy
-    this.#beforeStart = new Map(watch.entries)
-    this.#seesReads = await keepsAccessTimes(dir)
     this.#mirror.attach(dir)
     new LocalFiles(this.options, dir).prepare()
     this.#copy.times.repair(watch)
@@ -461,15 +434,13 @@ export class ReadServer {
     await server.finishStart(SETTLE_MS)
     this.#mirror.collect(() => server.pids())
     const copy = this.#copy
-    // Events do not tell access times, so this makes the scan list everything.
-    copy.watch.close()
     this.#byStart.paths.clear()
     const changed = (await this.#observe(server)).changes.map(({ path }) => path)
     const isPlainData = (path: string) => !path.endsWith('/') && !copy.databaseOf(path) && !this.#isDisposable(path)
     this.#byStart.record(changed, changed.some(isPlainData))
-    this.#passing = new PassingWrites(copy, (path) => this.#isDisposable(path), this.#seesReads, this.#beforeStart)
+    this.#ofStart = new Set(copy.writes.keys())
     copy.times.noteFolders(copy.agreed)
-    this.#isMirrorChanged = false
+    this.#isMirrorChanged = this.#hasChangedData = false
     copy.writes.clear()
   }
 }

@@ -7,6 +7,7 @@ import { failLedger } from '../program.js'
 import { CANNOT_UNDO, retries } from '../undo-request.js'
 import type { LateWrites } from './late-writes.js'
 import type { HttpRequest } from './message.js'
+import type { WebServer } from './server.js'
 
 export interface Run {
   /** True if no earlier write may pass for one of this request. */
@@ -15,8 +16,8 @@ export interface Run {
   noteDuration(kind: 'startMs' | 'requestMs', ms: number): void
   /** Is called once the server is quiet. */
   noteResponse(request: HttpRequest, status: number, beganNs: bigint): void
-  /** Waits for the saves that follow a ledger's last response. */
-  linger(): Promise<void>
+  /** Ends the server once it has saved. */
+  stop(server: WebServer): Promise<void>
   /** Deals with a request that has failed. @param kill ends the server */
   fail(failure: { text: string }, beganNs: bigint, kill: () => Promise<void>): Promise<void>
   /** Ends a ledger that had requests. @param finish gives the state its agreed form */
@@ -27,7 +28,7 @@ export const runOnNode = (late: LateWrites, changes: FileChanges): Run => ({
   needsExactStart: (request) => !retries.areOffered || late.dependsOn(request),
   noteDuration: () => {},
   noteResponse: (request, status, beganNs) => late.noteResponse(request, status, beganNs),
-  linger: () => late.linger(),
+  stop: (server) => late.stop(server),
   // The server's memory cannot be rolled back, so all nodes execute the ledger again even if no file has changed.
   async fail(failure, beganNs, kill) {
     await kill()

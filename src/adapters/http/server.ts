@@ -22,8 +22,8 @@ import {
   withDescendants
 } from '../machine.js'
 import { ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.js'
-import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
-import { endProcesses, Quiet } from '../quiet.js'
+import { NOT_FOUND, signalQuietly, startProgram, warnOperator } from '../program.js'
+import { awaitEnd, endProcesses, Quiet } from '../quiet.js'
 import { writeHelper } from '../stdio/run-folders.js'
 import type { Address } from './connection.js'
 import { isInMemory } from './copy-layout.js'
@@ -198,7 +198,7 @@ export class WebServer {
    */
   async finishStart(limitMs: number, isDeploy = false): Promise<void> {
     await this.settle(limitMs)
-    if (this.hasEnded && !this.pids().some(isAlive)) {
+    if (this.hasEnded && !this.isAlive) {
       // Another node may not have seen it listen, and must give the same reason.
       while (this.#exit === null) await delay(1)
       this.#checkExit()
@@ -300,6 +300,18 @@ export class WebServer {
   /** The threads as the last wait has found them. */
   get threads(): Thread[] {
     return this.#quiet.threads
+  }
+
+  get isAlive(): boolean {
+    return this.pids().some(isAlive)
+  }
+
+  terminate(): void {
+    for (const pid of this.pids()) signalQuietly(pid, 'SIGTERM')
+  }
+
+  endsWithin(ms: number): Promise<boolean> {
+    return awaitEnd(() => this.pids(), ms)
   }
 
   /** Sends SIGTERM, and kills what is left after the grace period. Returns false if a process had to be killed. */

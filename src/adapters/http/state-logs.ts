@@ -3,7 +3,7 @@
  *
  * A log holds random salts, so at the end of a ledger it is checkpointed into its database. What remains is an empty log
  * and an index with a generation (see wal-index.ts). The generation comes from the hash of the last ledger in which the
- * server had requests, whether or not it wrote, or in which its timers wrote to such a database. That meets two needs:
+ * server had requests, whether or not it wrote. That meets two needs:
  *
  * - The index is part of the agreed state, so it must be equal on a node that has kept its server and on one that has
  *   just started it.
@@ -32,15 +32,6 @@ export class StateLogs {
   /** Begins the generation of this ledger. It takes 48 bits of the hash, where SQLite itself relies on 32 random ones. */
   advance(ledgerHash: string): void {
     this.#generation = Buffer.from(ledgerHash, 'hex').readUIntBE(0, GENERATION_BYTES)
-  }
-
-  /**
-   * The same for a ledger without requests, if one of these written paths is a database with a log. Otherwise the indexes
-   * must stay as they are on a node that has no server.
-   */
-  advanceIfAmong(written: readonly string[], ledgerHash: string): void {
-    const isLogged = (path: string) => journalModeOf(`${this.stateDir}/${path.replace(/-wal$/, '')}`) === 'wal'
-    if (written.some(isLogged)) this.advance(ledgerHash)
   }
 
   /** Checkpoints all logs. No server may run. */

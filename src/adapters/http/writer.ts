@@ -1,20 +1,17 @@
 /**
  * Runs the web server that serves the requests of ledgers, and therefore writes the replicated state.
  *
- * The server stays alive across ledgers, but a node can restart at any time. A node with an old server and a node with
- * a new one must still produce the same responses and files. Hence these rules:
+ * A node can restart at any time, and all nodes must still produce the same responses and files. Hence these rules:
  *
  * - The server starts with the first request that needs it, or in the trial of a deploy, and never for an idle ledger.
  * - Requests run one at a time, and each waits until the server is quiet: all its threads sleep (../quiet.ts).
  * - A request that gets no valid response has no effect. The server is killed, and the node executes the ledger again
  *   with that request answered by an error (../undo-request.ts).
- * - A ledger ends only after the server has had time for saves that follow its responses (late-writes.ts), and SQLite's
- *   write-ahead logs are checkpointed (state-logs.ts).
- * - What the server writes later still is copied before any request runs, so that no undo takes it back (late-copy.ts).
+ * - A ledger ends only after the server has saved and stopped (late-writes.ts), and SQLite's write-ahead logs are
+ *   checkpointed (state-logs.ts). With `"shutdown": false` the server stays, and a later write gets a warning.
  *
- * For example, an old server may be dying of an earlier request, and drop the connection. A node with a new server
- * would not see that. So the request is undone and tried once more on a new server, and only a second failure gives
- * 502.
+ * A server may be dying of an earlier request, and drop the connection. A node with a new server would not see that. So
+ * the request is undone and tried once more on a new server, and only a second failure gives 502.
  */
 
 import { rmSync } from 'node:fs'
@@ -33,9 +30,7 @@ import { world } from '../world.js'
 import { withAgreedSource } from './connection.js'
 import { exchange, ledgerHooks } from './exchange.js'
 import { FileTimes, RECORD_WRITTEN } from './file-times.js'
-import { LateCopy } from './late-copy.js'
-import { LateWrites } from './late-writes.js'
-import { LearnedWait } from './learned-wait.js'
+import { LateWrites, STAYS_BUSY } from './late-writes.js'
 import { type HttpRequest, parseResponse } from './message.js'
 import { NormalisedFiles } from './normalised-files.js'
 import { ProfilingRun } from './profiling-run.js'
@@ -49,13 +44,10 @@ import { withLedgerValidators } from './validators.js'
 
 /** At a ledger's end, the server must be idle for this long. That catches deferred work, such as `setTimeout(save)`. */
 const HOLD_MS = 5
-/**
- * A server is stopped before the next ledger's time is known. Its timers of up to this length still run, as they may save.
- * The longer time is for a server that has yet to write something for a request.
- */
-const FAREWELL_MS = { usual: 5000, unsaved: 65_000 }
-/** For this long after a request, idle ledgers run the server's timers. A late write then need not wait for the next user. */
-const AFTERCARE_S = 300
+/** A server that has stayed is stopped before a restart. Its timers of up to this length still run, as they may save. */
+const FAREWELL_MS = 5000
+const OVERDUE =
+  'Such a write can be lost, or make the nodes differ: remove "shutdown": false from "adapteroptions" of contract.json'
 
 /** How a request has failed. `again` gives it a second try on a new server, and `start` holds for the rest of the ledger. */
 interface Failure {
@@ -69,6 +61,9 @@ function describeSilence(seconds: number, port: number | undefined): string {
   return `the server did not listen${where} within ${seconds} s: if it is only slow, raise "timeout" in "adapteroptions" of contract.json`
 }
 
+/** The node knows these words (src/contract/run/late-write-warning.ts). */
+const warnOfOverdue = (path: string, when: string): void => warnOperator(`the server wrote ${path} ${when}. ${OVERDUE}`)
+
 export class LedgerServer {
   /** The node starts the adapter of a newly deployed program with this variable. The trial is its first ledger. */
   isOnTrial = process.env.HP_TRIAL === '1'
@@ -77,8 +72,6 @@ export class LedgerServer {
   readonly #local: LocalFiles
   readonly #uploads: UploadedBodies
   readonly #late: LateWrites
-  readonly #learned: LearnedWait
-  readonly #lateCopy: LateCopy
   readonly #normalised: NormalisedFiles
   readonly #run: Run
   readonly #logs: StateLogs
@@ -93,8 +86,6 @@ export class LedgerServer {
   #startFailure: string | null = null
   /** Between ledgers, the file time at which the last one ended. Any later write is overdue. Null within a ledger. */
   #restsSinceNs: bigint | null = null
-  /** The ledger time up to which idle ledgers run the timers, or null. The first one after it is the last to do so. */
-  #aftercareEndsS: number | null = null
   /** When the last start of the server began. */
   #beganNs = 0n
 
@@ -111,11 +102,9 @@ export class LedgerServer {
     this.#times = new FileTimes(stateDir, this.#changes.isIgnored, wantsTimes(options))
     this.#logs = new StateLogs(stateDir)
     // The server may be in the middle of a save, and must not replace a file between its copy and its link.
-    const collect = async () => this.#mirror.isChanged() && (await this.#whilePaused(() => this.#collect()))
-    this.#learned = new LearnedWait(options, stateDir, { collect, watchData: () => this.#changes.watchData() })
-    const findDataSince = (timeNs: bigint) => this.#changes.findDataSince(timeNs)
-    this.#late = new LateWrites(options, { findDataSince, collect }, this.#learned)
-    this.#lateCopy = new LateCopy(stateDir)
+    const collect = async () =>
+      this.#mirror.isChanged() && (await whileStopped(this.#server?.pids() ?? [], () => this.#collect()))
+    this.#late = new LateWrites(options, this.#changes, collect)
     this.#normalised = new NormalisedFiles(stateDir)
     this.#run = options.survey
       ? new ProfilingRun(options, {
@@ -124,7 +113,7 @@ export class LedgerServer {
           mirror: this.#mirror,
           server: () => this.#server,
           collect,
-          awaitSaves: (server) => this.#awaitSaves(server),
+          hold: (server) => this.#hold(server),
           shutDown: () => this.#shutDown()
         })
       : runOnNode(this.#late, this.#changes)
@@ -132,11 +121,12 @@ export class LedgerServer {
 
   async serve(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer> {
     await this.#beginLedger()
-    let result: Buffer | Failure | undefined = retries.noted<Failure>()
-    if (result === undefined) result = await this.#try(request, user, budget)
-    else if (result.kind === 'again') await marks.uncounted(this.#retire())
+    const unsaved = this.#late.admit()
+    const noted: Failure | undefined = unsaved ? { kind: 'other', status: 502, text: unsaved } : retries.noted()
+    let result = noted ?? (await this.#try(request, user, budget))
+    if (noted?.kind === 'again') await marks.uncounted(this.#retire())
     // The next request must not get the time and the bytes of the one that was undone.
-    else if (result.kind !== 'start') {
+    else if (noted && noted.kind !== 'start') {
       world.beginRequest()
       world.endRequest()
     }
@@ -152,79 +142,49 @@ export class LedgerServer {
 
   /** Starts the server without a request. Many servers migrate their data then, and one that cannot must fail its trial. */
   async prove(): Promise<void> {
-    this.#lateCopy.begin(retries.isRepeated)
     await this.#beginTimes()
-    this.#learned.forget()
     const server = this.#server ?? (await this.#start())
     if (typeof server === 'string') failLedger(server)
   }
 
-  /**
-   * Leaves the state with all that the server has acknowledged, and in a form that is the same on all nodes.
-   *
-   * @param timeS the ledger's time
-   */
-  async endLedger(ledgerHash: string, timeS = 0): Promise<void> {
-    const hadRequests = this.#restsSinceNs === null
+  /** Leaves the state with all that the server has acknowledged, and in a form that is the same on all nodes. */
+  async endLedger(ledgerHash: string): Promise<void> {
     this.#startFailure = null
     await this.#beginLedger()
-    const finish = async () => {
-      if (hadRequests && this.#server !== null) {
-        await this.#awaitSaves(this.#server)
-        if (this.options.shutdown || this.#isForOneLedger) await this.#shutDown()
-        this.#aftercareEndsS = timeS + AFTERCARE_S
+    await this.#run.endLedger(async () => {
+      if (this.options.shutdown || this.#isForOneLedger) await this.#retire()
+      else if (this.#server !== null) {
+        await this.#hold(this.#server)
+        if (this.options.linger !== undefined) await world.pass(this.options.linger)
+        await this.#server.settle(this.options.timeout * 1000)
       }
       this.#logs.advance(ledgerHash)
       await this.#rest()
-    }
-    await (hadRequests ? this.#run.endLedger(finish) : finish())
+    })
   }
 
-  /** Lets a server save what it has acknowledged in the last minutes. Without the agreed world, its timers run anyway. */
-  async endIdleLedger(ledgerHash: string, timeS: number): Promise<void> {
-    this.#lateCopy.begin(retries.isRepeated)
-    this.#lateCopy.drop()
+  async endIdleLedger(): Promise<void> {
     await this.#beginTimes()
     this.#times.saveFirst()
-    if (this.#server === null) return this.#mirror.buildAhead()
-    const sinceNs = this.#restsSinceNs
-    if (this.#aftercareEndsS === null || sinceNs === null || !world.isLogical) return this.#local.remove()
-    if (timeS >= this.#aftercareEndsS) this.#aftercareEndsS = null
-    let written = await this.#wake()
-    this.#logs.advanceIfAmong(written, ledgerHash)
-    // A job may have paused within a transaction. It gets the time of any other ledger, before the server must stop for it.
-    if (!(await this.#logs.checkpointUnder(() => this.#server?.pids() ?? []))) {
-      await this.#awaitSaves(this.#server)
-      written = this.#changes.listSince(sinceNs)
-      this.#logs.advanceIfAmong(written, ledgerHash)
-    }
-    await this.#rest(written.length > 0)
+    if (this.#server === null) this.#mirror.buildAhead()
+    else this.#local.remove()
   }
 
   /**
-   * Shuts the server down gracefully. The node asks for that before an execution, whose result then includes what the
+   * Shuts down a server that has stayed. The node asks for that before an execution, whose result then includes what the
    * server saves.
    */
   async stop(): Promise<void> {
     if (this.#server === null) return
-    const sinceNs = this.#restsSinceNs
     await this.#times.beginLedger()
-    const { mayHoldUnsaved, hasSavedLate } = this.#late
-    // A timer may ask the wall clock whether its time has come, as that of a debounced save does.
-    const freeMs = mayHoldUnsaved || hasSavedLate ? FAREWELL_MS.usual : 0
-    const isChanged = freeMs > 0 && world.isLogical ? this.#changes.watchContent() : () => true
-    const woken = await this.#wake(mayHoldUnsaved ? FAREWELL_MS.unsaved : FAREWELL_MS.usual, freeMs)
+    await this.#wake(FAREWELL_MS)
     const beganNs = await nextFileTime()
     await this.#shutDown()
     const path = this.#changes.findDataSince(beganNs)
-    if (path?.endsWith('/') === false) this.#late.noteOverdue(path, 'when it was stopped')
-    const saved = [...woken, ...this.#changes.listSince(beganNs)]
+    if (path?.endsWith('/') === false) warnOfOverdue(path, 'when it was stopped')
     await this.#checkpointLogs()
     this.#local.remove()
     this.#times.save([], await this.#removeLocks())
-    // If nothing has changed, no time was stored. The next server must then begin as on a node that had none to stop.
-    const resumeMs = saved.some(isChanged) ? world.findResumeTime() : 0
-    if (sinceNs !== null) this.#lateCopy.save([...woken, ...this.#changes.listSince(sinceNs)], resumeMs)
   }
 
   async #try(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer | Failure> {
@@ -255,7 +215,9 @@ export class LedgerServer {
       return await this.#fail({ kind, status, text }, beganNs)
     }
     this.#run.noteDuration('requestMs', runningNow() - beganMs)
-    await server.settle(endMs - runningNow())
+    // The server is about to be stopped, which would cut its work off.
+    if (!(await server.settle(endMs - runningNow())) && this.options.shutdown)
+      return await this.#fail({ kind: 'time', status: 504, text: STAYS_BUSY }, beganNs)
     const stray = this.#collect()
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
     if (hasChangedUploads()) return await this.#fail({ kind: 'other', status: 502, text: UPLOADS_CHANGED }, beganNs)
@@ -306,9 +268,7 @@ export class LedgerServer {
     if (stray !== null) return describeStray(stray)
     this.#local.noteStart()
     this.#times.endStart()
-    // This also tells the folders that are there now from those that a late write moves.
-    const written = this.#changes.listSince(this.#beganNs)
-    this.#isForOneLedger = !retries.areOffered && written.length > 0
+    this.#isForOneLedger = !retries.areOffered && this.#changes.findSince(this.#beganNs) !== null
     return server
   }
 
@@ -316,23 +276,10 @@ export class LedgerServer {
     return this.#mirror.collect(() => this.#server?.pids() ?? [])
   }
 
-  #whilePaused<Result>(work: () => Result): Promise<Result> {
-    return whileStopped(this.#server?.pids() ?? [], work)
-  }
-
-  /** Secures the late writes of earlier ledgers, before a request of this one can fail. Further calls do nothing. */
+  /** Further calls in a ledger do nothing. */
   async #beginLedger(): Promise<void> {
-    this.#lateCopy.begin(retries.isRepeated)
     await this.#beginTimes()
-    const sinceNs = this.#restsSinceNs
-    const woken = await this.#wake()
-    if (sinceNs === null || woken.length === 0 || !retries.areOffered) return
-    // Without the agreed world, a timer may have written more since.
-    const save = () => {
-      this.#times.save([])
-      this.#lateCopy.save([...woken, ...this.#changes.listSince(sinceNs)])
-    }
-    await asStart(() => this.#whilePaused(save))
+    await this.#wake()
   }
 
   /** The first call lists the whole state, which no request should be charged for. */
@@ -341,38 +288,32 @@ export class LedgerServer {
     return this.#times.isLoaded ? begin() : asStart(begin)
   }
 
-  /** The server has been paused since the last ledger. This lets its due timers run, and returns what they have written. */
-  async #wake(beyondMs = 0, freeMs = 0): Promise<string[]> {
+  /** A server that has stayed was paused since the last ledger. This lets its due timers run. */
+  async #wake(beyondMs = 0): Promise<void> {
     const sinceNs = this.#restsSinceNs
     this.#restsSinceNs = null
-    if (sinceNs === null || this.#server === null) return []
+    if (sinceNs === null || this.#server === null) return
     await this.#server.settle(this.options.timeout * 1000)
     // A node that catches up may get here within the tick of the last ledger's writes.
     if (fileClock() < sinceNs) await nextFileTime()
-    world.catchUp(beyondMs, freeMs)
+    world.catchUp(beyondMs)
     this.#collect()
-    const written = this.#changes.listSince(sinceNs)
-    if (written.length === 0) return []
-    const excused = this.#normalised.listUnwritten()
-    if (excused.size > 0 && this.#changes.findSince(sinceNs, excused) === null) return []
-    const path = this.#changes.findDataSince(sinceNs, excused)
-    if (path !== null) this.#late.noteOverdue(path, 'after the ledger of its last request had ended')
-    return written
+    const path = this.#changes.findDataSince(sinceNs, this.#normalised.listUnwritten())
+    if (path !== null) warnOfOverdue(path, 'after the ledger of its last request had ended')
   }
 
   /** Gives the state its agreed form. Any write from now on is overdue. */
-  async #rest(mayHaveWritten = true): Promise<void> {
+  async #rest(): Promise<void> {
     this.#mirror.fillCopiedLinks()
     const stray = this.#collect()
-    if (stray !== null) this.#late.noteOverdue(stray, 'beside its code')
+    if (stray !== null) warnOfOverdue(stray, 'beside its code')
     await this.#checkpointLogs()
     this.#local.remove()
-    const entries = mayHaveWritten ? await this.#removeLocks() : undefined
-    if (entries !== undefined) this.#times.save(this.#server?.pids() ?? [], entries)
+    const entries = await this.#removeLocks()
+    this.#times.save(this.#server?.pids() ?? [], entries)
     this.#times.endLedger()
     this.#late.endLedger()
-    this.#lateCopy.drop()
-    this.#normalised.expect(entries)
+    if (this.#server !== null) this.#normalised.expect(entries)
     this.#restsSinceNs = fileClock() + 1n
   }
 
@@ -387,27 +328,25 @@ export class LedgerServer {
     return this.#times.list()
   }
 
-  async #awaitSaves(server: WebServer): Promise<void> {
+  async #hold(server: WebServer): Promise<void> {
     await Promise.all([server.settle(this.options.timeout * 1000, HOLD_MS), this.#times.endRequests()])
     world.skip(HOLD_MS)
-    await this.#run.linger()
-    await server.settle(this.options.timeout * 1000)
   }
 
   /** Stops the server within a ledger. It may have yet to save what it has acknowledged there. */
   async #retire(): Promise<void> {
-    if (this.#server !== null) await this.#awaitSaves(this.#server)
-    this.#late.endLedger()
-    await this.#shutDown()
+    const server = this.#server
+    if (server === null) return
+    await this.#hold(server)
+    await this.#run.stop(server)
+    this.#server = null
+    const stray = this.#collect()
+    if (stray !== null) await this.#late.refuse(server, describeStray(stray))
   }
 
   async #shutDown(): Promise<void> {
-    const { timeout, shutdown } = this.options
     world.releaseTimers()
-    if ((await this.#server?.stop(timeout * 1000)) === false && shutdown)
-      warnOperator(
-        `the server was killed ${timeout} s after SIGTERM. What it had yet to save is lost: raise \`timeout\``
-      )
+    await this.#server?.stop(this.options.timeout * 1000)
     this.#server = null
     this.#collect()
   }

@@ -11,7 +11,7 @@
 import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { findCoveredData } from '../../adapters/local.js'
-import { type AdapterName, describeIdleOptions } from '../../adapters/options.js'
+import { type AdapterName, checkSessions, describeIdleOptions } from '../../adapters/options.js'
 import { checkLibraries } from '../../base/compat/old-libraries.js'
 import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/util/files.js'
 import { messageOf } from '../../base/util/thrown.js'
@@ -235,6 +235,8 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     ...(local.length > 0 && { local })
   }
   const adapter = isAdapter(choice) ? { name: choice, options: adapterOptions } : null
+  const unclear = choice === 'http' ? checkSessions(adapterOptions) : null
+  if (unclear !== null) throw new CliError(`in "adapteroptions" of contract.json, ${unclear}`)
   notes.push(...describeIdleOptions(adapter?.name ?? null, { ...json.adapteroptions, ...(adapter && { data }) }))
   refuseOwnVariables(json.env ?? [], adapter?.name)
   if (json.env?.length && options.target) notes.push('every operator and every peer can read "env" of contract.json')

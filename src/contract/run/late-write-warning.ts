@@ -27,10 +27,10 @@ const KINDS = {
 }
 
 export const LOST_WRITE_REMEDY =
-  'if a GET saves by a timer, add its path to `writes` and set `linger` in "adapteroptions" of contract.json, and deploy. If the write is only a cache or a log of messages, name it in `disposable` there'
+  'if a GET saves by a timer, add its path to `writes` in "adapteroptions" of contract.json, and deploy. If the write is only a cache or a log of messages, name it in `disposable` there'
 
 export const LATE_WRITE_REMEDY =
-  'run `hp-p2p check`, set `linger` or `shutdown` in "adapteroptions" of contract.json, and deploy. If the file holds no data, name it in `local` there'
+  'deploy without `"shutdown": false` and `linger` in "adapteroptions" of contract.json. If the file holds no data, name it in `local` there'
 
 export class LateWriteWarning {
   readonly #path: string

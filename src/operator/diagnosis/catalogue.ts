@@ -160,7 +160,7 @@ const PROGRAM = {
   'late-save': warning('late saves', 'an adapted server writes after it has responded',
     'run `hp-p2p check` on the project'),
   'lost-write': warning('lost writes', 'an adapted server has saved after a read, and that write was thrown away',
-    'add the path of the GET to `writes` in contract.json, and set `linger`'),
+    'add the path of the GET to `writes` in contract.json'),
   'no-agreed-world': warning('agreed world', 'an adapted program runs without the agreed clock and random bytes',
     'run `hp-p2p check` on this machine'),
   'requests-fail': warning('requests', 'most recent requests have failed',

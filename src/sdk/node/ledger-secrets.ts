@@ -5,6 +5,7 @@
 export const running: {
   facts?: {
     lcl: string
+    users?: string[]
     state?: string
     changed?: { since: string; blocks: [string, number[]][] }
     secret?: string

@@ -24,4 +24,11 @@ it("this release and the previous one read each other's adapter options", NEEDS_
     // Only the adapter itself needs the subcommands.
     expect(previous.parseArguments(today.toArguments(command))?.options).toMatchObject(options)
   }
+  const quick: AdaptedCommand = {
+    name: 'http',
+    options: { maxbody: 8, keepreader: 'sqlite', localproxy: true },
+    words: ['app']
+  }
+  expect(today.parseArguments(today.toArguments(quick))).toEqual(quick)
+  expect(previous.parseArguments(today.toArguments(quick))?.options).toEqual({ maxbody: 8 })
 })

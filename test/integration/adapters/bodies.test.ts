@@ -33,7 +33,7 @@ require('http').createServer(async (request, response) => {
   fs.appendFileSync('got', line)
   response.end(line)
 }).listen(8000)`
-const OPTIONS = { maxbody: 1, reads: ['/list', '/query'], overtime: 0 }
+const OPTIONS = { maxbody: 1, reads: ['/list', '/query'], shutdown: false }
 const BODY = randomBytes(150_000)
 const LINE = `${BODY.length} ${hash('sha1', BODY)}\n`
 const CHUNKED = { 'transfer-encoding': 'chunked' }

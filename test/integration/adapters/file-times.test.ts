@@ -71,11 +71,11 @@ describe('the files of an adapted server', { ...NEEDS_TRACER, timeout: 300_000 }
   })
 
   it('keep the time of a late save when a later request is undone', async () => {
-    const { ask, look, send } = await open({ overtime: 0 })
+    const { ask, look, send } = await open({ linger: undefined })
     await send([])
     expect(toMs(await ask(['setTimeout(() => put("late"), 500); ns(__filename)']))).toBe(999)
-    expect(toMs(await ask(['process.exit()', 'ns("late")']))).toBe(2999)
-    expect(toMs(await look('ns("late")'))).toBe(2999)
+    expect(toMs(await ask(['process.exit()', 'ns("late")']))).toBe(2000)
+    expect(toMs(await look('ns("late")'))).toBe(2000)
   })
 
   it('have the same times on a node that has copied the state, also without a tracer', async () => {

@@ -16,8 +16,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_POST = do_GET
 http.server.HTTPServer(("127.0.0.1", 8000), Handler).serve_forever()`
 
-async function open() {
-  const json = { adapter: 'http', binary: 'python3', binargs: ['bin/app.py'] }
+async function open(adapteroptions = {}) {
+  const json = { adapter: 'http', binary: 'python3', binargs: ['bin/app.py'], adapteroptions }
   const { node, send, read } = await openAdapted(json, { 'bin/app.py': APP }, { contractstatebytes: 40 * 2 ** 20 })
   return {
     post: (code: string) => send([`POST /${encodeURIComponent(code)}`]),
@@ -47,10 +47,9 @@ describe('a sandboxed read', NEEDS_PYTHON.skip ? NEEDS_PYTHON : skipFor(findTrac
   })
 
   it('does not run out of memory for a log that every page writes', async () => {
-    const { get } = await open()
-    // A file whose name the request spells is a user's file, and no log.
+    const { get } = await open({ disposable: ['*.log'] })
     for (let page = 0; page < 6; page++)
-      expect(brief(await get('open("gol.ppa"[::-1], "ab").write(b"x" * 12_000_000)'))).toBe('200 12000000')
+      expect(brief(await get('open("app.log", "ab").write(b"x" * 12_000_000)'))).toBe('200 12000000')
   })
 
   it('withholds its answer after a write that no ledger could take', async () => {

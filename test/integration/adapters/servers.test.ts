@@ -6,7 +6,6 @@ import { parseRequest, parseResponse, STARTING } from '../../../src/adapters/htt
 import { ReadServer } from '../../../src/adapters/http/reader.js'
 import { LedgerServer } from '../../../src/adapters/http/writer.js'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
-import { flushWarnings } from '../../../src/adapters/program.js'
 import { retries } from '../../../src/adapters/undo-request.js'
 import { readGeneration } from '../../../src/adapters/wal.js'
 import { makeTempDir } from '../../helpers/cluster.js'
@@ -32,7 +31,7 @@ async function open(words = SERVER) {
   const dir = await makeTempDir()
   const [state = '', own = '', other = ''] = ['state', 'w', 'r'].map((name) => join(dir, name))
   for (const folder of [state, own, other]) mkdirSync(folder)
-  const options = { ...DEFAULT_OPTIONS, timeout: 600, linger: 0 }
+  const options = { ...DEFAULT_OPTIONS, timeout: 600, linger: 0, shutdown: false }
   const writer = new LedgerServer(words, options, state, own)
   const reader = new ReadServer(words, options, state, other, join(dir, 'copy'))
   onTestFinished(async () => void (await Promise.all([writer.stop(), reader.stop()])))
@@ -114,13 +113,14 @@ describe('the server of the ledgers', () => {
     expect(fileOf('starts')).toBe('xx')
   })
 
-  it('tells of a server that must save when it is stopped, and has to be killed', async () => {
+  it('kills a server that sleeps on after SIGTERM', async () => {
     const { ask, writer, options } = await open(['sh', '-c', `trap '' TERM; "$@"; sleep 600`, 'sh', ...SERVER])
     await ask('POST / one')
     Object.assign(options, { shutdown: true, timeout: 0.1 })
     await writer.endLedger(hashOf(1))
-    flushWarnings()
-    expect(console.error).toHaveBeenCalledWith(expect.stringContaining('Warning: the server was killed 0.1 s after'))
+    options.timeout = 600
+    expect((await ask('GET /served')).text).toBe('1')
+    options.timeout = 0.1
   })
 
   it('counts as started only when it takes connections', NEEDS_PYTHON, async () => {
@@ -162,14 +162,14 @@ describe('the server of the reads', () => {
     expect(existsSync(join(state, 'starts'))).toBe(false)
   })
 
-  it('stays while only databases change, unless the program asks otherwise', async () => {
+  it('starts anew for a changed database, unless the project keeps it', async () => {
     const { read, state, options } = await open()
     const readWith = async (content: string) => {
       writeFileSync(join(state, 'db'), database(content), 'latin1')
       return (await read('GET /database', content)).text
     }
-    expect([await readWith('a'), await readWith('bb')]).toEqual(['1 a', '2 bb'])
-    options.restart = true
-    expect(await readWith('ccc')).toBe('1 ccc')
+    expect([await readWith('a'), await readWith('bb')]).toEqual(['1 a', '1 bb'])
+    options.keepreader = 'sqlite'
+    expect(await readWith('ccc')).toBe('2 ccc')
   })
 })

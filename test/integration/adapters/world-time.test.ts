@@ -59,7 +59,7 @@ type Server = typeof server extends fc.Arbitrary<infer Value> ? Value : never
 /** Runs ledgers whose times follow real time, as a network's do, and returns the program's log. */
 async function play(settings: Server | null, all: Ledger[]): Promise<Line[]> {
   const args = settings ? [JSON.stringify([settings.tickMs, settings.atStart, settings.atStop])] : []
-  const options = ['timeout=60', `linger=${settings?.linger ?? 0}`, ...(settings?.shutdown ? ['shutdown=true'] : [])]
+  const options = ['timeout=60', `linger=${settings?.linger ?? 0}`, `shutdown=${settings?.shutdown ?? false}`]
   const { runner, run } = adapt(
     settings ? 'http' : 'stdio',
     [...PYTHON, 'bin/clocks.py', ...args],
@@ -169,7 +169,7 @@ while connection := listener.accept()[0]:
     if connection.recv(9999): connection.sendall(b'HTTP/1.0 200 OK\\r\\n\\r\\n%d' % (time.time_ns() // 10**6))
     connection.close()`
     const words = [...PYTHON, '-c', `import os, time${script}`]
-    const { run } = adapt('http', words, [], {}, ['timeout=60', 'linger=0'])
+    const { run } = adapt('http', words, [], {}, ['timeout=60', 'shutdown=false'])
     expect(await run(['POST /'], { timeMs: 1.6e12 })).toEqual([1.6e12])
     expect(await run(['POST /'], { timeMs: 1.7e12, continues: false })).toEqual([1.7e12 + 3000])
   })
@@ -186,7 +186,7 @@ listener = socket.create_server(('127.0.0.1', 8000))
 while connection := listener.accept()[0]:
     if connection.recv(9999): connection.sendall(b'HTTP/1.0 200 OK\\r\\n\\r\\n%d' % (time.monotonic_ns() // 10**6))
     connection.close()`
-      const { run } = adapt('http', [...PYTHON, '-c', script], [], {}, ['timeout=60', 'linger=0'])
+      const { run } = adapt('http', [...PYTHON, '-c', script], [], {}, ['timeout=60', 'shutdown=false'])
       const timeMs = Date.now() + aheadMs
       await run(['POST /'], { timeMs })
       let leadsMs = 0

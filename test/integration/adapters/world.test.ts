@@ -14,7 +14,8 @@ const { EPERM, EACCES } = constants.errno
 const fixture = (name: string) => resolve('test/fixtures/world', name)
 const adapt = useAdapter()
 const probe = (more?: TestOptions) => adapt('stdio', ['python3', '-S', 'bin/probe.py'], [fixture('probe.py')], more)
-const server = (more?: TestOptions) => adapt('http', ['node', 'bin/server.cjs'], [fixture('server.cjs')], more)
+const server = (more?: TestOptions) =>
+  adapt('http', ['node', 'bin/server.cjs'], [fixture('server.cjs')], more, ['timeout=60', 'shutdown=false'])
 
 describe('a program in the agreed world', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
   it('sees the same on two machines, whatever they have run before', async () => {
@@ -182,7 +183,7 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
   it("runs a server's timers by the ledgers' time, and before a restart", async () => {
     const { runner, run } = adapt('http', ['node', 'bin/server.cjs'], [fixture('server.cjs')], {}, [
       'timeout=60',
-      'linger=0'
+      'shutdown=false'
     ])
     const file = join(runner.dir, 'state/later')
     const savedMs = () => existsSync(file) && Number(readFileSync(file, 'utf8')) - START_MS
@@ -192,8 +193,8 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
     await run(['POST /later'])
     expect(savedMs()).toBe(1999)
     await run([], { renews: true, timeMs: START_MS + 4000 })
-    // This server has written late, so its wall clock may pass the coming ledger.
-    expect(savedMs()).toBe(7000)
+    // Its wall clock stays behind the coming ledger.
+    expect(savedMs()).toBe(3998)
   })
 
   it('runs no timer while the adapter is held up before it sends a request', async () => {

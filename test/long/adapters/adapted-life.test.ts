@@ -128,7 +128,7 @@ describe('an acknowledged write', () => {
   })
 
   it('is awaited from a process that has left the server', NEEDS_SANDBOX, async () => {
-    const { send, fileOf } = await openAdapted({ ...SERVER, adapteroptions: { linger: 0 } }, FILES)
+    const { send, fileOf } = await openAdapted({ ...SERVER, adapteroptions: { shutdown: false } }, FILES)
     const script = '(i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done; echo $i > counted) >/dev/null 2>&1 &'
     await send([post(`require("child_process").execSync(${JSON.stringify(script)})`)])
     expect(fileOf('counted')).toBe('100000\n')
@@ -151,7 +151,7 @@ describe('an acknowledged write', () => {
   })
 
   it('is told of when it comes too late, and saved when the node renews the program', async () => {
-    const { send, fileOf, dir } = await openAdapted({ ...SERVER, adapteroptions: { linger: 0 } }, FILES)
+    const { send, fileOf, dir } = await openAdapted({ ...SERVER, adapteroptions: { shutdown: false } }, FILES)
     const signal = join(dir, 'bin/signal')
     const poll = `setInterval(function () { if (fs.existsSync("../bin/signal")) { fs.writeFileSync("late", ""); clearInterval(this) } }, 20)`
     await send([post(`${poll}; process.on("SIGTERM", () => ${SAVE_AND_EXIT}); 0`)])
@@ -172,7 +172,7 @@ describe('an acknowledged write', () => {
   })
 
   it('is told of when it comes too late, also in a ledger with a failed request', async () => {
-    const { send, dir } = await openAdapted({ ...SERVER, adapteroptions: { linger: 0 } }, FILES)
+    const { send, dir } = await openAdapted({ ...SERVER, adapteroptions: { shutdown: false } }, FILES)
     await send([post('setInterval(() => fs.existsSync("../bin/signal") && fs.writeFileSync("late", ""), 20); 0')])
     writeFileSync(join(dir, 'bin/signal'), '')
     while (!existsSync(join(dir, 'state/late'))) await send([])
@@ -291,12 +291,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
 http.server.HTTPServer(("", 3000), Handler).serve_forever()`
 
 describe('a server', () => {
-  const json = { adapter: 'http', adapteroptions: { linger: 0 }, binary: 'python3', binargs: ['bin/app.py'] }
+  const json = { adapter: 'http', adapteroptions: { shutdown: false }, binary: 'python3', binargs: ['bin/app.py'] }
   const write = (sql: string) => `POST /${encodeURIComponent(sql)}`
   const count = get('SELECT count(*) FROM t')
 
   it('keeps a database in WAL mode open, and leaves the same state as one that restarts', NEEDS_PYTHON, async () => {
-    const deployed = { ...json, adapteroptions: { linger: 0, times: true } }
+    const deployed = { ...json, adapteroptions: { shutdown: false, times: true } }
     const kept = await openAdapted(deployed, { 'bin/app.py': WAL_SERVER })
     const cold = await openAdapted(deployed, { 'bin/app.py': WAL_SERVER }, { sandbox: 'off' })
     const steps = ['INSERT INTO t VALUES (zeroblob(99999))', 'DELETE FROM t', 'VACUUM', 'INSERT INTO t VALUES (1), (2)']

@@ -12,7 +12,7 @@ const PROJECT = {
     adapter: 'http',
     binary: '/usr/bin/python3',
     binargs: ['bin/app.py'],
-    adapteroptions: { timeout: 19, overtime: 0 }
+    adapteroptions: { timeout: 19, shutdown: false }
   }),
   'bin/app.py': serverOf('ready = None'),
   'state/z/store': '\0'.repeat(8192),

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -10,7 +10,6 @@ import {
   parseResponse,
   SAVES_LATE
 } from '../../../src/adapters/http/message.js'
-import { keepsAccessTimes } from '../../../src/adapters/http/passing-writes.js'
 import { readMarks } from '../../../src/adapters/http/read-verdict.js'
 import { ReadServer } from '../../../src/adapters/http/reader.js'
 import { listHolds } from '../../../src/adapters/machine.js'
@@ -22,19 +21,15 @@ import { makeTempDir } from '../../helpers/cluster.js'
 import { needs } from '../../helpers/needs.js'
 import { type Tree, writeTree } from '../../helpers/trees.js'
 
-const probed = mkdtempSync(join(tmpdir(), 'access-'))
-const CAN_TAKE_BACK = needs(
-  '/proc and access times',
-  listHolds([], probed) !== null && (await keepsAccessTimes(probed))
-)
-rmSync(probed, { recursive: true })
+const CAN_TAKE_BACK = needs('/proc', listHolds([], tmpdir()) !== null)
+const QUICK = { shutdown: false, keepreader: 'sqlite', disposable: ['cache/', '*.log'] }
 beforeEach(() => {
   vi.stubEnv(CLOSE_WATCH, join(PACKAGE_DIR, 'dist/program/close-watch.cjs'))
   return () => void vi.unstubAllEnvs()
 })
 
 /** The server runs `start`, and then the script of each request. It answers with its count of requests and the value. */
-async function open(start: string, files: Tree, writes: string[] = [], more = {}) {
+async function open(start: string, files: Tree, writes: string[] = [], more: object = QUICK) {
   const script = `const fs = require('fs'); const text = (path) => fs.readFileSync(path, 'utf8'); let count = 0; ${start}
 require('http').createServer(({ headers }, response) => response.end(++count + ' ' + eval(decodeURIComponent(headers.code)))).listen(1)`
   const dir = await makeTempDir()
@@ -66,18 +61,32 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
+describe('with no options', CAN_TAKE_BACK, () => {
+  it("a read's write to a log or a cache asks for a ledger, and shows in no later answer", async () => {
+    const { judge, read } = await open('', { 'audit.log': 'agreed', 'cache/a': 'agreed', '.cache/a': 'agreed' }, [], {})
+    for (const path of ['audit.log', 'cache/a', '.cache/a']) {
+      expect(await judge(`fs.appendFileSync('${path}', ' more')`)).toBe('state')
+      expect(await read(`text('${path}')`)).toBe('1 agreed')
+    }
+    expect(await judge(`fs.mkdirSync('__pycache__'); fs.writeFileSync('__pycache__/a.pyc', '')`)).toBeNull()
+    expect(await read('1')).toBe('3 1')
+  })
+
+  it('a read that sets a timer asks for a ledger, however long that is', async () => {
+    const { ask } = await open('', { other: '' }, [], {})
+    const response = await ask(`void setTimeout(() => fs.writeFileSync('used', 'link'), 4000)`)
+    expect([readMarks(response).cause, response.headers]).toEqual(['state', expect.arrayContaining([SAVES_LATE])])
+  })
+})
+
 describe("a read's write", CAN_TAKE_BACK, () => {
-  it('to a log, a session or a file that is never read needs no restart', async () => {
+  it('to a disposable log or cache needs no restart', async () => {
     const start = `const log = fs.openSync('app.log', 'a'); fs.writeSync(log, 'start,')`
-    const { read, state } = await open(start, { 'app.log': 'old,', 'sessions/a': 'agreed', visit: 'agreed' })
-    const write = `fs.writeSync(log, 'line,'); fs.writeFileSync('visit', 'now')
-      fs.writeFileSync('sessions/new', text('sessions/a') + ' longer'); fs.renameSync('sessions/new', 'sessions/a')
-      fs.mkdirSync('cache', { recursive: true }); fs.writeFileSync('cache/page', ''); fs.appendFileSync('error.log', 'line,')
-      fs.writeFileSync('sessions/' + crypto.randomUUID(), 'guest')`
+    const { read, state } = await open(start, { 'app.log': 'old,' })
+    const write = `fs.writeSync(log, 'line,'); fs.appendFileSync('error.log', 'line,')
+      fs.mkdirSync('cache', { recursive: true }); fs.writeFileSync('cache/page', '')`
     for (let count = 0; count < 3; count++) await read(write)
-    const show = `[text('app.log'), text('visit'), text('sessions/a'), fs.readdirSync('sessions'), fs.readdirSync('cache')].join('|')`
-    // The first read is repeated once.
-    expect(await read(show)).toBe('5 old,start,line,line,line,line,|agreed|agreed|a|')
+    expect(await read(`text('app.log') + fs.readdirSync('cache')`)).toBe('4 old,start,line,line,line,')
     expect(readFileSync(join(state, 'app.log'), 'utf8')).toBe('old,')
   })
 
@@ -106,12 +115,12 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     expect(await read(load(path))).toBe('1 agreed')
   })
 
-  it('needs a ledger if its log is binary, belongs to HSQLDB, or was loaded by the start', async () => {
-    const logs = { 'app.log': 'a\n', 'queue.log': '\0\x01', 'shop.log': 'COMMIT\n', 'orders.log': 'milk\n' }
-    const { judge } = await open(`text('orders.log')`, { ...logs, 'shop.script': '' })
+  it('needs a ledger if its log is binary or belongs to HSQLDB', async () => {
+    const logs = { 'app.log': 'a\n', 'queue.log': '\0\x01', 'shop.log': 'COMMIT\n' }
+    const { judge } = await open('', { ...logs, 'shop.script': '' })
     const causes = []
     for (const name of Object.keys(logs)) causes.push(await judge(`fs.appendFileSync('${name}', 'more')`))
-    expect(causes).toEqual([null, 'state', 'state', 'state'])
+    expect(causes).toEqual([null, 'state', 'state'])
   })
 
   it('to a file on which the start has run chmod needs no restart either', async () => {
@@ -126,14 +135,6 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     const { read } = await open('', { 'cache/old': 'agreed' })
     await read(`fs.writeFileSync('cache/new', 'page'); fs.writeFileSync('cache/old', text('cache/old') + ' more')`)
     expect(await read(`fs.readdirSync('cache') + text('cache/old')`)).toBe('2 oldagreed')
-  })
-
-  it("does not hide that the server has loaded a log, which a ledger's line then outdates", async () => {
-    const { read, commit } = await open('', { 'events.log': 'agreed' })
-    await read(`${load('events.log')}; fs.appendFileSync('events.log', ' read')`)
-    await read('1')
-    commit({ 'events.log': 'ledger' })
-    expect(await read(load('events.log'))).toBe('1 ledger')
   })
 
   it('is not cut off a file that has grown by being rewritten', async () => {
@@ -152,7 +153,10 @@ describe("a read's write", CAN_TAKE_BACK, () => {
 describe('with `keepreader`', CAN_TAKE_BACK, () => {
   it('a server sees new, changed and removed files and folders without a restart, unless it holds one open', async () => {
     const files = { list: 'old', 'gone/deep/a': '', held: 'old' }
-    const { read, commit, state } = await open(`text('list'); fs.openSync('held')`, files, [], { keepreader: true })
+    const { read, commit, state } = await open(`text('list'); fs.openSync('held')`, files, [], {
+      ...QUICK,
+      keepreader: true
+    })
     const show = `text('list') + ' ' + fs.readdirSync('.', { recursive: true }).sort()`
     await read(
       `fs.writeFileSync('list', 'read'); fs.mkdirSync('own/deep', { recursive: true }); fs.rmSync('gone/deep/a')`
@@ -215,17 +219,6 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     })
   })
 
-  it('for deleting or renaming an agreed file, unless the project itself lists that place', async () => {
-    const files = { 'trip.log': '', 'cache/a': '', 'cache/b': '' }
-    const { judge } = await open('', files)
-    expect(await judge(`fs.rmSync('trip.log')`)).toEqual(STATE)
-    expect(await judge(`fs.renameSync('cache/a', 'cache/b')`)).toEqual(STATE)
-    expect(await judge(`fs.appendFileSync('own.log', 'line')`)).toBeNull()
-    expect(await judge(`fs.rmSync('own.log', { force: true })`)).toBeNull()
-    const listed = await open('', files, [], { disposable: ['cache/'] })
-    expect(await listed.judge(`fs.rmSync('cache/a')`)).toBeNull()
-  })
-
   it('while its server is still at work, however often that happens, and not once that is quiet', async () => {
     const { judge, state } = await open('', { other: '' })
     const gate = join(state, '../gate')
@@ -235,22 +228,6 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
       writeTree(join(state, '..'), { gate: '' })
       expect(await judge('1')).toBeNull()
     }
-  })
-
-  it('for adding to a log or a cache that its caller has named, unless the project itself lists that place', async () => {
-    const { ask, read } = await open('', { 'my trip.log': '', 'cache/b': '' })
-    const judge = async (path: string, line: string, by = ask) =>
-      readMarks(await by(`fs.appendFileSync('${path}', 'x')`, '', line)).cause
-    expect(await judge('my trip.log', 'GET /add?to=my+trip.log')).toEqual(STATE)
-    expect(await read(`text('my trip.log')`), 'without that ledger').toMatch(/^\d+ $/)
-    expect((await ask(`fs.appendFileSync('my trip.log', 'x')`, '', 'GET /my%20trip.log')).headers).toContainEqual(
-      SAVES_LATE
-    )
-    expect(await judge('cache/b', 'GET /files/cache%2Fb')).toEqual(STATE)
-    expect(await judge('cache/b', 'GET /thumbnails/b?cache=1')).toBeNull()
-    expect(await judge('api.log', 'GET /api/notes')).toBeNull()
-    const listed = await open('', { other: '' }, [], { disposable: ['*.log'] })
-    expect(await judge('app.log', 'GET /app.log', listed.ask)).toBeNull()
   })
 
   it('for a save by a short timer, which that ledger must await too', async () => {
@@ -310,19 +287,12 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     }
   })
 
-  it("and that ledger's session and log line restart no server, unlike a file that it may have cached", async () => {
+  it("and that ledger's log line restarts no server, unlike a file that it may have cached", async () => {
     const start = `const log = fs.openSync('app.log', 'a')`
     const { read, judge, commit } = await open(start, { 'app.log': 'old,', 'sessions/list': '' })
-    expect(await judge(`fs.writeSync(log, 'read,'); fs.writeFileSync('sessions/' + crypto.randomUUID(), 'a')`)).toEqual(
-      STATE
-    )
-    const path = `sessions/${crypto.randomUUID()}`
-    commit({ [path]: 'agreed', 'app.log': 'old,ledger,' })
-    expect(await read(`text('${path}') + text('app.log') + fs.readdirSync('sessions').length`)).toBe(
-      '3 agreedold,ledger,2'
-    )
-    commit({ 'app.log': 'old,ledger,more' })
-    expect(await read(`text('app.log')`)).toBe('1 old,ledger,more')
+    expect(await judge(`fs.writeSync(log, 'read,')`)).toBeNull()
+    commit({ 'app.log': 'old,ledger,' })
+    expect(await read(`text('app.log')`)).toBe('2 old,ledger,')
     commit({ [`sessions/${crypto.randomUUID()}`]: 'made by a form' })
     expect(await read('1')).toBe('1 1')
   })

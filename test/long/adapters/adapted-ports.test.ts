@@ -12,7 +12,7 @@ const serve = (port: string, text: string) =>
   `require('http').createServer((_, response) => response.end('${text}')).listen(${port});`
 
 async function answerOf(script: string, options: object = {}, keys: object = {}): Promise<string | undefined> {
-  const json = { ...NODE, adapteroptions: { linger: 0, ...options } }
+  const json = { ...NODE, adapteroptions: { shutdown: false, ...options } }
   const { send } = await openAdapted(json, { 'bin/app.js': script }, keys)
   return (await send(['POST /'])).answers.map(brief)[0]
 }
@@ -49,7 +49,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         self.send_response(200); self.end_headers(); self.wfile.write(b"app")
 http.server.HTTPServer(("192.0.2.7", 5000), Handler).serve_forever()`
-    const json = { adapter: 'http', binary: '/usr/bin/python3', binargs: ['bin/app.py'], adapteroptions: { linger: 0 } }
+    const json = {
+      adapter: 'http',
+      binary: '/usr/bin/python3',
+      binargs: ['bin/app.py'],
+      adapteroptions: { shutdown: false }
+    }
     const { send } = await openAdapted(json, { 'bin/app.py': script })
     expect((await send(['POST /'])).answers.map(brief)).toEqual(['200 app'])
   })

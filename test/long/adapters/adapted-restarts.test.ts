@@ -8,7 +8,7 @@ import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
 import { findSandboxLack } from '../../helpers/sandbox-lack.js'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
-const SERVER = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], adapteroptions: { linger: 0 } }
+const SERVER = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], adapteroptions: { shutdown: false } }
 const COUNTER = `let count = 0; require('http').createServer((_, response) => response.end(String(++count))).listen(3000)`
 
 it('the clock restarts a server once a day, and every five minutes before wire version 8', async () => {
@@ -43,7 +43,7 @@ for (const sandbox of ['off', 'on'])
     async () => {
       const inBin = ['bin/server.pid', 'bin/tmp', 'bin/tmp/pids/', 'bin/uploads/cache/']
       const local = ['state/server.pid', 'state/logs/', 'state/out', ...inBin]
-      const json = { ...SERVER, data: ['bin/uploads/'], adapteroptions: { linger: 0, local } }
+      const json = { ...SERVER, data: ['bin/uploads/'], adapteroptions: { shutdown: false, local } }
       const { send, read, dir, fileOf } = await openAdapted(
         json,
         { 'bin/app.js': LITTERING, 'bin/tmp/count': '-' },

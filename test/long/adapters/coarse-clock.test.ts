@@ -41,7 +41,12 @@ async function mountCoarseDisk(): Promise<string> {
 describe('an adapted server on a disk with a coarse clock', NEEDS_TRACER, () => {
   it.for([true, false])('sees and stores the usual file times, if times is %s', async (times, { skip }) => {
     skip(!CAN_MOUNT, 'needs root, FUSE and libfuse3-dev')
-    const json = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], adapteroptions: { linger: 0, times } }
+    const json = {
+      adapter: 'http',
+      binary: 'node',
+      binargs: ['bin/app.js'],
+      adapteroptions: { shutdown: false, times }
+    }
     const play = async (parent?: string) => {
       const { send } = await openAdapted(json, { 'bin/app.js': SERVER }, {}, parent)
       const results: string[] = []

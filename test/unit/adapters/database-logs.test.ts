@@ -41,7 +41,6 @@ it('offers neither a log that was found to hold data, nor its folder', () => {
   const kept = ['state/tmp/shop.log']
   expect(offersOf('state/tmp/shop.log', kept)).toEqual([false, false, false])
   expect(offersOf('state/tmp/page', kept).slice(0, 2)).toEqual([false, false])
-  expect(proposeDisposable(['state/orders.log'], {}, '')).toEqual([])
 })
 
 it('knows other logs of databases by their content or their neighbours', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
-import { DEFAULT_DISPOSABLE, findEntry } from '../../../src/adapters/http/disposable.js'
+import { findEntry } from '../../../src/adapters/http/disposable.js'
 import { judgeRead } from '../../../src/adapters/http/read-verdict.js'
 import { type AdapterOptions, checkOption } from '../../../src/adapters/options.js'
 import { describeWritten, proposeDisposable } from '../../../src/cli/debug/check/adapters/disposable.js'
@@ -9,7 +9,7 @@ const argumentsOf = (options: Partial<AdapterOptions>) => toArguments({ name: 'h
 
 describe('the option disposable', () => {
   it('matches whole names only', () => {
-    const list = [...DEFAULT_DISPOSABLE, 'bin/var/tmp/', 'state/seen', 'table:hits']
+    const list = ['cache/', '*.log', 'bin/var/tmp/', 'state/seen', 'table:hits']
     const listed = ['cache/', 'a/cache/b/c', 'a/app.log', 'var/tmp/a', 'seen']
     const others = [
       'cache',
@@ -39,13 +39,13 @@ describe('the option disposable', () => {
 
   it('spares a read its ledger only if it covers all that the read may have written', () => {
     const facts = { changes: [{ path: 'a.log' }], stray: null, status: 500, hasReadOnlyFiles: false, isExcepted: false }
-    expect(judgeRead(facts, DEFAULT_DISPOSABLE)).toEqual({ needsLedger: false, droppedBy: ['*.log'] })
+    expect(judgeRead(facts, ['*.log'])).toEqual({ needsLedger: false, droppedBy: ['*.log'] })
     for (const more of [
       { changes: [{ path: 'a.log' }, { path: 'a' }] },
       { stray: 'bin/a' },
       { hasReadOnlyFiles: true }
     ])
-      expect(judgeRead({ ...facts, ...more }, DEFAULT_DISPOSABLE).needsLedger).toBe(true)
+      expect(judgeRead({ ...facts, ...more }, ['*.log']).needsLedger).toBe(true)
   })
 
   it('is proposed for logs and caches, and not beside data', () => {

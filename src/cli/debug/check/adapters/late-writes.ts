@@ -3,7 +3,7 @@
  * come from the profiling run of `hp-p2p check` (src/adapters/http/late-write-profiler.ts). Both options make every
  * ledger slower, so a doubtful finding counts only once `check` has seen a restart lose data.
  */
-import { type AdapterOptions, DEFAULT_OPTIONS, LINGER_MS_MAX, overtimeOf } from '../../../../adapters/options.js'
+import { type AdapterOptions, LINGER_MS_MAX } from '../../../../adapters/options.js'
 import type { LateWrite, Profile } from '../../../../adapters/profile.js'
 import { type Need, needOf, proposeLocal } from './needs.js'
 
@@ -43,15 +43,9 @@ export function judgeLateWrites(
 
   if (needs.length > 0 || (options.shutdown && atShutdown.length > 0)) return { needs, notes: [] }
   const doubt = atShutdown.find(isData)
-  // Only the author knows whether the inputs reach every save, so this is a note and no proposed setting.
-  const overtimeMs = options.overtime === undefined ? overtimeOf({ ...DEFAULT_OPTIONS, ...options }) : 0
-  const cost =
-    overtimeMs > 0 &&
-    `a login or search by POST that writes nothing can delay its ledger by ${overtimeMs} ms: if the inputs reach every route that saves, add "overtime": 0 to "adapteroptions"`
   const notes = [
-    hasUnsaved
-      ? `an input was acknowledged, and wrote nothing within 5 s: if it should change data, then that change can be lost${cost ? `. Otherwise, ${cost}` : ''}`
-      : late.some(isAwaited) && cost,
+    hasUnsaved &&
+      'an input was acknowledged, and wrote nothing within 5 s: if it should change data, then that change can be lost',
     doubt && `the server writes ${doubt.path} when it is stopped: if it saves data only then, set "shutdown": true`
   ]
   return { needs, notes: notes.filter((note) => typeof note === 'string') }

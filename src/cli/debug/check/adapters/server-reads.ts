@@ -163,7 +163,7 @@ function isOutdated(
 async function findCache(visits: Visits, gaps: Gap[], answers: Answer[]): Promise<Need[]> {
   const reference = await visits.reference()
   const stale = gaps.filter((gap) => gap.call.isRead && (!gap.isNumeric || isOutdated(visits, gap, answers, reference)))
-  if (stale.length === 0 || visits.options.restart) return []
+  if (stale.length === 0 || !visits.options.keepreader) return []
   const freshAt = stale.map(({ at }) => at)
   const about = 'checking whether the server for reads caches its data'
   const fresh = await visits.play({ about, hasReader: true, freshAt, lastAt: Math.max(...freshAt) })
@@ -171,7 +171,7 @@ async function findCache(visits: Visits, gaps: Gap[], answers: Answer[]): Promis
   const gap = stale.find(({ at }) => !left.some((other) => other.at === at))
   if (gap === undefined) return []
   const problem = `the answer to input ${gap.call.input + 1} is outdated as a read, because the server caches its data`
-  return [needOf('restart', true, problem)]
+  return [needOf('keepreader', false, problem)]
 }
 
 /**
@@ -179,7 +179,7 @@ async function findCache(visits: Visits, gaps: Gap[], answers: Answer[]): Promis
  * is advised in a note, and only if a page was seen to follow a change without a restart.
  */
 export async function adviseKeeping(visits: Visits): Promise<string[]> {
-  if (!visits.hasRestartedReader || visits.options.keepreader || visits.options.restart) return []
+  if (!visits.hasRestartedReader || visits.options.keepreader) return []
   const about = 'checking whether pages stay up to date without a restart'
   const answers = await visits.play({ about, hasReader: true, keepsReader: true })
   if (visits.hasRestartedReader) return []

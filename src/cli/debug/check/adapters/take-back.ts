@@ -18,7 +18,7 @@ export const showsLoss = ({ leaks, needs = [], ledgers }: CheckReport): boolean 
 
 /** True if a check has come to the end of its visits, and has lost nothing there. */
 export const isWhole = (report: CheckReport): boolean =>
-  !showsLoss(report) && (report.ok || report.needs?.every(({ key }) => key === 'restart') === true)
+  !showsLoss(report) && (report.ok || report.needs?.every(({ key }) => key === 'keepreader') === true)
 
 /** Leaves out the proposals that would throw away what is known to be data. */
 export const withoutKept = (needs: Need[], kept: readonly string[] = []): Need[] =>
