@@ -10,12 +10,13 @@ import {
   orNull,
   type SharedLedgers,
   summary,
-  view
+  view,
+  visitBusy
 } from '../storage/ledger/index.js'
 import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type LedgersFound } from './admin-api/index.js'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
-const SEARCHED = { ledgers: 5000, bytes: 32 * 1024 * 1024, ms: 5000 }
+const SEARCHED = { bytes: 32 * 1024 * 1024, ms: 5000 }
 
 /** The contract libraries wrap each message in a frame, whose head would make text look like binary data. */
 function unwrapFrames(content: Uint8Array): Uint8Array[] {
@@ -78,29 +79,22 @@ export async function listLedgers(store: SharedLedgers, from: number, count: num
 /** Finds the kept ledgers that ran a user's inputs, also as a retry. It reads all that ran any. */
 export async function searchLedgers(store: SharedLedgers, search: LedgerSearch): Promise<LedgersFound> {
   const { user, from, upwards = false, count = DEFAULT_LEDGERS } = search
-  const oldest = store.oldest()
-  const newest = store.tip().seq
+  const [start, to] = upwards ? [1, Infinity] : [Infinity, 1]
   const ledgers: LedgerSummary[] = []
-  let seq = upwards ? Math.max(oldest, from ?? oldest) : Math.min(newest, from ?? newest)
   let bytes = 0
+  let isLate = false
   const deadline = performance.now() + SEARCHED.ms
-  for (let examined = 0; seq >= oldest && seq <= newest; examined++, seq += upwards ? 1 : -1) {
-    const isLate = examined > 0 && performance.now() > deadline
-    if (ledgers.length === count || examined === SEARCHED.ledgers || bytes >= SEARCHED.bytes || isLate)
-      return { ledgers, next: seq }
-    const range = await store.rangeOf(seq)
-    // The loop's next step leaves the gap.
-    if (seq < range.first()) {
-      seq = upwards ? range.first() - 1 : (store.earlier().findLast(({ last }) => last < seq)?.last ?? 0) + 1
-      continue
-    }
-    const end = upwards ? Math.max(seq, Math.min(newest, range.tip().seq)) : range.first()
-    seq = await store.activity.skipWithoutInputs(seq, end)
-    const ledger = await range.ledger(seq)
-    const inputs = ledger === null ? [] : workOf(ledger)
+  for await (const { seq, ledger } of visitBusy(store, { from: from ?? start, to, upwards })) {
+    if (bytes >= SEARCHED.bytes || isLate) return { ledgers, next: seq }
+    const found = await ledger()
+    const inputs = found === null ? [] : workOf(found)
     for (const { content } of inputs) bytes += content.length
-    const row = inputs.some((input) => input.user.startsWith(user)) ? await summary(range, seq) : null
-    if (row !== null) ledgers.push(row)
+    const row = inputs.some((input) => input.user.startsWith(user)) && (await summary(await store.rangeOf(seq), seq))
+    if (row && ledgers.push(row) === count) {
+      const next = seq + (upwards ? 1 : -1)
+      return { ledgers, next: next >= store.oldest() && next <= store.tip().seq ? next : null }
+    }
+    isLate = performance.now() > deadline
   }
   return { ledgers, next: null }
 }

@@ -1,8 +1,9 @@
 /** Turns one ledger into rows of the list of requests, and filters them. Stores and exported files both go through here. */
 
 import { EMPTY_OUTPUTS_ROOT } from '../../base/codec/index.js'
-import type { Ledger, LedgerHeader, UserOutput } from '../../base/model/index.js'
+import type { Ledger } from '../../base/model/index.js'
 import { hasEffect } from '../../base/model/retry.js'
+import type { Outcome } from '../../storage/ledger/index.js'
 import { isoTime } from '../../storage/ledger/views.js'
 import type { LoggedLine, RequestFilter, RequestOutcome, RequestRow, RequestText } from '../admin-api/request-list.js'
 import { createInflateBudget, decodeMessage, type InflateBudget, isText, unescapeForm } from './decoding.js'
@@ -14,12 +15,9 @@ const LINES = { listed: 60, length: 400 }
 const RAW_ERROR = /^error: /
 const HTTP_ERROR = /^HTTP [45]\d\d(\r?\n|$)/
 
-export interface ExecutedLedger {
+export interface ExecutedLedger extends Outcome {
   ledger: Ledger
   config: Interface
-  /** The next header, which has the result of this ledger. */
-  next: LedgerHeader | null
-  outputs: UserOutput[] | null
   lines: LoggedLine[]
 }
 

@@ -5,7 +5,7 @@ import type { Ledger } from '../../base/model/index.js'
 import { CLOCK_KEY } from '../../base/model/jobs.js'
 import { workOf } from '../../base/model/retry.js'
 import { contractPaths } from '../../config/index.js'
-import type { SharedLedgers } from '../../storage/ledger/index.js'
+import { type SharedLedgers, visitBusy } from '../../storage/ledger/index.js'
 import { IntegrationStore } from '../../users/integrations/store.js'
 import { REQUESTS_LISTED, type RequestRow, type RequestSearch, type RequestsFound } from '../admin-api/request-list.js'
 import type { ArchiveSource } from '../backup/archive.js'
@@ -13,7 +13,7 @@ import { type ReadOptions, readExportedLedgers } from '../backup/ledger-file.js'
 import type { ExecutedLedger } from './rows.js'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
-const SEARCHED = { ledgers: 2000, bytes: 8 * 1024 * 1024, ms: 2000 }
+const SEARCHED = { bytes: 8 * 1024 * 1024, ms: 2000 }
 /** This bounds a node's answer. A file is read by the command itself, which cuts nothing. */
 const TEXT_LENGTH = 4096
 
@@ -33,23 +33,18 @@ export async function searchRequests(store: SharedLedgers, dir: string, search: 
   let deadline = performance.now() + SEARCHED.ms
   let hasReadLogs = false
   try {
-    let seq = Math.min(store.tip().seq, from?.ledger ?? Infinity)
-    for (let examined = 0, bytes = 0; seq >= Math.max(after + 1, store.oldest()); examined++, seq--) {
-      const isLate = examined > 0 && performance.now() > deadline
-      if (examined === SEARCHED.ledgers || bytes >= SEARCHED.bytes || isLate) return { requests, next: { ledger: seq } }
-      const range = await store.rangeOf(seq)
-      if (seq < range.first()) {
-        // The loop's next step leaves the gap.
-        seq = (store.earlier().findLast(({ last }) => last < seq)?.last ?? 0) + 1
-        continue
-      }
-      seq = await store.activity.skipWithoutInputs(seq, Math.max(after + 1, range.first()))
-      const ledger = await range.ledger(seq)
+    let bytes = 0
+    let isFirst = true
+    for await (const visit of visitBusy(store, { from: from?.ledger ?? Infinity, to: after + 1 }, 'own')) {
+      const { seq } = visit
+      const isLate = !isFirst && performance.now() > deadline
+      if (bytes >= SEARCHED.bytes || isLate) return { requests, next: { ledger: seq } }
+      isFirst = false
+      const ledger = await visit.ledger()
       if (ledger === null) continue
       for (const { content } of workOf(ledger)) bytes += content.length
       if (!workOf(ledger).some((input) => input.user !== CLOCK_KEY && input.user.startsWith(user))) continue
-      const next = await range.header(seq + 1)
-      const outputs = await range.getOutputs(seq)
+      const { next, outputs } = await visit.outcome()
       const lines = await logs.linesOf(seq, ledger.hash)
       // Many short lines cost time and few bytes. The way to the first of them is not counted, so that a search gets on.
       if (!hasReadLogs) deadline = performance.now() + SEARCHED.ms

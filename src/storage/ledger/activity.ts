@@ -20,11 +20,13 @@ import { KEYS } from './keys.js'
 import type { LedgerDb, WriteOp } from './leveldb/db.js'
 import type { KeptRange } from './ranges.js'
 import type { LedgerTable } from './records.js'
+import { RUN } from './runs.js'
+import { Run } from './scan.js'
 
 export const BLOCK_LEDGERS = 1024
 const BLOCKS_CACHED = 2048
 /** One call reads at most this many headers or blocks, so that its caller can pause or give up. */
-const READS_MAX = 32
+const READS_MAX = 4
 
 /** The flags of a header. Zero means that it has not been read. */
 const KNOWN = 1
@@ -80,16 +82,20 @@ export class ActivityIndex {
   }
 
   /**
-   * Walks from `from` towards `to`, up or down, past ledgers that ran no inputs. Returns the ledger at which it has
-   * stopped, which is `to` at the latest and may be idle too.
+   * Walks from `from` towards `to`, up or down, and lists a run of the ledgers that ran inputs. The list ends with the
+   * ledger at which the walk has stopped, which is `to` at the latest and may be idle too.
    */
-  skipWithoutInputs(from: number, to: number): Promise<number> {
-    return this.#skip(RUNS_INPUTS, from, to)
+  withInputs(from: number, to: number): Promise<number[]> {
+    return this.#select(RUNS_INPUTS, from, to, RUN.ledgers)
   }
 
-  /** Like `skipWithoutInputs`, past ledgers that have no agreed outputs. */
+  /** Like `withInputs`, for the ledgers that have agreed outputs. */
+  async withOutputs(from: number, to: number, count = RUN.ledgers): Promise<number[]> {
+    return (await this.#select(AGREES_ON_OUTPUTS, from + 1, to + 1, count)).map((seq) => seq - 1)
+  }
+
   async skipWithoutOutputs(from: number, to: number): Promise<number> {
-    return (await this.#skip(AGREES_ON_OUTPUTS, from + 1, to + 1)) - 1
+    return (await this.withOutputs(from, to, 1))[0] as number
   }
 
   /**
@@ -125,14 +131,13 @@ export class ActivityIndex {
     return seqs
   }
 
-  async #skip(flag: number, from: number, to: number): Promise<number> {
-    const step = Math.sign(to - from)
-    for (let seq = from, reads = 0; seq !== to; seq += step) {
-      let flags = this.#cached(seq)
-      if (flags === 0 && reads++ < READS_MAX) flags = await this.#read(seq)
-      if (!rulesOut(flags, flag)) return seq
+  async #select(flag: number, from: number, to: number, count: number): Promise<number[]> {
+    const seqs: number[] = []
+    for (let seq = from, reads = 0; ; seq += Math.sign(to - from)) {
+      const flags = this.#cached(seq)
+      if (seq === to || (flags === 0 && reads++ === READS_MAX)) return [...seqs, seq]
+      if (!rulesOut(flags || (await this.#read(seq)), flag) && seqs.push(seq) === count) return seqs
     }
-    return to
   }
 
   #cached(seq: number): number {
@@ -144,23 +149,37 @@ export class ActivityIndex {
     const block = this.#blockAt(seq)
     const { flags } = block
     const at = seq % BLOCK_LEDGERS
-    if (!block.isLoaded) await this.#load(blockEndOf(seq), block)
-    if (flags[at] !== 0) return flags[at] as number
-    const entry = await orNull(this.#table.entry(seq))
-    if (entry === null) return 0
-    flags[at] = flagsOf(entry.header)
-    const end = flags.includes(0) ? null : await orNull(this.#table.entry(blockEndOf(seq)))
-    if (end !== null) await this.#save(putOp(end.header.seq, flags, end.hash))
+    const last = blockEndOf(seq)
+    if (!block.isLoaded) {
+      const isStored = await this.#load(last, flags)
+      if (!isStored) await this.#build(last, flags)
+      block.isLoaded = true
+      if (isStored) return flags[at] as number
+    }
+    const entry = flags[at] === 0 ? await orNull(this.#table.entry(seq)) : null
+    if (entry !== null) flags[at] = flagsOf(entry.header)
+    const end = flags.includes(0) ? null : await orNull(this.#table.entry(last))
+    if (end !== null) await this.#save(putOp(last, flags, end.hash))
     return flags[at] as number
   }
 
-  async #load(last: number, block: Block): Promise<void> {
+  async #load(last: number, flags: Uint8Array): Promise<boolean> {
     const value = await orNull(this.#db.get(KEYS.activity(last)))
     const end = value && (await orNull(this.#table.entry(last)))
-    block.isLoaded = true
-    if (value?.length !== CHECKSUM_BYTES + BLOCK_LEDGERS || end === null) return
-    const flags = value.subarray(CHECKSUM_BYTES)
-    if (encodeBlock(flags, end.hash).equals(value)) block.flags.set(flags)
+    if (value?.length !== CHECKSUM_BYTES + BLOCK_LEDGERS || end === null) return false
+    const stored = value.subarray(CHECKSUM_BYTES)
+    if (!encodeBlock(stored, end.hash).equals(value)) return false
+    flags.set(stored)
+    return true
+  }
+
+  /** Only fills in unknown flags, because an append may set some meanwhile. */
+  async #build(last: number, flags: Uint8Array): Promise<void> {
+    const unknown = [...flags.keys()].filter((at) => flags[at] === 0).map((at) => last + 1 - BLOCK_LEDGERS + at)
+    while (unknown.length > 0) {
+      const links = await orNull(new Run(this.#db).readHeaders(unknown.splice(0, RUN.ledgers)))
+      for (const { header } of links ?? []) flags[header.seq % BLOCK_LEDGERS] ||= flagsOf(header)
+    }
   }
 
   #blockAt(seq: number): Block {

@@ -18,6 +18,8 @@ export { FEW_TO_SCAN, type StoredLedger } from './reader.js'
 export { type AcceptedRecoveries, buildRecovery, type RecoveredResult, type Recovery } from './recovery.js'
 export { RESTORED_META } from './restored.js'
 export { followVotes, inRuns, type PreparedRun, RUN, verifyAhead, votesOf } from './runs.js'
+export type { Outcome } from './scan.js'
+export { visitBusy } from './search.js'
 export type { Start } from './start-from.js'
 export {
   KEPT_FOR_OTHERS,

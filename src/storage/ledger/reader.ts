@@ -24,7 +24,8 @@ import { KEYS } from './keys.js'
 import type { LedgerDb } from './leveldb/db.js'
 import type { LedgerEntry } from './link-record.js'
 import type { LedgerTable } from './records.js'
-import { readRun, type ScannedLedger } from './scan.js'
+import { RUN } from './runs.js'
+import { type Outcome, Run, type RunParts, type ScannedLedger } from './scan.js'
 import type { Chain } from './start.js'
 
 export interface StoredLedger {
@@ -118,8 +119,10 @@ export abstract class LedgerReader {
   }
 
   /** Like `get` without the certificate, whose signers would need a read of the ledger before. */
-  async ledger(seq: number): Promise<Ledger | null> {
+  async ledger(seq: number, run?: Run): Promise<Ledger | null> {
     if (seq === 0) return this.started().genesisLedger
+    const scanned = seq < this.first() ? undefined : run?.record(seq)
+    if (scanned !== undefined) return scanned.ledger
     const entry = await this.#entry(seq)
     return entry === null || seq < this.first() ? null : await this.#unlessPruned(seq, this.table.body(entry))
   }
@@ -196,9 +199,9 @@ export abstract class LedgerReader {
   async *scan(from: number, toInclusive: number, { withOutputs = false } = {}): AsyncGenerator<ScannedLedger[]> {
     const to = Math.min(toInclusive, this.tip().seq)
     for (let seq = Math.max(from, 1); seq <= to; ) {
-      const run = to - seq < FEW_TO_SCAN ? null : await orNull(readRun(this.db, seq, to, withOutputs))
+      const run = to - seq < FEW_TO_SCAN ? [] : await this.#scanRun(seq, to, withOutputs)
       if (seq < this.first()) return
-      if (run !== null && run.length > 0) {
+      if (run.length > 0) {
         seq += run.length
         yield run
         continue
@@ -210,6 +213,30 @@ export abstract class LedgerReader {
       }
       if (seq <= last) return
     }
+  }
+
+  /** Returns the ledgers from `from` on, as far as they are sound and fit into one run. */
+  async #scanRun(from: number, to: number, withOutputs: boolean): Promise<ScannedLedger[]> {
+    const seqs = Array.from({ length: Math.min(RUN.ledgers, to - from + 1) }, (_, at) => from + at)
+    const run = await this.readRun(seqs, { ledgers: true, outputs: withOutputs ? 'before' : undefined })
+    const sound: ScannedLedger[] = []
+    for (const seq of run.seqs) {
+      const scanned = run.record(seq)
+      if (scanned === undefined) break
+      if (withOutputs) scanned.outputsBefore = run.outputsBefore(scanned.ledger.header)
+      sound.push(scanned)
+    }
+    return sound
+  }
+
+  /** Reads ahead for `ledger` and `outcome`. If LevelDB meets damage, they read each ledger alone. */
+  async readRun(seqs: number[], parts: RunParts): Promise<Run> {
+    return (await orNull(Run.read(this.db, seqs, parts))) ?? new Run(this.db, seqs.slice(0, FEW_TO_SCAN))
+  }
+
+  async outcome(seq: number, run: Run): Promise<Outcome> {
+    const scanned = seq >= this.first() && seq < this.tip().seq ? run.outcome(seq) : undefined
+    return scanned ?? { next: await this.header(seq + 1), outputs: await this.getOutputs(seq) }
   }
 
   async #unlessPruned<T>(seq: number, reading: Promise<T>): Promise<T | null> {

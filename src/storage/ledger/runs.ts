@@ -15,6 +15,8 @@ import { certifiedBytes } from './certificate.js'
 
 /** A run ends with the ledger that reaches either limit. These bound the memory, and the pauses of a running node. */
 export const RUN = { ledgers: 256, bytes: 1024 * 1024 }
+/** A running node must keep voting, so a walk through a run lets other work in after this many ledgers. */
+export const LEDGERS_PER_TURN = 16
 /** The threads work on this many runs beyond the one that is being checked. */
 const RUNS_AHEAD = 2
 

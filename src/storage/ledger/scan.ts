@@ -1,9 +1,10 @@
 /**
- * Reads a run of ledgers with a few calls into LevelDB, where records.ts needs several for each ledger.
+ * Reads many ledgers with a few calls into LevelDB, where records.ts needs several for each ledger. Whatever goes
+ * through the history reads it here: searches, events, exports, backups and `ledger verify`.
  *
- * Every byte is checked as it is there: the link record against its digest in the hash index, and users, inputs and
- * outputs against the hashes in the header. A run simply ends before a ledger that is missing or unsound. The caller
- * then reads that ledger alone, which tells damage from pruning and names the fault.
+ * All that a run hands out is checked as it is there: a link record against its digest in the hash index, and users,
+ * inputs and outputs against the hashes in the headers. A part that is missing or unsound reads as undefined. The
+ * caller then reads that ledger alone, which tells damage from pruning and names the fault.
  */
 import {
   CodecError,
@@ -22,8 +23,8 @@ import {
   type ParsedRecord
 } from '../../base/codec/index.js'
 import { blake3Hex } from '../../base/crypto/index.js'
-import type { Hash, LedgerHeader } from '../../base/model/index.js'
-import { checkContent } from './check.js'
+import type { Hash, LedgerHeader, UserOutput } from '../../base/model/index.js'
+import { checkContent, type LedgerLink } from './check.js'
 import { decodeSeq, KEYS } from './keys.js'
 import type { LedgerDb } from './leveldb/db.js'
 import { RUN } from './runs.js'
@@ -39,74 +40,136 @@ export interface ScannedLedger extends ParsedRecord {
   outputsBefore: Uint8Array | 'none' | 'unread'
 }
 
-type Link = NonNullable<ReturnType<typeof parseLink>>
-
-/** Returns the ledgers from `from` on, as far as they are sound and fit into one run. @throws LedgerStoreError */
-export async function readRun(db: LedgerDb, from: number, to: number, withOutputs: boolean): Promise<ScannedLedger[]> {
-  const inputs = await db.values(KEYS.allInputs, { from, to: Math.min(to, from + RUN.ledgers - 1) }, RUN.bytes)
-  const outputs = withOutputs
-    ? await db.values(KEYS.allOutputs, { from: from - 1, to: inputs.to - 1 }, RUN.bytes)
-    : null
-  const links = await readLinks(db, from, outputs === null ? inputs.to : outputs.to + 1)
-  const userLists = await readUserLists(db, links)
-  const run: ScannedLedger[] = []
-  let bytes = 0
-  for (const link of links) {
-    const { seq, usersHash } = link.header
-    const users = userLists.get(usersHash)
-    if (users === undefined || bytes >= RUN.bytes) break
-    const own = inputs.values.get(seq)
-    const body = own === undefined ? users : Buffer.concat([users, own])
-    const scanned = unlessMalformed(() => assemble(link, body))
-    if (scanned === null) break
-    if (outputs !== null) scanned.outputsBefore = judgeOutputs(link.header, outputs.values.get(seq - 1))
-    run.push(scanned)
-    bytes += body.length
-  }
-  return run
+/** What became of a ledger's execution. */
+export interface Outcome {
+  /** From the next header, or null if there is none. */
+  next: Pick<LedgerHeader, 'result' | 'retry'> | null
+  /** Null if they are not stored. */
+  outputs: UserOutput[] | null
 }
 
-async function readLinks(db: LedgerDb, from: number, to: number): Promise<Link[]> {
-  const links: Link[] = []
-  for (const bytes of await db.getMany(Array.from({ length: to - from + 1 }, (_, at) => KEYS.ledger(from + at)))) {
-    const link = bytes && unlessMalformed(() => parseLink(bytes))
-    if (!link || link.header.seq !== from + links.length) break
-    links.push(link)
+export interface RunParts {
+  ledgers?: boolean
+  /** The outputs of each ledger, or of the one before it. */
+  outputs?: 'own' | 'before' | undefined
+}
+
+type Link = ReturnType<typeof parseLink>
+
+export class Run {
+  #seqs: number[]
+  /** A link record that is not `#indexed` may be damaged. */
+  readonly #links = new Map<number, Link>()
+  readonly #indexed = new Set<Link>()
+  readonly #users = new Map<Hash, Uint8Array | undefined>([[EMPTY_USERS_HASH, NO_BYTES]])
+  #inputs = new Map<number, Uint8Array>()
+  #outputs = new Map<number, Uint8Array>()
+
+  /** A new run knows nothing. */
+  constructor(
+    private readonly db: LedgerDb,
+    seqs: number[] = []
+  ) {
+    this.#seqs = seqs
   }
-  const index = await db.getMany(links.map(({ hash }) => KEYS.hash(hash)))
-  const unsound = links.findIndex(({ header, bytes }, at) => {
-    const indexed = decodeSeq(index[at] ?? null)
-    return indexed?.seq !== header.seq || indexed.hash !== blake3Hex(bytes)
-  })
-  return unsound < 0 ? links : links.slice(0, unsound)
+
+  /** Reads as many of these ledgers as fit into a run. They ascend or descend. @throws LedgerStoreError */
+  static async read(db: LedgerDb, seqs: number[], { ledgers, outputs }: RunParts): Promise<Run> {
+    const run = new Run(db, seqs)
+    if (ledgers) run.#inputs = await run.#readValues(KEYS.allInputs, 0)
+    if (outputs) run.#outputs = await run.#readValues(KEYS.allOutputs, outputs === 'own' ? 0 : -1)
+    if (outputs === 'own') await run.#readLinks(run.#seqs.map((seq) => seq + 1))
+    if (ledgers) await run.#readUsers(await run.readHeaders(run.#seqs))
+    return run
+  }
+
+  /** The ledgers that did fit, which are at least one. */
+  get seqs(): readonly number[] {
+    return this.#seqs
+  }
+
+  /** Returns the sound ones, in the order given. @throws LedgerStoreError */
+  async readHeaders(seqs: readonly number[]): Promise<LedgerLink[]> {
+    await this.#readLinks(seqs)
+    const links = seqs.map((seq) => this.#links.get(seq)).filter((link) => link !== undefined)
+    const index = await this.db.getMany(links.map(({ hash }) => KEYS.hash(hash)))
+    for (const [at, link] of links.entries()) {
+      const indexed = decodeSeq(index[at] ?? null)
+      if (indexed?.seq === link.header.seq && indexed.hash === blake3Hex(link.bytes)) this.#indexed.add(link)
+    }
+    return links.filter((link) => this.#indexed.has(link))
+  }
+
+  record(seq: number): ScannedLedger | undefined {
+    const link = this.#links.get(seq)
+    const users = link && this.#indexed.has(link) ? this.#users.get(link.header.usersHash) : undefined
+    if (link === undefined || users === undefined) return undefined
+    const own = this.#inputs.get(seq)
+    return unlessMalformed(() => assemble(link, own === undefined ? users : Buffer.concat([users, own])))
+  }
+
+  /** The next link record needs no index here: damage cannot make its root fit the outputs. */
+  outcome(seq: number): Outcome | undefined {
+    const next = this.#links.get(seq + 1)?.header
+    if (next?.result.status !== 'ok') return undefined
+    const stored = this.#outputs.get(seq)
+    const outputs = stored ? unlessMalformed(() => decodeOutputList(stored)) : []
+    const root = outputs && (stored ? outputsRootOf(outputs) : EMPTY_OUTPUTS_ROOT)
+    return outputs && root === next.result.outputsRoot ? { next, outputs } : undefined
+  }
+
+  /** See `ScannedLedger`. */
+  outputsBefore({ seq, result }: LedgerHeader): ScannedLedger['outputsBefore'] {
+    if (result.status !== 'ok') return 'none'
+    if (this.outcome(seq - 1) === undefined) return 'unread'
+    return result.outputsRoot === EMPTY_OUTPUTS_ROOT ? 'none' : (this.#outputs.get(seq - 1) as Uint8Array)
+  }
+
+  /** Values may be large, so this drops the ledgers whose values do not fit. */
+  async #readValues(prefix: typeof KEYS.root, offset: number): Promise<Map<number, Uint8Array>> {
+    const [first = 0, last = 0] = [this.#seqs[0], this.#seqs.at(-1)]
+    const { values, to } = await this.db.values(prefix, first + offset, last + offset, RUN.bytes)
+    this.#seqs = this.#seqs.filter((seq) => Math.abs(seq - first) <= Math.abs(to - offset - first))
+    return values
+  }
+
+  async #readLinks(seqs: readonly number[]): Promise<void> {
+    const wanted = seqs.filter((seq) => !this.#links.has(seq))
+    for (const [at, bytes] of (await this.db.getMany(wanted.map(KEYS.ledger))).entries()) {
+      const link = bytes && unlessMalformed(() => parseLink(bytes))
+      if (link && link.header.seq === wanted[at]) this.#links.set(link.header.seq, link)
+    }
+  }
+
+  /** Drops the ledgers whose user lists do not fit. Each ledger gets a list of its own, so a shared one counts for all. */
+  async #readUsers(links: LedgerLink[]): Promise<void> {
+    const wanted = [...new Set(links.map(({ header }) => header.usersHash))].filter((hash) => !this.#users.has(hash))
+    let bytes = 0
+    for (const { header } of links) {
+      if (bytes >= RUN.bytes) return void this.#seqs.splice(this.#seqs.indexOf(header.seq))
+      if (!this.#users.has(header.usersHash)) {
+        const hashes = wanted.splice(0, USER_LISTS)
+        const lists = await this.db.getMany(hashes.map(KEYS.users))
+        for (const [at, hash] of hashes.entries()) this.#users.set(hash, lists[at])
+      }
+      bytes += this.#users.get(header.usersHash)?.length ?? 0
+    }
+  }
 }
 
 /** The ledger's hash comes from its certificate. The index confirms it, since it has the record's digest under it. */
 function parseLink(bytes: Uint8Array) {
   const parts = decodeRecordParts(bytes)
   const { certificate } = parts
-  if (certificate === undefined || parts.body.length > 0) return null
+  if (certificate === undefined || parts.body.length > 0) throw new CodecError('malformed', 'it is not a link record')
   return { bytes, parts, certificate, header: decodeLedgerHeader(parts.header), hash: hashOf(certificate.hash, 'hash') }
 }
 
-async function readUserLists(db: LedgerDb, links: Link[]): Promise<Map<Hash, Uint8Array | undefined>> {
-  const lists = new Map<Hash, Uint8Array | undefined>([[EMPTY_USERS_HASH, NO_BYTES]])
-  const wanted = [...new Set(links.map(({ header }) => header.usersHash))].filter((hash) => !lists.has(hash))
-  for (let bytes = 0; wanted.length > 0 && bytes < RUN.bytes; ) {
-    const hashes = wanted.splice(0, USER_LISTS)
-    for (const [at, list] of (await db.getMany(hashes.map(KEYS.users))).entries()) {
-      lists.set(hashes[at] as Hash, list)
-      bytes += list?.length ?? 0
-    }
-  }
-  return lists
-}
-
-function assemble({ bytes, parts, certificate, header, hash }: Link, body: Uint8Array): ScannedLedger | null {
+function assemble({ bytes, parts, certificate, header, hash }: Link, body: Uint8Array): ScannedLedger | undefined {
   const content: LedgerBody = body.length === 0 ? { users: [], inputs: [] } : decodeLedgerBody(body)
   const config = parts.config.length === 0 ? null : decodeConsensusConfig(parts.config)
   const ledger = { header, hash, config, ...content }
-  if (checkContent(ledger) !== null) return null
+  if (checkContent(ledger) !== null) return undefined
   return {
     ledger,
     certificate: (unl) => certificateFromPb(certificate, unl),
@@ -115,18 +178,11 @@ function assemble({ bytes, parts, certificate, header, hash }: Link, body: Uint8
   }
 }
 
-function judgeOutputs({ result }: LedgerHeader, stored: Uint8Array | undefined): ScannedLedger['outputsBefore'] {
-  if (result.status !== 'ok') return 'none'
-  const root = stored ? unlessMalformed(() => outputsRootOf(decodeOutputList(stored))) : EMPTY_OUTPUTS_ROOT
-  if (root !== result.outputsRoot) return 'unread'
-  return stored && root !== EMPTY_OUTPUTS_ROOT ? stored : 'none'
-}
-
-function unlessMalformed<T>(decode: () => T): T | null {
+function unlessMalformed<T>(decode: () => T): T | undefined {
   try {
     return decode()
   } catch (error) {
-    if (error instanceof CodecError) return null
+    if (error instanceof CodecError) return undefined
     throw error
   }
 }

@@ -18,7 +18,7 @@ import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
 import type { KeptRange } from './ranges.js'
 import { FEW_TO_SCAN } from './reader.js'
 import type { Recovery } from './recovery.js'
-import { followVotes, userSignaturesOf, verifyAhead } from './runs.js'
+import { followVotes, LEDGERS_PER_TURN, userSignaturesOf, verifyAhead } from './runs.js'
 import type { ScannedLedger } from './scan.js'
 import type { SharedLedgers } from './store.js'
 import { TrustChain } from './trust.js'
@@ -68,8 +68,6 @@ export interface VerifyReport {
 }
 
 const PROGRESS_EVERY = 256
-/** A running node must keep voting, also if no thread can take the signatures. */
-const LEDGERS_PER_TURN = 16
 
 /**
  * Verifies the stored chain, and stops at the first problem. The milestones are followed from the genesis on. Each

@@ -112,7 +112,7 @@ export class EventRanges {
     const lines: Buffer[] = []
     let seq = first
     for (let bytes = 0; seq <= stop && bytes < range.bytes; seq++) {
-      seq = log.summaries.skipIdle(seq, stop)
+      seq = log.summaries.skipUntimed(seq, stop, reader.masks)
       const find = () => (log.summaries.rulesOut(seq, reader.masks) ? null : log.find(seq))
       while (find() === undefined) {
         asker.signal.throwIfAborted()

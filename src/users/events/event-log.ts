@@ -10,15 +10,15 @@ import { Changes } from '../../base/util/collections/changes.js'
 import { restAfter } from '../../base/util/pause.js'
 import { JobLine } from './job-line.js'
 import { LedgerEvents } from './ledger-events.js'
-import { Summaries } from './summaries.js'
+import { matches, Summaries } from './summaries.js'
 import type { EventArchive, Head } from './types.js'
 
 const CACHED_LEDGERS = 1024
 const CACHED_BYTES = 32 * 1024 * 1024
 /** Ledgers without outputs are known before the executor reaches them. This many wait for the ledgers before them. */
 const EARLY_MAX = 1024
-/** One job that reads from the store ends when it reaches any of these limits. Only `span` counts idle ledgers. */
-const TURN = { ms: 10, ledgers: 256, span: 16_384, bytes: 1024 * 1024 }
+/** One job reads one run from the store, and passes at most this many idle ledgers. */
+const SPAN = 16_384
 /** Peers are asked this often for a ledger's outputs, since a node that has just started may have no peers yet. */
 const FETCH_TRIES = 10
 const FETCH_RETRY_MS = 1000
@@ -116,7 +116,7 @@ export class EventLog {
 
   /** Reads a ledger for `find`, and some that the reader will need next. */
   async load(seq: number, reader: Reader): Promise<void> {
-    const isHere = await this.#store.run(reader.address, () => this.#readFrom(seq, reader))
+    const isHere = await this.#store.run(reader.address, () => this.#readFrom(seq, seq + SPAN, reader))
     if (!isHere) await this.#peers.run(reader.address, () => this.#fetch(seq, reader))
   }
 
@@ -160,35 +160,31 @@ export class EventLog {
     if (ledger.lines.length > 0) this.#cache.set(ledger.seq, ledger)
   }
 
-  /** Returns false if the first ledger's outputs are not in the store. */
-  async #readFrom(first: number, { masks, signal }: Reader): Promise<boolean> {
-    const endMs = performance.now() + TURN.ms
-    const last = Math.min(this.#head.seq, first + TURN.span)
-    for (let seq = first, count = 0, bytes = 0; seq <= last && bytes < TURN.bytes && !signal.aborted; seq++) {
-      if (count++ > TURN.ledgers) break
-      // The reader waits for the first ledger, even if it is idle.
-      if (seq > first) seq = await this.#skipIdle(seq, last)
-      if (this.summaries.rulesOut(seq, masks) || this.find(seq) !== undefined) continue
-      const found = await this.#archive.read(seq)
-      if (found === null) return seq > first
-      this.#remember(new LedgerEvents(seq, found.timeMs, found.list))
-      bytes += found.list.length
-      if (seq > first && performance.now() >= endMs) break
-    }
-    return true
+  /** Keeps only the summaries of the ledgers that the reader will skip. Returns false if `first` is not in the store. */
+  async #readFrom(first: number, last: number, { masks, signal }: Reader): Promise<boolean> {
+    if (signal.aborted || this.#isKnown(first, masks)) return true
+    const summaries = new Map<number, number>()
+    const { next, wanted } = await this.#archive.read(first, Math.min(last, this.#head.seq), {
+      knows: (seq) => this.summaries.skipUntimed(seq, seq + 1, masks) > seq || this.summaries.rulesOut(seq, masks),
+      wants: (seq, list) => {
+        const { summary } = new LedgerEvents(seq, 0, list)
+        summaries.set(seq, summary)
+        // The reader waits for the first ledger, even if it is idle.
+        return seq === first || matches(summary, masks)
+      }
+    })
+    for (let seq = first; seq < next; seq++) this.summaries.addUntimed(seq, summaries.get(seq) ?? 0)
+    for (const { seq, timeMs, list } of wanted) this.#remember(new LedgerEvents(seq, timeMs, list))
+    return wanted[0]?.seq === first
   }
 
-  async #skipIdle(from: number, to: number): Promise<number> {
-    const seq = await this.#archive.skipIdle(from, to)
-    this.summaries.addIdle(from, seq)
-    return seq
+  #isKnown(seq: number, masks: readonly number[]): boolean {
+    return this.summaries.rulesOut(seq, masks) || this.find(seq) !== undefined
   }
 
-  async #fetch(seq: number, { masks, signal }: Reader): Promise<void> {
-    for (let tries = 1; !signal.aborted; tries++) {
-      if (this.summaries.rulesOut(seq, masks) || this.find(seq) !== undefined) return
-      const found = (await this.#archive.fetch(seq)) ? await this.#archive.read(seq) : null
-      if (found !== null) return this.#remember(new LedgerEvents(seq, found.timeMs, found.list))
+  async #fetch(seq: number, reader: Reader): Promise<void> {
+    for (let tries = 1; !reader.signal.aborted && !this.#isKnown(seq, reader.masks); tries++) {
+      if ((await this.#archive.fetch(seq)) && (await this.#readFrom(seq, seq, reader))) return
       if (this.#archive.awaitsOutputs())
         return void this.#absent.set(seq, { state: 'awaited', untilMs: performance.now() + AWAITED_MS })
       if (tries === FETCH_TRIES || performance.now() < this.#noRetriesUntilMs) {

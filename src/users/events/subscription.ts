@@ -161,11 +161,12 @@ export class ServedSubscription {
       if (this.#needsState) continue
       const { count } = this.#cursor
       // The cursor never rests on a skipped ledger, because it would lack the time that reveals a fork.
-      const seq = count === null ? log.summaries.skipIdle(this.#cursor.seq + 1, head.seq) : this.#cursor.seq
+      const { masks } = this.#reader
+      const seq = count === null ? log.summaries.skipUntimed(this.#cursor.seq + 1, head.seq, masks) : this.#cursor.seq
       if (seq > head.seq) return true
       if (this.#outBytes >= CHUNK_BYTES) break
       passed += Math.max(0, seq - this.#cursor.seq - 1)
-      if (log.summaries.rulesOut(seq, this.#reader.masks)) {
+      if (log.summaries.rulesOut(seq, masks)) {
         this.#moveTo(seq)
         continue
       }

@@ -21,7 +21,7 @@ export const SUMMARIZED_LEDGERS = 2 ** 21
 const OLDER_BLOCKS = 128
 /** These stand in place of a ledger's time. */
 const UNREAD = -1
-const IDLE = -2
+const UNTIMED = -2
 
 interface Block {
   summaries: Int32Array
@@ -61,6 +61,11 @@ export function masksOf(patterns: readonly string[]): number[] {
   })
 }
 
+/** False if a ledger with this summary certainly has no event for these masks. */
+export function matches(summary: number, masks: readonly number[]): boolean {
+  return summary !== 0 && masks.some((mask) => (summary & mask) === mask)
+}
+
 /** The summaries and times of the ledgers that this process has seen or read. They outlive the pruning of the ledgers. */
 export class Summaries {
   readonly #blocks = new Map<number, Block>()
@@ -71,18 +76,19 @@ export class Summaries {
     block.times[seq % BLOCK_LEDGERS] = timeMs
   }
 
-  /** Notes that these ledgers have no events, although they were not read. */
-  addIdle(from: number, before: number): void {
-    for (let seq = from; seq < before; seq++) {
-      const { times } = this.#blockAt(seq)
-      if (times[seq % BLOCK_LEDGERS] === UNREAD) times[seq % BLOCK_LEDGERS] = IDLE
-    }
+  /** Notes a ledger whose time was not read, unless it has a summary. */
+  addUntimed(seq: number, summary: number): void {
+    if (this.#blockAt(seq).times[seq % BLOCK_LEDGERS] === UNREAD) this.add(seq, UNTIMED, summary)
   }
 
-  /** Returns the first ledger from `from` on that `addIdle` has not noted, or else `to`. */
-  skipIdle(from: number, to: number): number {
+  /** Passes the ledgers that `addUntimed` has noted and that do not match. Returns where it has stopped: `to` at the latest. */
+  skipUntimed(from: number, to: number, masks: readonly number[]): number {
     let seq = from
-    while (seq < to && this.#blocks.get(Math.floor(seq / BLOCK_LEDGERS))?.times[seq % BLOCK_LEDGERS] === IDLE) seq++
+    for (; seq < to; seq++) {
+      const block = this.#blocks.get(Math.floor(seq / BLOCK_LEDGERS))
+      const at = seq % BLOCK_LEDGERS
+      if (block?.times[at] !== UNTIMED || matches(block.summaries[at] as number, masks)) break
+    }
     return seq
   }
 
@@ -112,7 +118,6 @@ export class Summaries {
   rulesOut(seq: number, masks: readonly number[]): boolean {
     const block = this.#blocks.get(Math.floor(seq / BLOCK_LEDGERS))
     if (block === undefined || (block.times[seq % BLOCK_LEDGERS] as number) < 0) return false
-    const summary = block.summaries[seq % BLOCK_LEDGERS] as number
-    return summary === 0 || masks.every((mask) => (summary & mask) !== mask)
+    return !matches(block.summaries[seq % BLOCK_LEDGERS] as number, masks)
   }
 }

@@ -7,6 +7,20 @@ import type { ReadErrorCode, ReadOptions } from '../reads/types.js'
 /** A ledger whose result is final. Its time is null only while the node has not read it. */
 export type Head = Pick<Cursor, 'seq' | 'timeMs'>
 
+export interface EventFilter {
+  /** True spares the read of a ledger after the first. Idle ledgers are spared anyway. */
+  knows(seq: number): boolean
+  /** Gets the events of each ledger that is read. */
+  wants(seq: number, list: Uint8Array): boolean
+}
+
+export interface EventRun {
+  /** The first ledger after the run. */
+  next: number
+  /** Lacks those whose time cannot be read. */
+  wanted: { seq: number; timeMs: number; list: Uint8Array }[]
+}
+
 /** The agreed events that a node has stored. No call rejects. */
 export interface EventArchive {
   /** The oldest ledger that is not pruned. */
@@ -17,10 +31,8 @@ export interface EventArchive {
   awaitsOutputs(): boolean
   /** Null for a ledger that is pruned or damaged. */
   timeOf(seq: number): Promise<number | null>
-  /** Walks up past ledgers without outputs, and returns the ledger at which it has stopped: `to` at the latest. */
-  skipIdle(from: number, to: number): Promise<number>
-  /** Null if the ledger's outputs are not here. The ledger after it must be closed. */
-  read(seq: number): Promise<{ timeMs: number; list: Uint8Array } | null>
+  /** Reads a run of ledgers from `from` on, up to `to` at most. It ends before a ledger whose outputs are not here. */
+  read(from: number, to: number, filter: EventFilter): Promise<EventRun>
   /** Asks the peers for a ledger's outputs, and stores them. Returns false if none has them now. */
   fetch(seq: number): Promise<boolean>
 }

@@ -175,12 +175,12 @@ describe('the list of requests', () => {
     const store = {
       getGenesis: () => null,
       tip: () => ({ seq: 100 }),
-      oldest: () => 1,
+      earlier: () => [],
       first: () => 1,
       rangeOf: async () => store,
-      header: async () => null,
-      getOutputs: async () => null,
-      activity: { skipWithoutInputs: async (seq: number) => seq },
+      activity: { withInputs: async (seq: number) => [seq] },
+      readRun: async (seqs: number[]) => ({ seqs }),
+      outcome: async () => ({ next: null, outputs: null }),
       ledger: async (seq: number) => {
         now += 60_000
         return { hash: HASH, header: { seq, timeMs: 0 }, inputs: [{ user: ADA, content: Buffer.from('a') }] }

@@ -149,23 +149,21 @@ export class LedgerDb {
   }
 
   /**
-   * Reads the values below `prefix` by the numbers in their keys, until they exceed `maxBytes`. The returned `to` says
-   * how far that was. LevelDB may skip a damaged block here, so only `get` proves that a value is absent.
+   * Reads the values below `prefix` by the numbers in their keys, up or down, until they exceed `maxBytes`. The returned
+   * `to` says how far that was. LevelDB may skip a damaged block here, so only `get` proves that a value is absent.
    */
-  async values(
-    prefix: Key,
-    { from, to }: SeqRange,
-    maxBytes: number
-  ): Promise<{ values: Map<number, Uint8Array>; to: number }> {
+  async values(prefix: Key, from: number, to: number, maxBytes: number) {
     const start = `${prefix.toString()}/`
     const values = new Map<number, Uint8Array>()
+    const [low, high] = [Math.min(from, to), Math.max(from, to)]
     try {
-      const range = { gte: start + seqDigits(from), lte: start + seqDigits(to), highWaterMarkBytes: maxBytes }
-      const iterator = this.#level.iterator(range)
+      const range = { gte: start + seqDigits(low), lte: start + seqDigits(high), reverse: to < from }
+      const iterator = this.#level.iterator({ ...range, highWaterMarkBytes: maxBytes })
       let bytes = 0
-      for (const [key, value] of await iterator.nextv(to - from + 1).finally(() => iterator.close())) {
+      const entries = await iterator.nextv(high - low + 1).finally(() => iterator.close())
+      for (const [key, value] of entries) {
         const seq = Number(key.slice(start.length))
-        if (!Number.isInteger(seq) || seq < from || seq > to) continue
+        if (!Number.isInteger(seq) || seq < low || seq > high) continue
         values.set(seq, value)
         bytes += key.length + value.length
         if (bytes > maxBytes) return { values, to: seq }

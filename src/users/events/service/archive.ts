@@ -6,13 +6,13 @@
 
 import type { Logger } from 'pino'
 import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
-import type { AgreedResult, Hash, LedgerHeader, UserOutput } from '../../../base/model/index.js'
+import type { AgreedResult, Hash, UserOutput } from '../../../base/model/index.js'
 import { EVENTS_KEY } from '../../../base/model/reserved-keys.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { Engine } from '../../../engine/api/engine.js'
 import type { EngineStatus } from '../../../engine/api/status.js'
-import type { SharedLedgers } from '../../../storage/ledger/index.js'
-import type { EventArchive } from '../types.js'
+import { orNull, type SharedLedgers } from '../../../storage/ledger/index.js'
+import type { EventArchive, EventFilter, EventRun } from '../types.js'
 
 /** Subscribers can repeat a fault at will, and must not fill the log that way. */
 const FAULT_LOG_MS = 60_000
@@ -36,8 +36,6 @@ export function agreedRootOf({ status, outputsRoot }: AgreedResult): Hash {
 /** Only returns events from outputs that match the agreed outputs root in the next ledger's header. */
 export class StoredEvents implements EventArchive {
   readonly #options: StoredEventsOptions
-  /** Ledgers are read in order, so each header is needed twice. */
-  #lastHeader: LedgerHeader | null = null
   #nextFaultLogMs = 0
 
   constructor(options: StoredEventsOptions) {
@@ -57,27 +55,41 @@ export class StoredEvents implements EventArchive {
   }
 
   timeOf(seq: number): Promise<number | null> {
-    return this.#unlessFaulty(seq, async () => (await this.#headerOf(seq))?.timeMs ?? null)
+    return this.#unlessFaulty(seq, async () => (await this.#options.ledgers.header(seq))?.timeMs ?? null)
   }
 
-  async skipIdle(from: number, to: number): Promise<number> {
-    return (await this.#unlessFaulty(from, () => this.#options.ledgers.activity.skipWithoutOutputs(from, to))) ?? from
-  }
-
-  read(seq: number): Promise<{ timeMs: number; list: Uint8Array } | null> {
-    return this.#unlessFaulty(seq, async () => {
-      const own = await this.#headerOf(seq)
-      const next = await this.#headerOf(seq + 1)
-      if (own === null || next === null) return null
-      const outputs = await this.#options.ledgers.executions.outputs(seq, agreedRootOf(next.result))
-      return outputs && { timeMs: own.timeMs, list: eventsIn(outputs) }
-    })
+  async read(from: number, to: number, { knows, wants }: EventFilter): Promise<EventRun> {
+    const { ledgers } = this.#options
+    const read = async (): Promise<EventRun> => {
+      const later = from < to ? await ledgers.activity.withOutputs(from + 1, to) : []
+      const run = await ledgers.readRun([from, ...later.filter((seq) => !knows(seq))], { outputs: 'own' })
+      const lists = new Map<number, Uint8Array>()
+      let next = from
+      for (const seq of run.seqs) {
+        next = seq
+        const found = seq >= ledgers.first() && seq < ledgers.tip().seq ? run.outcome(seq) : undefined
+        const outputs = found?.outputs ?? (await this.#unlessFaulty(seq, () => this.#readAlone(seq)))
+        if (outputs === null) break
+        const list = eventsIn(outputs)
+        if (wants(seq, list)) lists.set(seq, list)
+        next++
+      }
+      const links = (await orNull(run.readHeaders([...lists.keys()]))) ?? []
+      const times = new Map(links.map(({ header }) => [header.seq, header.timeMs]))
+      const wanted: EventRun['wanted'] = []
+      for (const [seq, list] of lists) {
+        const timeMs = times.get(seq) ?? (await this.timeOf(seq))
+        if (timeMs !== null) wanted.push({ seq, timeMs, list })
+      }
+      return { next, wanted }
+    }
+    return (await this.#unlessFaulty(from, read)) ?? { next: from, wanted: [] }
   }
 
   async fetch(seq: number): Promise<boolean> {
     const { ledgers, engine, signal } = this.#options
     const isHere = await this.#unlessFaulty(seq, async () => {
-      const next = await this.#headerOf(seq + 1)
+      const next = await ledgers.header(seq + 1)
       if (next === null) return false
       const root = agreedRootOf(next.result)
       if ((await ledgers.executions.outputs(seq, root)) !== null) return true
@@ -86,10 +98,10 @@ export class StoredEvents implements EventArchive {
     return isHere === true
   }
 
-  async #headerOf(seq: number): Promise<LedgerHeader | null> {
-    const header = this.#lastHeader?.seq === seq ? this.#lastHeader : await this.#options.ledgers.header(seq)
-    this.#lastHeader = header
-    return header
+  async #readAlone(seq: number): Promise<UserOutput[] | null> {
+    const { ledgers } = this.#options
+    const next = await ledgers.header(seq + 1)
+    return next && (await ledgers.executions.outputs(seq, agreedRootOf(next.result)))
   }
 
   /** A damaged old ledger only loses its events, and must not stop the node. */

@@ -42,6 +42,33 @@ it('a search reads no idle ledger, also once a node has indexed the store of an 
   expect(await search(rig)).toBeLessThan(100)
 })
 
+it('a search reads busy ledgers in runs', async () => {
+  const busy = Array.from({ length: 300 }, (_, at) => 2 * at + 1)
+  const { ledgers, dir } = await sparseChain(601, busy)()
+  const reads = (['get', 'getMany', 'values'] as const).map((name) => vi.spyOn(LedgerDb.prototype, name))
+  onTestFinished(() => void vi.restoreAllMocks())
+  const { requests } = await searchRequests(ledgers, dir, { text: 'ask', count: 1000 })
+  expect(requests.map(({ ledger, answer }) => [ledger, answer?.text]).reverse()).toEqual(
+    busy.map((seq) => [seq, `${seq}`])
+  )
+  expect(reads.flatMap(({ mock }) => mock.calls.map(() => 1)).length).toBeLessThan(30)
+})
+
+it.each([KEYS.ledger(10), KEYS.inputs(10), KEYS.outputs(10)].map(String))(
+  'a search reports a flipped bit at the end of %s, unless it ends before',
+  async (key) => {
+    const rig = await sparseChain(100, [5, 10, 20, 30])()
+    await rig.restart(async (level) => {
+      const value = (await level.get(key)) as Buffer
+      value.writeUInt8(value.readUInt8(value.length - 1) ^ 1, value.length - 1)
+      await level.put(key, value)
+    })
+    const { ledgers, dir } = rig
+    await expect(searchRequests(ledgers, dir, { text: 'ask 10' })).rejects.toMatchObject({ code: 'damaged' })
+    expect((await searchRequests(ledgers, dir, { count: 1 })).requests).toMatchObject([{ ledger: 30 }])
+  }
+)
+
 it('a search says that older ledgers are still to come, but not that some are pruned', async () => {
   const { ledgers, dir } = await sparseChain(100, [10])()
   await ledgers.prune(20)

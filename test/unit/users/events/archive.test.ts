@@ -1,9 +1,10 @@
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { outputsRootOf } from '../../../../src/base/codec/index.js'
 import type { Ledger, UserOutput } from '../../../../src/base/model/index.js'
 import { EVENTS_KEY } from '../../../../src/base/model/reserved-keys.js'
 import type { NodeConfig } from '../../../../src/config/index.js'
+import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.js'
 import { LedgerStore } from '../../../../src/storage/ledger/store.js'
 import { StoredEvents } from '../../../../src/users/events/service/archive.js'
 import { Events } from '../../../../src/users/events/service/events.js'
@@ -31,7 +32,8 @@ async function openStore() {
 it('stored events count only if the next ledger has agreed on them, and else come from peers', async () => {
   const { ledgers, append, options } = await openStore()
   const archive = new StoredEvents(options)
-  const read = async (seq: number) => (await archive.read(seq))?.list.toString()
+  const read = async (seq: number) =>
+    (await archive.read(seq, seq, { knows: () => false, wants: () => true })).wanted[0]?.list.toString()
   await append()
   await ledgers.putOutputs(1, outputsOf('a "own"\n'))
   expect(await read(1)).toBe(undefined)
@@ -39,6 +41,25 @@ it('stored events count only if the next ledger has agreed on them, and else com
   await append()
   expect([await read(1), await read(2)]).toEqual([undefined, ''])
   expect([await archive.fetch(1), await read(1)]).toEqual([true, 'a "agreed"\n'])
+})
+
+it('a run of old events takes few reads, and ends before outputs that are not the agreed ones', async () => {
+  const { ledgers, append, options } = await openStore()
+  const lineOf = (seq: number) => (seq % 3 === 0 ? `a ${seq}\n` : null)
+  for (let seq = 0; seq <= 60; seq++) {
+    const line = seq > 0 && lineOf(seq)
+    await append(line ? outputsOf(line) : [])
+    if (line) await ledgers.putOutputs(seq, outputsOf(seq === 45 ? 'b 45\n' : line))
+  }
+  const get = vi.spyOn(LedgerDb.prototype, 'get')
+  onTestFinished(() => get.mockRestore())
+  const { next, wanted } = await new StoredEvents(options).read(1, 60, {
+    knows: (seq) => seq === 12,
+    wants: (seq) => seq % 2 === 0
+  })
+  expect(get.mock.calls.length).toBeLessThan(5)
+  expect([next, wanted.map(({ list }) => list.toString())]).toEqual([45, [6, 18, 24, 30, 36, 42].map(lineOf)])
+  for (const { seq, timeMs } of wanted) expect(timeMs).toBe((await ledgers.header(seq))?.timeMs)
 })
 
 it('subscribers get past a ledger that is not executed, but not past one whose outputs are to come', async () => {

@@ -192,10 +192,20 @@ describe('a node', () => {
     expect(node.archive.reads).toBe(1002)
   })
 
+  it("gives a second subscriber the old events that the first one's search has passed", async () => {
+    const node = startNode(new MemoryArchive(['', '', 'b 2\n', '', 'a 4\n', 'b 5\n', 'c 6\n']))
+    for (const [topic, story] of Object.entries({ a: [4], b: [2, 5], c: [6] })) {
+      const listener = node.subscribe([topic], '0')
+      await pass()
+      expect([listener.story, listener.cursor]).toEqual([story, cursorOf(6)])
+    }
+  })
+
   it('spends at most half of its time on old ledgers', async () => {
     const archive = new MemoryArchive(quiet(1000))
     const read = archive.read.bind(archive)
-    archive.read = (seq) => new Promise((resolve) => setTimeout(() => resolve(read(seq)), 5))
+    archive.runLedgers = 1
+    archive.read = (...args) => new Promise((resolve) => setTimeout(() => resolve(read(...args)), 5))
     startNode(archive).subscribe(['a'], '0')
     await pass(1000)
     expect(archive.reads).toBeGreaterThan(80)

@@ -5,7 +5,14 @@ import { parseCursor } from '../../../../src/base/codec/events/cursor.js'
 import { ALL_TOPICS } from '../../../../src/users/events/choice.js'
 import { EventLog } from '../../../../src/users/events/event-log.js'
 import { EventHub, type EventHubOptions } from '../../../../src/users/events/hub.js'
-import type { EventArchive, Refusal, StreamFormat, Subscriber } from '../../../../src/users/events/types.js'
+import type {
+  EventArchive,
+  EventFilter,
+  EventRun,
+  Refusal,
+  StreamFormat,
+  Subscriber
+} from '../../../../src/users/events/types.js'
 
 export interface Heard {
   type: string
@@ -27,6 +34,7 @@ export class MemoryArchive implements EventArchive {
   awaitsOlder = (): boolean => false
   awaitsOutputs = (): boolean => false
   reads = 0
+  runLedgers = 256
   /** Whether the ledgers without events also have no other outputs, so that they need not be read. */
   isIndexed = false
   /** The ledgers whose outputs this node lacks, and those of them that a peer has. */
@@ -43,16 +51,19 @@ export class MemoryArchive implements EventArchive {
     return seq >= this.firstSeq - 1 && seq < this.ledgers.length ? timeOf(seq) : null
   }
 
-  async skipIdle(from: number, to: number): Promise<number> {
-    let seq = from
-    while (this.isIndexed && seq < to && seq >= this.firstSeq && !this.ledgers[seq] && !this.lacking.has(seq)) seq++
-    return seq
-  }
-
-  async read(seq: number) {
-    this.reads++
-    if (seq < this.firstSeq || this.lacking.has(seq)) return null
-    return { timeMs: timeOf(seq), list: Buffer.from(this.ledgers[seq] ?? '') }
+  /** A run has `runLedgers` ledgers, without the idle ones that the index spares. */
+  async read(from: number, to: number, { knows, wants }: EventFilter): Promise<EventRun> {
+    const run: EventRun = { next: from, wanted: [] }
+    for (let count = 0; run.next <= to && count < this.runLedgers; run.next++) {
+      const seq = run.next
+      if (seq < this.firstSeq || this.lacking.has(seq)) break
+      if (seq > from && (knows(seq) || (this.isIndexed && !this.ledgers[seq]))) continue
+      count++
+      this.reads++
+      const list = Buffer.from(this.ledgers[seq] ?? '')
+      if (wants(seq, list)) run.wanted.push({ seq, timeMs: timeOf(seq), list })
+    }
+    return run
   }
 
   async fetch(seq: number): Promise<boolean> {

@@ -461,7 +461,7 @@ it('is not up to date while ledgers are unsearched, at its start or later, nor w
   disk.meta = Buffer.from(JSON.stringify({ [user]: { cursor: '1-1000' } }))
   let [release, isCurrent] = [() => {}, true]
   const [read, slowDisk] = [archive.read.bind(archive), new Promise<void>((resolve) => (release = resolve))]
-  archive.read = (seq) => slowDisk.then(() => read(seq))
+  archive.read = (...args) => slowDisk.then(() => read(...args))
   const node = await start({ isCurrent: () => isCurrent, clock: { now: () => 100_000, offsetMs: 0 } })
   const isUpToDate = () => until(() => expect(describeWebhook(node.status())).toBe('is up to date'))
   expect(node.status()).toMatchObject({ incomplete: 'searching', lagMs: 99_000 })

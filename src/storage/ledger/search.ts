@@ -1,0 +1,41 @@
+/** Walks through the kept ledgers that ran inputs, for an operator's searches. Idle ledgers and gaps cost no reads. */
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Ledger } from '../../base/model/index.js'
+import { LEDGERS_PER_TURN } from './runs.js'
+import type { Outcome } from './scan.js'
+import type { SharedLedgers } from './store.js'
+
+/** Both functions throw for damage, so a search that ends before a damaged ledger is not harmed by it. */
+export interface Visit {
+  seq: number
+  /** Null for a ledger that has just been pruned. */
+  ledger(): Promise<Ledger | null>
+  outcome(): Promise<Outcome>
+}
+
+/** Goes from `from` to `to`, which may be lower. It also visits a few idle ledgers, so that the caller can give up. */
+export async function* visitBusy(
+  store: SharedLedgers,
+  { from, to, upwards = false }: { from: number; to: number; upwards?: boolean },
+  outputs?: 'own'
+): AsyncGenerator<Visit> {
+  const ranges = [...store.earlier(), { first: store.first(), last: store.tip().seq }]
+  const [low, high, step] = upwards ? [from, to, 1] : [to, from, -1]
+  for (const kept of upwards ? ranges : ranges.reverse()) {
+    const [first, last] = [Math.max(low, kept.first), Math.min(high, kept.last)]
+    if (first > last) continue
+    const range = await store.rangeOf(last)
+    for (let next = upwards ? first : last; next >= first && next <= last; ) {
+      const run = await range.readRun(await store.activity.withInputs(next, upwards ? last : first), {
+        ledgers: true,
+        outputs
+      })
+      for (const [at, seq] of run.seqs.entries()) {
+        if (at % LEDGERS_PER_TURN === 0) await nextTurn()
+        yield { seq, ledger: () => range.ledger(seq, run), outcome: () => range.outcome(seq, run) }
+        next = seq + step
+      }
+    }
+  }
+}
