@@ -56,6 +56,21 @@ export function toCodecError(cause: unknown, name: string): CodecError {
 }
 
 const LOWER_HEX = /^[0-9a-f]*$/
+/** The value of each lower-case hex digit by its character code, and else -1. */
+const DIGITS = Int8Array.from({ length: 128 }, (_, code) => '0123456789abcdef'.indexOf(String.fromCharCode(code)))
+
+const notHex = (length: number, name: string): CodecError =>
+  new CodecError('malformed', `${name}: ${length * 2} lower-case hex digits are needed`)
+
+/** For a hash or a key, this loop is several times faster than a regular expression and a call into `Buffer`. */
+function writeHex(target: Uint8Array, at: number, hex: string, length: number, name: string): void {
+  if (typeof hex !== 'string' || hex.length !== length * 2) throw notHex(length, name)
+  for (let index = 0; index < length; index++) {
+    const byte = ((DIGITS[hex.charCodeAt(2 * index)] ?? -1) << 4) | (DIGITS[hex.charCodeAt(2 * index + 1)] ?? -1)
+    if (byte < 0) throw notHex(length, name)
+    target[at + index] = byte
+  }
+}
 
 /**
  * The bytes of a lower-case hex string of exactly `length` bytes.
@@ -63,19 +78,19 @@ const LOWER_HEX = /^[0-9a-f]*$/
  * @throws CodecError 'malformed'
  */
 export function hexToBytes(hex: string, length: number, name = 'hex string'): Uint8Array<ArrayBuffer> {
-  return Buffer.from(checkHex(hex, length, name), 'hex')
+  const bytes = Buffer.allocUnsafe(length)
+  writeHex(bytes, 0, hex, length, name)
+  return bytes
 }
 
 /** Like `hexToBytes` for a hash or key, but writes into `target`. */
 export function writeHash(target: Buffer, at: number, hex: string, name: string): void {
-  target.write(checkHex(hex, HASH_BYTES, name), at, HASH_BYTES, 'hex')
+  writeHex(target, at, hex, HASH_BYTES, name)
 }
 
 /** @throws CodecError 'malformed' unless `hex` is the lower-case hex of `length` bytes. */
 export function checkHex(hex: string, length: number, name: string): string {
-  if (typeof hex !== 'string' || hex.length !== length * 2 || !LOWER_HEX.test(hex)) {
-    throw new CodecError('malformed', `${name}: ${length * 2} lower-case hex digits are needed`)
-  }
+  if (typeof hex !== 'string' || hex.length !== length * 2 || !LOWER_HEX.test(hex)) throw notHex(length, name)
   return hex
 }
 

@@ -18,13 +18,13 @@ import type {
 import { rulesOf } from '../model/inputs/index.js'
 import { ANSWERS_KEY } from '../model/reserved-keys.js'
 import { carriedIn, type Retry } from '../model/retry.js'
-import { checkHex, checkInteger, HASH_BYTES, hexToBytes, KEY_BYTES, writeHash } from './canonical.js'
+import { checkInteger, HASH_BYTES, hashToBytes, hexToBytes, KEY_BYTES, writeHash } from './canonical.js'
 import { encodeConsensusConfig, encodeGenesis } from './genesis.js'
 import { encodeLedgerHeader, RESULT_STATUSES } from './header.js'
 import { sortOutputs } from './outputs.js'
 import * as pb from './pb/ledger.js'
 import { AnswersRecord } from './receipts/answers-record.js'
-import { encodeSummary, SUMMARY_DOMAIN } from './receipts/header-summary.js'
+import { encodeSummary, SUMMARY_BYTES, SUMMARY_DOMAIN } from './receipts/header-summary.js'
 import { retryToPb } from './retry.js'
 
 /** Domain of each hash; a zero byte and the hashed bytes follow. */
@@ -66,14 +66,14 @@ export function hashedHeaderOf(header: LedgerHeader, bytes = encodeLedgerHeader(
   if (!hasSummary(header)) return bytes
   const { networkId, seq, result, proposals } = header
   const summary = {
-    networkId: Buffer.from(networkId, 'hex'),
+    networkId: hashToBytes(networkId),
     seq,
     status: RESULT_STATUSES.indexOf(result.status),
-    outputsRoot: Buffer.from(result.outputsRoot, 'hex'),
-    configHash: Buffer.from(result.configHash, 'hex'),
+    outputsRoot: hashToBytes(result.outputsRoot),
+    configHash: hashToBytes(result.configHash),
     proposals: proposals.length
   }
-  return encodeSummary(summary, Buffer.from(taggedHash(HASH_DOMAINS.ledger, bytes), 'hex'))
+  return encodeSummary(summary, hashToBytes(taggedHash(HASH_DOMAINS.ledger, bytes)), Buffer.allocUnsafe(SUMMARY_BYTES))
 }
 
 /** The last user list is cached, because consecutive ledgers share it and each hashes it several times. */
@@ -122,7 +122,7 @@ export function inputsHashOf(inputs: readonly LedgerInput[]): Hash {
   if (inputs.length === 0) return EMPTY_INPUTS_HASH
   const known = inputsHashes.get(inputs)
   if (known !== undefined) return known
-  const rows = Buffer.alloc(inputs.length * ROW.bytes)
+  const rows = Buffer.allocUnsafe(inputs.length * ROW.bytes).fill(0)
   let at = 0
   let lastUser: PublicKey | undefined
   for (const input of inputs) {
@@ -131,7 +131,7 @@ export function inputsHashOf(inputs: readonly LedgerInput[]): Hash {
     if (at > 0 && user === lastUser) rows.copyWithin(at, at - ROW.bytes, at - ROW.bytes + KEY_BYTES)
     else writeHash(rows, at, user, 'user key')
     writeHash(rows, at + ROW.id, id, 'input id')
-    rows.write(contentHashOf(rules.hashedBytesOf(input)), at + ROW.content, HASH_BYTES, 'hex')
+    writeHash(rows, at + ROW.content, contentHashOf(rules.hashedBytesOf(input)), 'hash')
     if (untilSeq !== 0) {
       rows.writeBigUInt64BE(BigInt(checkInteger(untilSeq, 0, Number.MAX_SAFE_INTEGER, 'untilSeq')), at + ROW.untilSeq)
     }
@@ -160,10 +160,14 @@ export function outputsRootOf(outputs: readonly UserOutput[]): Hash {
 
 /** Hash of the outputs in the order of the user keys; users without output do not count. @throws CodecError */
 export function plainOutputsRootOf(outputs: readonly UserOutput[]): Hash {
-  const fields = sortOutputs(outputs).map(
-    ({ user, content }) => checkHex(user, KEY_BYTES, 'user key') + contentHashOf(content)
-  )
-  return taggedHash(HASH_DOMAINS.outputs, Buffer.from(fields.join(''), 'hex'))
+  const sorted = sortOutputs(outputs)
+  const rows = Buffer.allocUnsafe(sorted.length * (KEY_BYTES + HASH_BYTES))
+  for (const [index, { user, content }] of sorted.entries()) {
+    const at = index * (KEY_BYTES + HASH_BYTES)
+    writeHash(rows, at, user, 'user key')
+    writeHash(rows, at + KEY_BYTES, contentHashOf(content), 'hash')
+  }
+  return taggedHash(HASH_DOMAINS.outputs, rows)
 }
 
 export const EMPTY_USERS_HASH: Hash = taggedHash(HASH_DOMAINS.users)

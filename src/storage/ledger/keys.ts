@@ -35,13 +35,13 @@ export const KEYS = {
   tip: key('/tip'),
   first: key('/first'),
   earlier: (seq: number) => key(`/earlier/${seqDigits(seq)}`),
-  ledger: (seq: number) => key(`/ledger/${seqDigits(seq)}`),
+  ledger: (seq: number) => key(KEY_TEXTS.ledger(seq)),
   inputs: (seq: number) => key(`/inputs/${seqDigits(seq)}`),
   execution: (seq: number) => key(`/execution/${seqDigits(seq)}`),
   outputs: (seq: number) => key(`/outputs/${seqDigits(seq)}`),
   activity: (seq: number) => key(`/activity/${seqDigits(seq)}`),
   taken: (seq: number) => key(`/taken/${seqDigits(seq)}`),
-  hash: (hash: Hash) => key(`/hash/${hash}`),
+  hash: (hash: Hash) => key(KEY_TEXTS.hash(hash)),
   milestone: (seq: number) => key(`/milestone/${seqDigits(seq)}`),
   users: (hash: Hash) => key(`/users/${hash}`),
   usersUntil: (hash: Hash) => key(`/users-until/${hash}`),
@@ -59,6 +59,12 @@ export const KEYS = {
   allUsersUntil: key('/users-until')
 }
 
+/** The text of a key, for reads of thousands. A `Key` would encode it, only to decode it again. */
+export const KEY_TEXTS = {
+  ledger: (seq: number) => `/ledger/${seqDigits(seq)}`,
+  hash: (hash: Hash) => `/hash/${hash}`
+}
+
 /** 8 bytes, big-endian, then the hash if there is one. */
 export function encodeSeq(seq: number, hash: Hash = ''): Uint8Array {
   const bytes = Buffer.allocUnsafe(8 + hash.length / 2)
@@ -70,7 +76,7 @@ export function encodeSeq(seq: number, hash: Hash = ''): Uint8Array {
 /** The opposite of `encodeSeq`; null when the bytes have another length. */
 export function decodeSeq(bytes: Uint8Array | null): { seq: number; hash: Hash } | null {
   if (bytes === null || (bytes.length !== 8 && bytes.length !== 40)) return null
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const seq = Number(buffer.readBigUInt64BE())
-  return Number.isSafeInteger(seq) ? { seq, hash: buffer.subarray(8).toString('hex') } : null
+  const buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes)
+  const seq = buffer.readUInt32BE(0) * 2 ** 32 + buffer.readUInt32BE(4)
+  return Number.isSafeInteger(seq) ? { seq, hash: buffer.toString('hex', 8) } : null
 }

@@ -6,6 +6,7 @@
  * inputs and outputs against the hashes in the headers. A part that is missing or unsound reads as undefined. The
  * caller then reads that ledger alone, which tells damage from pruning and names the fault.
  */
+import { decodeCanonical, toCodecError } from '../../base/codec/canonical.js'
 import {
   CodecError,
   certificateFromPb,
@@ -16,22 +17,24 @@ import {
   decodeRecordParts,
   EMPTY_OUTPUTS_ROOT,
   EMPTY_USERS_HASH,
-  encodeRecordParts,
   hashOf,
   type LedgerBody,
   outputsRootOf,
   type ParsedRecord
 } from '../../base/codec/index.js'
+import type * as pb from '../../base/codec/pb/ledger.js'
+import { MessageType } from '../../base/codec/protobuf/message-type.js'
 import { blake3Hex } from '../../base/crypto/index.js'
-import type { Hash, LedgerHeader, UserOutput } from '../../base/model/index.js'
+import type { Hash, Ledger, LedgerHeader, UserOutput } from '../../base/model/index.js'
 import { checkContent, type LedgerLink } from './check.js'
-import { decodeSeq, KEYS } from './keys.js'
+import { decodeSeq, KEY_TEXTS, KEYS } from './keys.js'
 import type { LedgerDb } from './leveldb/db.js'
+import { LINK_RECORD_BYTES } from './link-record.js'
 import { RUN } from './runs.js'
 
 /** A user list may be large, so only this many are read at once. */
 const USER_LISTS = 32
-const NO_BYTES = new Uint8Array()
+const NO_BYTES: Uint8Array = new Uint8Array()
 
 export interface ScannedLedger extends ParsedRecord {
   /** The exact bytes of the whole record. */
@@ -92,7 +95,7 @@ export class Run {
   async readHeaders(seqs: readonly number[]): Promise<LedgerLink[]> {
     await this.#readLinks(seqs)
     const links = seqs.map((seq) => this.#links.get(seq)).filter((link) => link !== undefined)
-    const index = await this.db.getMany(links.map(({ hash }) => KEYS.hash(hash)))
+    const index = await this.db.getMany(links.map(({ hash }) => KEY_TEXTS.hash(hash)))
     for (const [at, link] of links.entries()) {
       const indexed = decodeSeq(index[at] ?? null)
       if (indexed?.seq === link.header.seq && indexed.hash === blake3Hex(link.bytes)) this.#indexed.add(link)
@@ -135,7 +138,7 @@ export class Run {
 
   async #readLinks(seqs: readonly number[]): Promise<void> {
     const wanted = seqs.filter((seq) => !this.#links.has(seq))
-    for (const [at, bytes] of (await this.db.getMany(wanted.map(KEYS.ledger))).entries()) {
+    for (const [at, bytes] of (await this.db.getMany(wanted.map(KEY_TEXTS.ledger))).entries()) {
       const link = bytes && unlessMalformed(() => parseLink(bytes))
       if (link && link.header.seq === wanted[at]) this.#links.set(link.header.seq, link)
     }
@@ -157,23 +160,55 @@ export class Run {
   }
 }
 
-/** The ledger's hash comes from its certificate. The index confirms it, since it has the record's digest under it. */
+/** A record with its certificate left encoded, and the start of a certificate. Few readers need the signatures. */
+const RECORD = new MessageType(
+  () => ({ header: NO_BYTES, body: NO_BYTES, certificate: NO_BYTES, config: NO_BYTES }),
+  [
+    [1, 'header', 'bytes'],
+    [2, 'body', 'bytes'],
+    [3, 'certificate', 'bytes'],
+    [4, 'config', 'bytes']
+  ]
+)
+const CERTIFIED = new MessageType(
+  () => ({ seq: 0, round: 0, hash: NO_BYTES }),
+  [
+    [1, 'seq', 'uint64'],
+    [2, 'round', 'uint32'],
+    [3, 'hash', 'bytes']
+  ]
+)
+
 function parseLink(bytes: Uint8Array) {
-  const parts = decodeRecordParts(bytes)
-  const { certificate } = parts
-  if (certificate === undefined || parts.body.length > 0) throw new CodecError('malformed', 'it is not a link record')
-  return { bytes, parts, certificate, header: decodeLedgerHeader(parts.header), hash: hashOf(certificate.hash, 'hash') }
+  const parts = decodeCanonical(RECORD, bytes, { maxBytes: LINK_RECORD_BYTES, name: 'link record' })
+  if (parts.body.length > 0) throw new CodecError('malformed', 'link record: it has a body')
+  return { bytes, parts, header: decodeLedgerHeader(parts.header), hash: hashIn(parts.certificate) }
 }
 
-function assemble({ bytes, parts, certificate, header, hash }: Link, body: Uint8Array): ScannedLedger | undefined {
-  const content: LedgerBody = body.length === 0 ? { users: [], inputs: [] } : decodeLedgerBody(body)
+/** The ledger's hash comes from its certificate. The index confirms it, since it has the record's digest under it. */
+function hashIn(certificate: Uint8Array): Hash {
+  try {
+    return hashOf(CERTIFIED.decode(certificate).hash, 'hash')
+  } catch (error) {
+    throw toCodecError(error, 'certificate')
+  }
+}
+
+function assemble({ bytes, parts, header, hash }: Link, body: Uint8Array): ScannedLedger | undefined {
+  const { users, inputs, retry }: LedgerBody = body.length === 0 ? { users: [], inputs: [] } : decodeLedgerBody(body)
   const config = parts.config.length === 0 ? null : decodeConsensusConfig(parts.config)
-  const ledger = { header, hash, config, ...content }
+  const ledger: Ledger = { header, hash, config, users, inputs }
+  if (retry !== undefined) ledger.retry = retry
   if (checkContent(ledger) !== null) return undefined
+  // Decoded once, because the verdicts of the threads are looked up by the identity of a signature.
+  let certificate: pb.Certificate | undefined
   return {
     ledger,
-    certificate: (unl) => certificateFromPb(certificate, unl),
-    encode: () => (body.length === 0 ? bytes : encodeRecordParts({ ...parts, body })),
+    certificate(unl) {
+      certificate ??= decodeRecordParts(bytes).certificate as pb.Certificate
+      return certificateFromPb(certificate, unl)
+    },
+    encode: () => (body.length === 0 ? bytes : RECORD.encode({ ...parts, body })),
     outputsBefore: 'unread'
   }
 }

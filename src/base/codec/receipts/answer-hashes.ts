@@ -41,6 +41,8 @@ export class AnswerHashes {
   readonly #index = new Uint8Array(2)
   readonly #head = new Uint8Array(5)
   readonly #headView = new DataView(this.#head.buffer)
+  readonly #numbers = new Uint8Array(16)
+  readonly #numbersView = new DataView(this.#numbers.buffer)
 
   constructor(hash: TaggedHash) {
     this.#hash = hash
@@ -76,9 +78,8 @@ export class AnswerHashes {
 
   /** @param rest the hash of the whole output list */
   root({ seq, timeMs, configHash }: AnswersContext, top: Uint8Array, rest: Uint8Array): Uint8Array {
-    const numbers = new DataView(new ArrayBuffer(16))
-    numbers.setBigUint64(0, BigInt(seq))
-    numbers.setBigUint64(8, BigInt(timeMs))
-    return this.#hash(DOMAINS.root, new Uint8Array(numbers.buffer), configHash, top, rest)
+    this.#numbersView.setBigUint64(0, BigInt(seq))
+    this.#numbersView.setBigUint64(8, BigInt(timeMs))
+    return this.#hash(DOMAINS.root, this.#numbers, configHash, top, rest)
   }
 }

@@ -5,10 +5,10 @@
  */
 import { taggedHash, toHex } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
-import { HASH_BYTES } from '../canonical.js'
+import { HASH_BYTES, hashToBytes } from '../canonical.js'
 import { AnswerHashes, type AnswersContext } from './answer-hashes.js'
 
-export const answerHashes = new AnswerHashes((domain, ...parts) => Buffer.from(taggedHash(domain, ...parts), 'hex'))
+export const answerHashes = new AnswerHashes((domain, ...parts) => hashToBytes(taggedHash(domain, ...parts)))
 
 const PREFIX = Buffer.from('hp-p2p/answers/1')
 const HEAD = { seq: 16, timeMs: 24, configHash: 32, salt: 64, bytes: 96 }
@@ -57,7 +57,8 @@ export class AnswersRecord {
       return null
     const { seq, timeMs } = record.context
     if (!Number.isSafeInteger(seq) || !Number.isSafeInteger(timeMs)) return null
-    AnswersRecord.#opened.set(content, record)
+    // Weak entries are costly to collect, and a lone leaf has no tree.
+    if (record.size > 1) AnswersRecord.#opened.set(content, record)
     return record
   }
 
@@ -90,7 +91,7 @@ export class AnswersRecord {
   /** The outputs root of the list that holds this record. @param rest the hash of that list */
   rootWith(rest: Hash): Hash {
     const top = this.#node(this.#tree().length, 0) as Uint8Array
-    return toHex(answerHashes.root(this.context, top, Buffer.from(rest, 'hex')))
+    return toHex(answerHashes.root(this.context, top, hashToBytes(rest)))
   }
 
   /** The siblings from a leaf up to the top of the tree, in the form of `AnswerPath`. */

@@ -19,11 +19,14 @@ export interface HeaderSummary {
   proposals: number
 }
 
-/** @param whole the hash of the whole header */
-export function encodeSummary(summary: HeaderSummary, whole: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(SUMMARY_BYTES)
+/** @param whole the hash of the whole header @param bytes are all overwritten. A node saves time with pooled memory. */
+export function encodeSummary(
+  summary: HeaderSummary,
+  whole: Uint8Array,
+  bytes: Uint8Array = new Uint8Array(SUMMARY_BYTES)
+) {
   bytes.set(summary.networkId)
-  new DataView(bytes.buffer).setBigUint64(AT.seq, BigInt(summary.seq))
+  new DataView(bytes.buffer, bytes.byteOffset).setBigUint64(AT.seq, BigInt(summary.seq))
   bytes[AT.status] = summary.status
   bytes.set(summary.outputsRoot, AT.outputsRoot)
   bytes.set(summary.configHash, AT.configHash)

@@ -140,7 +140,7 @@ export class LedgerDb {
     }
   }
 
-  async getMany(keys: Key[]): Promise<(Uint8Array | undefined)[]> {
+  async getMany(keys: (Key | string)[]): Promise<(Uint8Array | undefined)[]> {
     try {
       return await this.#level.getMany(keys.map((key) => key.toString()))
     } catch (error) {
