@@ -16,7 +16,8 @@ const REASONS = [
   'backlog',
   'unconfirmed',
   'awaits-observers',
-  'observer-history'
+  'observer-history',
+  'stalled'
 ] as const
 
 /** `other` stands for the bits of a later release. */

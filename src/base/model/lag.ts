@@ -6,6 +6,6 @@ export interface LagStatus {
   activity: 'fetching' | 'copying' | 'executing'
   /** Whether the lag shrinks. Null while that is not known, as during a copy. */
   isGaining: boolean | null
-  /** The estimated time until the node is in step, or until its copy ends. Null if there is no estimate. */
+  /** The estimated time until the node has caught up, or until its copy ends. Null if there is no estimate. */
   leftMs: number | null
 }

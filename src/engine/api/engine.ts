@@ -165,7 +165,7 @@ export interface GovernanceLayer {
   requestsPerLedger(): number
   /** The observers that this node admits by name. A restored validator waits for them. */
   namedObservers(): PublicKey[]
-  /** The nodes that have taken an invitation to become validators. This node makes room while they catch up. */
+  /** The nodes that have taken an invitation to become validators. This node throttles while they catch up. */
   invited(): PublicKey[]
 }
 

@@ -74,7 +74,7 @@ export interface EngineFacts {
   nextToExecute: number | null
   /** The closed ledgers that are not executed yet. */
   backlog: number
-  /** Null while this node is in step with its network. */
+  /** Null while this node is caught up with its network. */
   lag: LagStatus | null
   /** For how long this validator has paused since its start, so that others could catch up. */
   pausedMs: number

@@ -1,7 +1,7 @@
 /**
  * The reasons why this node cannot vote, such as a lost journal or a missing state. Peers receive them in every hello
  * and status, so that their operators see why a validator abstains, and do not add an observer that could not vote.
- * Their `FlowControl` also slows down for a validator that reports a backlog. No rule of consensus reads them.
+ * Their `FlowControl` also throttles for a validator that reports a backlog. No rule of consensus reads them.
  */
 
 import type { History } from '../../base/model/history.js'
@@ -14,8 +14,8 @@ const OBSERVER_HISTORY = 5000
 
 type Facts = Pick<
   EngineStatus,
-  'abstentionCauses' | 'awaitedObservers' | 'diverged' | 'lag' | 'isValidator' | 'isInAgreement'
->
+  'abstentionCauses' | 'awaitedObservers' | 'diverged' | 'lag' | 'isValidator' | 'isInAgreement' | 'failureStreak'
+> & { stateRepair: Pick<EngineStatus['stateRepair'], 'copy' | 'copyFailure' | 'isDisturbed'> }
 
 /** Finds what keeps this node from voting, or would if it were a validator. */
 export function findNonVotingReasons(status: Facts, hasProgram: boolean, history: History): NonVotingReason[] {
@@ -23,11 +23,18 @@ export function findNonVotingReasons(status: Facts, hasProgram: boolean, history
   if (!status.isValidator && history === OBSERVER_HISTORY) reasons.push('observer-history')
   if (status.diverged !== null) reasons.push('no-state')
   if (!hasProgram) reasons.push('no-program')
-  if (status.lag !== null) reasons.push('backlog')
+  if (status.lag !== null) reasons.push(hasProgram && canExecute(status) ? 'backlog' : 'stalled')
   // An observer whose contract fails, perhaps for lack of an interpreter, would void the executions of a small network.
   if (!status.isValidator && !status.isInAgreement) reasons.push('unconfirmed')
   if (status.awaitedObservers.length > 0) reasons.push('awaits-observers')
   return reasons
+}
+
+/** More time does not help a node that cannot get or keep the state, or whose contract keeps failing on it alone. */
+function canExecute({ diverged, stateRepair, failureStreak, isInAgreement }: Facts): boolean {
+  const cannotCopy = diverged !== null && stateRepair.copyFailure !== null && !stateRepair.copy?.running
+  const failsAlone = (failureStreak?.count ?? 0) > 1 && !isInAgreement
+  return !cannotCopy && !stateRepair.isDisturbed && !failsAlone
 }
 
 /** Sends peers a status when the reasons change. Each ledger sends one anyway, but they may be why no ledger closes. */

@@ -27,7 +27,7 @@ const BEHIND_LEDGERS = 10
 const OF_SLOW_LINK: readonly Obstacle['cause'][] = ['down', 'unreachable', 'frozen']
 const CHECK_OWN_LINK = "this node is itself behind, so first check this machine's link and load; if they are fine: "
 
-const NO_MORE_ROOM =
+const NO_MORE_PAUSES =
   'it has been behind for so long that this node hardly slows down for it any more: give it a faster machine, or lower the load'
 
 const ASK_IT = '`hp-p2p doctor` on that node'
@@ -74,7 +74,7 @@ export function findAbsentees(
     .some(({ inUnl, connected, seq }) => inUnl && connected && (seq ?? 0) > node.engine.status.tip.seq + BEHIND_LEDGERS)
   const advise = (key: PublicKey, obstacle: Obstacle): string => {
     const hasBacklog = obstacle.cause === 'self-reported' && obstacle.reason === 'backlog'
-    if (hasBacklog && node.engine.status.hasSpentPauses(key)) return NO_MORE_ROOM
+    if (hasBacklog && node.engine.status.hasSpentPauses(key)) return NO_MORE_PAUSES
     if (isAlone && hasLostVotes(obstacle)) return adviseAlone(node.config.dir)
     const first = isBehind && OF_SLOW_LINK.includes(obstacle.cause) ? CHECK_OWN_LINK : ''
     return first + adviseOn(obstacle, outlook, isHaltSure)
@@ -138,6 +138,7 @@ function describeNonVotingReason(reason: NonVotingReason): string {
     'no-state': 'lacks the agreed state',
     'no-program': 'lacks the deployed program',
     backlog: 'is behind with its executions',
+    stalled: 'is behind, and cannot execute',
     unconfirmed: 'has not shown that it computes the agreed results',
     'awaits-observers': 'waits for observers that may have a newer backup',
     'observer-history':
@@ -198,7 +199,7 @@ function adviseOnNonVoting(reason: NonVotingReason, outlook: Outlook): string {
   if (reason === 'backlog')
     return 'wait, and stop no other validator; `hp-p2p status` on that node says whether it gains'
   if (reason === 'observer-history') return 'it then fetches the ledgers that it lacks'
-  return reason === 'other' || reason === 'unconfirmed'
+  return reason === 'other' || reason === 'unconfirmed' || reason === 'stalled'
     ? `run ${ASK_IT}`
     : `it fetches that from peers; if this persists, ${ASK_IT} says why`
 }

@@ -6,7 +6,7 @@ import type { DoctorCheck } from '../admin-api/index.js'
 import { raise } from './check.js'
 
 const LESS_LOAD = 'lower the load, or raise `minroundtime` if ledgers are short'
-const OTHERS = 'The other validators make room for a validator for about seven minutes'
+const OTHERS = 'The other validators throttle the network for it, for up to seven minutes'
 
 /** @param found begins the sentence */
 export function examineLag(found: string, { ms, activity, isGaining, leftMs }: LagStatus): DoctorCheck {

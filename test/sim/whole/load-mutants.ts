@@ -63,7 +63,7 @@ export const LOAD_MUTANTS: WholeMutant[] = [
     override: { n: 4, load: { scene: 'halt', entrance: 'validator', haltMs: 70_000 } }
   },
   {
-    name: 'load: nobody makes room for a validator that returns',
+    name: 'load: nobody throttles for a validator that returns',
     replacements: [{ file: 'engine/replication/flow-control.ts', from: 'factor: 2 / 5', to: 'factor: 0' }],
     expected: ['stays-behind'],
     override: { n: 4, delayMs: 2, load: { scene: 'return', requestMs: 200, utilization: 1.5 } }

@@ -29,8 +29,8 @@ const BURST = { drainedMs: 1000, factorMax: 1.5 }
 const OVERLOAD = { utilization: 2, ms: 20_000, leastAnswered: 0.8, utilizationAfter: 0.1, recoveryMs: 10_000 }
 /** Each hanging request costs a budget. After a halt the nodes must also start, connect and agree on a round. */
 const HALT = { requests: 24, hangEvery: 6, recoveryMs: 60_000 }
-/** A node that calls itself in step has executed all but the ledger that closed last, and one that overtook it. */
-const RETURN = { awayMs: 30_000, inStepMs: 30_000, staysMs: 10_000, leastThroughput: 0.7, unexecutedMax: 2 }
+/** A node that calls itself caught up has executed all but the ledger that closed last, and one that overtook it. */
+const RETURN = { awayMs: 30_000, caughtUpMs: 30_000, staysMs: 10_000, leastThroughput: 0.7, unexecutedMax: 2 }
 const POLL_MS = 50
 
 const isHonest = ({ text }: LoadRequest): boolean => !text.startsWith('hang')
@@ -137,17 +137,17 @@ export class LoadScenes {
     for (const node of returning) this.#faults.crashFor(node, RETURN.awayMs)
     const backMs = clock.nowMs + RETURN.awayMs
     const missedSeq = checks.newest + RETURN.unexecutedMax
-    let inStepSinceMs: number | null = null
+    let caughtUpSinceMs: number | null = null
     const hasReturned = (): boolean => {
-      const areInStep = returning.map((node) => this.#callsItselfInStep(node, missedSeq))
-      inStepSinceMs = areInStep.every(Boolean) ? (inStepSinceMs ?? clock.nowMs) : null
-      if (inStepSinceMs === null && clock.nowMs > backMs + RETURN.inStepMs)
+      const areCaughtUp = returning.map((node) => this.#callsItselfCaughtUp(node, missedSeq))
+      caughtUpSinceMs = areCaughtUp.every(Boolean) ? (caughtUpSinceMs ?? clock.nowMs) : null
+      if (caughtUpSinceMs === null && clock.nowMs > backMs + RETURN.caughtUpMs)
         checks.fail('stays-behind', `a validator is behind ${secondsOf(clock.nowMs - backMs)} after its return`)
-      return inStepSinceMs !== null && clock.nowMs > inStepSinceMs + RETURN.staysMs
+      return caughtUpSinceMs !== null && clock.nowMs > caughtUpSinceMs + RETURN.staysMs
     }
     this.#when(hasReturned, () => {
       const share = this.#workRate(backMs, clock.nowMs) / this.#workRate(backMs - RETURN.awayMs, backMs)
-      const words = `in step after ${secondsOf((inStepSinceMs ?? 0) - backMs)}, with ${(100 * share).toFixed(0)} % of the throughput`
+      const words = `caught up after ${secondsOf((caughtUpSinceMs ?? 0) - backMs)}, with ${(100 * share).toFixed(0)} % of the throughput`
       this.#stage.note(words)
       if (share < RETURN.leastThroughput) checks.fail('throughput', words)
       this.#steady = { utilization: OVERLOAD.utilizationAfter, manner: {} }
@@ -156,13 +156,13 @@ export class LoadScenes {
   }
 
   /** Its `status` would allow the next stop then. Before it has any missed ledger, it knows of none. */
-  #callsItselfInStep(of: WholeNode, missedSeq: number): boolean {
+  #callsItselfCaughtUp(of: WholeNode, missedSeq: number): boolean {
     const { checks } = this.#stage
     const status = of.isUp ? of.node?.engine.status : undefined
     if (status === undefined || status.tip.seq <= missedSeq || of.run(() => status.lag) !== null) return false
     const unexecuted = checks.newest + 1 - (status.nextToExecute ?? 0)
     if (unexecuted > RETURN.unexecutedMax)
-      checks.fail('hidden-lag', `${of.name} calls itself in step, and has not executed ${unexecuted} ledgers`)
+      checks.fail('hidden-lag', `${of.name} calls itself caught up, and has not executed ${unexecuted} ledgers`)
     return true
   }
 

@@ -36,6 +36,7 @@ interface Place {
 }
 interface Known extends Place {
   node: SimNetwork
+  sinceMs: number
 }
 
 /** What createNetwork makes in a simulated process: the part of Network that the node uses. */
@@ -229,7 +230,7 @@ export class SimNetwork {
       isResponsive: known !== undefined,
       lastWireVersion: this.#lastWires.get(publicKey) ?? null,
       nonVotingReasons: known?.nonVotingReasons ?? null,
-      connectedSince: null,
+      connectedSince: known?.sinceMs ?? null,
       bannedUntil: null,
       lastError: null,
       seq: known?.seq ?? null,
@@ -319,7 +320,8 @@ export class SimNetwork {
 
   meet(other: SimNetwork): void {
     const { seq, lcl, nonVotingReasons } = other.#place
-    this.#peers.set(other.publicKey, { node: other, seq, lcl, nonVotingReasons })
+    const sinceMs = runIn(this.process, () => Date.now())
+    this.#peers.set(other.publicKey, { node: other, sinceMs, seq, lcl, nonVotingReasons })
     this.#lastWires.set(other.publicKey, other.wire)
     this.#emit('peer:connect', { publicKey: other.publicKey, role: 'validator', address: '/sim' })
     this.#emit('peer:status', { publicKey: other.publicKey, status: { seq, lcl } } as NetworkEvents['peer:status'])

@@ -16,9 +16,10 @@ it('keeps the bits of protocols/network.md', () => {
   expect(decoded(1 + 4 + 8 + 16)).toEqual(['ledgers-lost', 'parent-replaced', 'history-incomplete'])
   expect(decoded(1 + 64 + 128)).toEqual(['no-state', 'no-program'])
   expect(decoded(1 + 512 + 1024 + 2048)).toEqual(['unconfirmed', 'awaits-observers', 'observer-history'])
+  expect(decoded(1 + 4096)).toEqual(['stalled'])
 })
 
 it('treats any unknown bit as a reason for not voting', () => {
-  expect(decoded(1 + 4096)).toEqual(['other'])
+  expect(decoded(1 + 8192)).toEqual(['other'])
   expect(decoded(1 + 2 ** 31)).toEqual(['other'])
 })

@@ -15,6 +15,8 @@ interface Setting {
   tells?: (index: number, seq: number, nowMs: number) => boolean
   role?: 'validator' | 'invited' | 'stranger'
   isResponsive?: boolean
+  /** For how long it has been connected. The default is an hour. */
+  connectedMs?: (nowMs: number) => number
   /** It proposes this long after the others have executed. */
   proposesAfterMs?: number
 }
@@ -32,6 +34,7 @@ function open({ honest = 3, ledgerMs = 2000, tells = () => true, role = 'validat
         network: {
           peer: (key) => ({
             isResponsive: laggard.isResponsive ?? true,
+            connectedSince: Date.now() - (laggard.connectedMs?.(performance.now() - startMs) ?? HOUR_MS),
             nonVotingReasons: key === LAGGARD && tells(index, seq, performance.now() - startMs) ? ['backlog'] : []
           })
         },
@@ -65,6 +68,13 @@ function open({ honest = 3, ledgerMs = 2000, tells = () => true, role = 'validat
 
 it.for([20, 2000])('leaves 2/7 of the time to a validator that catches up, with ledgers of %i ms', (ledgerMs) => {
   expect(open({ ledgerMs }).run(60_000)).toBeCloseTo(5 / 7, 2)
+})
+
+it('stretches short ledgers to 250 ms for a validator that returns, but only for 30 s', () => {
+  const { run } = open({ ledgerMs: 20, connectedMs: (nowMs) => nowMs })
+  expect(run(30_000)).toBeCloseTo(20 / 250, 2)
+  expect(run(30_000)).toBeCloseTo(5 / 7, 2)
+  expect(open({ ledgerMs: 2000, connectedMs: () => 0 }).run(30_000)).toBeCloseTo(5 / 7, 2)
 })
 
 it('pauses for at most 1.5 s', () => {
@@ -104,7 +114,9 @@ it('any number of liars who take turns cost less than a tenth of an hour', () =>
   const node = new FlowControl({
     publicKey: 'honest',
     chain: { agreed: { unl: ['honest'] } },
-    network: { peer: (key) => ({ isResponsive: true, nonVotingReasons: key === liar() ? ['backlog'] : [] }) },
+    network: {
+      peer: (key) => ({ isResponsive: true, connectedSince: 0, nonVotingReasons: key === liar() ? ['backlog'] : [] })
+    },
     invited: () => invited,
     onPause: () => {},
     signal: new AbortController().signal
@@ -135,4 +147,15 @@ it.for(LIES)('a validator that lies %s costs less than a twentieth of any hour',
     expect(first).toBeLessThan(0.99)
     expect(second).toBeGreaterThan(0.98)
   }
+})
+
+it.for<[string, Setting]>([
+  ['to all', {}],
+  ['to another one in each second', { tells: (index, _, nowMs) => index === Math.floor(nowMs / 1000) % 3 }],
+  ['to all, and proposes just before each pause would end', { proposesAfterMs: 129 }]
+])('a validator that keeps reconnecting to look like one that returns, and lies %s, gains nothing by it', ([, lie]) => {
+  const { run } = open({ ledgerMs: 120, connectedMs: () => 0, ...lie })
+  const kept = [run(HOUR_MS / 60), run((59 * HOUR_MS) / 60)] as const
+  expect(kept[0]).toBeLessThan(0.6)
+  expect((kept[0] + 59 * kept[1]) / 60).toBeGreaterThan(0.95)
 })

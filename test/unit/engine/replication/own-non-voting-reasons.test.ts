@@ -11,17 +11,33 @@ const HEALTHY = {
   diverged: null,
   lag: null,
   isValidator: true,
-  isInAgreement: false
+  isInAgreement: false,
+  failureStreak: null,
+  stateRepair: { copy: null, copyFailure: null, isDisturbed: false }
 }
+const lag = { ms: 600, activity: 'executing', isGaining: null, leftMs: null } as const
 
 it('names a missing state, a missing program and a backlog', () => {
-  const lag = { ms: 600, activity: 'executing', isGaining: null, leftMs: null } as const
   expect(findNonVotingReasons(HEALTHY, true, 'full')).toEqual([])
-  expect(findNonVotingReasons({ ...HEALTHY, diverged: 'words', lag }, false, 'full')).toEqual([
-    'no-state',
-    'no-program',
-    'backlog'
-  ])
+  expect(findNonVotingReasons(HEALTHY, false, 'full')).toEqual(['no-program'])
+  expect(findNonVotingReasons({ ...HEALTHY, diverged: 'words', lag }, true, 'full')).toEqual(['no-state', 'backlog'])
+})
+
+it('a node reports a backlog, for which the others pause, only if it can work it off', () => {
+  type Facts = Parameters<typeof findNonVotingReasons>[0]
+  const lastOf = (facts: Partial<Facts>, hasProgram = true) =>
+    findNonVotingReasons({ ...HEALTHY, lag, ...facts }, hasProgram, 'full').at(-1)
+  const failureStreak = { count: 2, firstSeq: 5, lastSeq: 6, reason: 'the contract could not be started' }
+  const failedCopy = { ...HEALTHY.stateRepair, copyFailure: new Error('no peer has the state') }
+  const nextCopy = { ...failedCopy, copy: { running: true } as Facts['stateRepair']['copy'] }
+
+  expect(lastOf({}, false)).toBe('stalled')
+  expect(lastOf({ stateRepair: { ...HEALTHY.stateRepair, isDisturbed: true } })).toBe('stalled')
+  expect(lastOf({ failureStreak })).toBe('stalled')
+  expect(lastOf({ failureStreak, isInAgreement: true })).toBe('backlog')
+  expect(lastOf({ diverged: 'words', stateRepair: failedCopy })).toBe('stalled')
+  expect(lastOf({ diverged: 'words', stateRepair: nextCopy })).toBe('backlog')
+  expect(lastOf({ stateRepair: failedCopy })).toBe('backlog')
 })
 
 it('an observer is not ready while it has the history that release 0.12 gave it', () => {
