@@ -25,7 +25,7 @@ import { USUAL_BACKLOG } from '../../api/status.js'
 import { copyState } from '../fetch/state-copy.js'
 import { findRoots } from '../fetch/state-sources.js'
 import type { Backlog } from './backlog.js'
-import { FEW_LEDGERS } from './copy-or-replay.js'
+import { POLICY } from './catch-up-policy.js'
 
 /** A copy is retried with a newer ledger when peers could not keep the state long enough. */
 const COPY_TRIES = 5
@@ -76,7 +76,7 @@ export class StateRepair {
   /** The last pass that has met an error. Each pass logs only its first. */
   #failedPass: Verifier | null = null
   /** The number of consecutive ledgers that this node has settled without being behind. */
-  #inStep = 0
+  #caughtUpFor = 0
 
   constructor(options: StateRepairOptions) {
     this.#options = options
@@ -194,8 +194,8 @@ export class StateRepair {
 
   /** Removes the files of an aborted copy once the replay has caught up, because no later copy will reuse them. */
   async noteSettled(backlog: Backlog): Promise<void> {
-    this.#inStep = backlog.size > USUAL_BACKLOG ? 0 : this.#inStep + 1
-    if (this.#inStep !== FEW_LEDGERS) return
+    this.#caughtUpFor = backlog.size > USUAL_BACKLOG ? 0 : this.#caughtUpFor + 1
+    if (this.#caughtUpFor !== POLICY.fewLedgers) return
     await dropFetched(this.#options.state).catch((error: unknown) =>
       this.#options.log.warn(`the files of an unfinished copy of the state could not be removed: ${messageOf(error)}`)
     )
@@ -247,7 +247,7 @@ export class StateRepair {
   async #copy(root: Hash, signal: AbortSignal): Promise<boolean> {
     const { network, state, log } = this.#options
     if (signal.aborted || performance.now() < this.#nextCopyMs) return false
-    this.#inStep = 0
+    this.#caughtUpFor = 0
     this.#content = null
     const onProgress = (progress: SyncProgress): void => {
       if (progress.phase === 'content') this.#content ??= { doneBytes: progress.doneBytes, sinceMs: performance.now() }

@@ -102,7 +102,7 @@ async function startNode(store: LedgerStore, peers: Record<string, Services> = {
       return await (peers[peer]?.[name]?.(body, signal) ?? Promise.reject(new RequestError('unsupported', name)))
     }
   } as unknown as Network
-  const backlog = { next: ledgers.tip().seq, isBehind: false }
+  const backlog = { next: ledgers.tip().seq, isBehind: false, yieldToReturn: async () => {} }
   const backfill = new Backfill({
     ...{ ledgers, network, log, peers: { validators: () => Object.keys(peers) } },
     ...{

@@ -827,7 +827,8 @@ describe('slow executions', () => {
 
     for (const [index, follow] of [request, startCommonly].entries()) {
       nowMs += 60_000
-      rig.closeTo(rig.ledgers.size + 500)
+      // Replaying these would take longer than a start.
+      rig.closeTo(rig.ledgers.size + 2500)
       await rig.waitUntilIdle()
       expect(rig.copied).toHaveLength(index + 1)
       await follow()

@@ -141,6 +141,7 @@ async function look(network: Network, peers: string[], isDone: (look: Look) => b
     network,
     log: told,
     peersAt: () => peers,
+    giveWay: async () => {},
     onRepaired: () => {},
     onOutputsLost: (seq) => lostOutputs.push(seq)
   })
@@ -284,6 +285,7 @@ it('resumes after a restart where it has stopped, and still reaches the older le
       network,
       log,
       peersAt: () => [],
+      giveWay: async () => {},
       onRepaired: () => {},
       onOutputsLost
     })

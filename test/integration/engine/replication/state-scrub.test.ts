@@ -61,7 +61,7 @@ async function open() {
   /** Runs one pass over both copies. `ledger` runs before each slice. */
   const scrub = async (ledger = async () => {}) => {
     const executor = { betweenLedgers: (work: () => Promise<void>) => ledger().then(work) }
-    const running = new StateScrub({ state, stateRepair, executor, log })
+    const running = new StateScrub({ state, stateRepair, executor, backlog: { yieldToReturn: async () => {} }, log })
     running.start()
     await vi.waitFor(() => expect(lines.length - warnings().length).toBe(2), { timeout: 50_000, interval: 10 })
     await running.stop()

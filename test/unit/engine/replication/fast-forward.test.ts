@@ -15,7 +15,7 @@ async function setUp(
   const { ledgers, close } = await openStore()
   for (let count = 0; count < length; count++) await close(resultOf('answer'))
   const told: number[] = []
-  const backlog = { isBehind: false }
+  const backlog = { isBehind: false, yieldToReturn: async () => {} }
   const stopping = new AbortController()
   const fastForward = new FastForward({
     ledgers,

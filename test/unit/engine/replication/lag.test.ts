@@ -108,7 +108,7 @@ it('a node is behind while validators have later ledgers, and not because a stra
 })
 
 it.for([100, 2000].flatMap((periodMs) => [0.3, 0.7, 0.9].map((load) => ({ periodMs, load }))))(
-  'predicts when it is in step, with ledgers of $periodMs ms at a load of $load',
+  'predicts when it has caught up, with ledgers of $periodMs ms at a load of $load',
   ({ periodMs, load }) => {
     const { backlog, execute, lag } = open(periodMs, 60_000 / periodMs)
     while (lag()?.isGaining === null) execute(load * periodMs)
