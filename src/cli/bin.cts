@@ -20,13 +20,16 @@ import compiled = require('./start/compiled.cjs')
 // default of four threads, synced writes to disk would queue behind each other.
 if (process.env.UV_THREADPOOL_SIZE === undefined) process.env.UV_THREADPOOL_SIZE = '16'
 
-/** A node saves the code cache after this long. By then it has compiled nearly all the code that it needs. */
-const KEEP_AFTER_MS = 10_000
+/**
+ * A node saves the first code cache once it has compiled nearly all the code that it needs. It adds to an existing one
+ * later, because saving takes a tenth of a second from a node that catches up.
+ */
+const KEEP_AFTER_MS = { first: 10_000, again: 60_000 }
 
 // scripts/bundle.mjs puts the program and its libraries into this one file.
 const program = compiled.load(path.join(__dirname, '../program/main.cjs'), isNode ? 'node' : 'command')
 if (!program.isComplete) {
-  if (isNode) setTimeout(program.keep, KEEP_AFTER_MS).unref()
+  if (isNode) setTimeout(program.keep, KEEP_AFTER_MS[program.isKept ? 'again' : 'first']).unref()
   // A process that fails has compiled too little to make a useful cache.
   process.once('exit', (code) => code === 0 && program.keep())
 }
