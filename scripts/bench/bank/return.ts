@@ -23,23 +23,23 @@ const WARM_UP_MS = 6000
 const CAPACITY_MS = 8000
 const LEAD_IN_MS = 3000
 const POLL_MS = 250
-/** A node is in step while it has executed what the first node had this long ago. */
+/** A node is caught up while it has executed what the first node had this long ago. */
 const LAG_MAX_MS = 1000
-/** It must stay so for this long, since a node is briefly in step after each copy of the state. */
+/** It must stay so for this long, since a node is briefly caught up after each copy of the state. */
 const STAYS_MS = 5000
 const RETURN_MAX_MS = 150_000
 const AFTER_NEXT_KILL_MS = 5000
 /** More than a turn can take. */
 const ARRIVALS_MS = 300_000
 
-/** Returns the time from which on a node has stayed in step. */
-async function awaitInStep(cluster: Cluster, node: number): Promise<number> {
+/** Returns the time from which on a node has stayed caught up. */
+async function awaitCaughtUp(cluster: Cluster, node: number): Promise<number> {
   const startMs = performance.now()
   const heights: { atMs: number; height: number }[] = []
   let sinceMs: number | null = null
   while (sinceMs === null || performance.now() - sinceMs < STAYS_MS) {
     if (performance.now() - startMs > RETURN_MAX_MS)
-      throw new Error(`the returned validator is not in step after ${RETURN_MAX_MS / 1000} s`)
+      throw new Error(`the returned validator is not caught up after ${RETURN_MAX_MS / 1000} s`)
     await delay(POLL_MS)
     const [height, own] = await Promise.all([cluster.executed(0), cluster.executed(node).catch(() => 0)])
     const atMs = performance.now()
@@ -50,7 +50,7 @@ async function awaitInStep(cluster: Cluster, node: number): Promise<number> {
   return sinceMs
 }
 
-/** Returns the times, on the clock of `performance`, of the node's start, its being in step, and the next kill. */
+/** Returns the times, on the clock of `performance`, of the node's start, its being caught up, and the next kill. */
 async function leaveAndReturn(cluster: Cluster, enter: (node: number) => void) {
   const last = cluster.size - 1
   await delay(LEAD_IN_MS)
@@ -59,24 +59,30 @@ async function leaveAndReturn(cluster: Cluster, enter: (node: number) => void) {
   const startMs = performance.now()
   cluster.start(last)
   enter(last)
-  const inStepMs = await awaitInStep(cluster, last)
+  const caughtUpMs = await awaitCaughtUp(cluster, last)
   const killMs = performance.now()
   await cluster.kill(last - 1)
   await delay(AFTER_NEXT_KILL_MS)
-  return { startMs, inStepMs, killMs }
+  return { startMs, caughtUpMs, killMs }
 }
 
-async function measure({ cluster, loads }: Network, users: User[], shares: CpuShares, round: number): Promise<Turn> {
+async function measure(
+  { cluster, loads }: Network,
+  users: User[],
+  shares: CpuShares,
+  round: number,
+  rate: number
+): Promise<Turn> {
   await loads.burst(users, WARM_UP_MS, 1)
   for (const [index, pid] of cluster.pids().entries())
     shares.enter(index % cluster.size, listDescendants(pid, Number.POSITIVE_INFINITY))
   shares.limitEach(RETURN.cores)
   const { count, seconds } = await loads.burst(users, CAPACITY_MS, 1)
 
-  const arrivals = drawArrivals(round, (RETURN.load * count) / seconds, ARRIVALS_MS)
+  const arrivals = drawArrivals(round, rate || (RETURN.load * count) / seconds, ARRIVALS_MS)
   const over = new AbortController()
   const offeredMs = performance.now()
-  const [waits, { startMs, inStepMs, killMs }] = await Promise.all([
+  const [waits, { startMs, caughtUpMs, killMs }] = await Promise.all([
     offer(users, arrivals, over.signal),
     leaveAndReturn(cluster, (node) => shares.enter(node, [cluster.pids()[node] as number])).finally(() => over.abort())
   ])
@@ -86,10 +92,10 @@ async function measure({ cluster, loads }: Network, users: User[], shares: CpuSh
       return dueMs >= fromMs && dueMs < toMs
     })
   return {
-    s: { amount: inStepMs - startMs, per: 1000 },
+    s: { amount: caughtUpMs - startMs, per: 1000 },
     'capacity, a second': { amount: count, per: seconds },
     'median latency while it is away, ms': { waits: waitsDue(offeredMs + LEAD_IN_MS, startMs), share: 0.5 },
-    'median latency while it returns, ms': { waits: waitsDue(startMs, inStepMs), share: 0.5 },
+    'median latency while it returns, ms': { waits: waitsDue(startMs, caughtUpMs), share: 0.5 },
     'slowest answer after the next kill, ms': { waits: waitsDue(killMs), share: 1 }
   }
 }
@@ -105,12 +111,12 @@ function openShares(validators: number): CpuShares {
 
 /** Takes one turn, after which a validator stays down. */
 export const returning =
-  (network: Network): Player =>
+  (network: Network, _: number, rate: number): Player =>
   async (round) => {
     const users = await connectInTurn(USERS, (index) => network.cluster.connect(index % GATEWAYS, index))
     shares ??= openShares(network.cluster.size)
     try {
-      return await measure(network, users, shares, round)
+      return await measure(network, users, shares, round, rate)
     } finally {
       for (const user of users) user.close()
       shares.release()

@@ -11,8 +11,11 @@ import { returning } from './return.js'
 export const RIVALS = ['comet-bank', 'cometbft'] as const
 export type Rival = (typeof RIVALS)[number]
 
-/** @param users the size of a crowd in which each user has one transfer under way */
-export type Load = (network: Network, users: number) => Player
+/**
+ * @param users the size of a crowd in which each user has one transfer under way
+ * @param rate the transfers a second during a return, or 0 for half of the network's capacity
+ */
+export type Load = (network: Network, users: number, rate: number) => Player
 
 /** Rows of one scene share their networks. */
 export interface Scene {

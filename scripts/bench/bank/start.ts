@@ -18,6 +18,8 @@ export interface Plan {
   delayMs: number
   /** The size of a crowd. */
   users: number
+  /** See `Load`. */
+  rate: number
   /** Multiplies the time of the turns that count, and that of the warm-up. */
   scale: number
   warmUpScale: number
@@ -44,7 +46,8 @@ function figuresOf(turns: readonly Turn[]): Record<string, number> {
 
 async function playRow(contest: Contest, networks: readonly Network[], name: RowName, plan: Plan) {
   const { playerOf, seconds, warmUp } = rowOf(name)
-  const seatsFor = (load: Load) => networks.map((network) => ({ network, player: load(network, plan.users) }))
+  const seatsFor = (load: Load) =>
+    networks.map((network) => ({ network, player: load(network, plan.users, plan.rate) }))
   const seats = seatsFor(playerOf)
   if (warmUp !== undefined) {
     const warming = warmUp.load === undefined ? seats : seatsFor(warmUp.load)

@@ -25,7 +25,7 @@ const USAGE = `usage: npm run bench return -- [options]
   --rotate         the liar connects to one validator after another
   --reserve CORES  on a shared machine: all nodes together get so many cores ahead of other work, and no more
 It needs Linux, root, control groups, iproute2, Python, and Node.js 24.`
-const HEAD = 'Scene|Load|Build|In step|Next stop allowed|Worst lag then|Gap|Throughput|Copies|Load average'.split('|')
+const HEAD = 'Scene|Load|Build|Caught up|Next stop allowed|Worst lag then|Gap|Throughput|Copies|Load average'.split('|')
 
 const { values } = parseOptions(USAGE, {
   allowPositionals: true,
@@ -62,7 +62,7 @@ const seconds = (value: number | null): string => (value === null ? '–' : `${v
 const percentOf = (share: number): string => `${(100 * share).toFixed(0)} %`
 
 function cellsOf({
-  inStepS,
+  caughtUpS,
   allowedS,
   lagWhenAllowedS,
   lagAtEndS,
@@ -70,8 +70,8 @@ function cellsOf({
   throughput,
   copies
 }: Outcome): (string | number)[] {
-  const inStep = inStepS === null ? `no, ${seconds(lagAtEndS)} behind` : seconds(inStepS)
-  return [inStep, ...[allowedS, lagWhenAllowedS, gapS].map(seconds), percentOf(throughput), copies]
+  const caughtUp = caughtUpS === null ? `no, ${seconds(lagAtEndS)} behind` : seconds(caughtUpS)
+  return [caughtUp, ...[allowedS, lagWhenAllowedS, gapS].map(seconds), percentOf(throughput), copies]
 }
 
 async function play(network: Network, users: Users): Promise<(string | number)[]> {

@@ -89,7 +89,11 @@ export class Network {
 
   async awaitSynced(): Promise<void> {
     for (const node of this.nodes)
-      await node.waitFor('all in step', ({ sync, notVoting }) => sync === 'synced' && notVoting.length === 0, START_MS)
+      await node.waitFor(
+        'all caught up',
+        ({ sync, notVoting }) => sync === 'synced' && notVoting.length === 0,
+        START_MS
+      )
   }
 
   /** Lets a new node join behind the narrow link. The result only serves to ask for its status. */

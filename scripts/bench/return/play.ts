@@ -8,13 +8,13 @@ import { now, type Users } from './users.js'
 export interface Timing {
   awayS: number
   limitS: number
-  /** The next validator stops as soon as `status` allows it, even if the node is not in step. */
+  /** The next validator stops as soon as `status` allows it, even if the node is not caught up. */
   isEager: boolean
 }
 
 export interface Outcome {
   /** From here on, the node is at most a second or a ledger behind the answers. Null if that is not within the limit. */
-  inStepS: number | null
+  caughtUpS: number | null
   /** When the node's `status` first allows the next stop. */
   allowedS: number | null
   /** The worst lag at which its `status`, or a peer's, has allowed that. */
@@ -29,16 +29,16 @@ export interface Outcome {
 
 const POLL_MS = 400
 const WARM_UP_S = 5
-/** A node must stay in step for this long, since it is briefly so after each copy. */
+/** A node must stay caught up for this long, since it is briefly so after each copy. */
 const STAYS_S = 5
 const AFTER_STOP_S = { least: 8, most: 120 }
 
 const namesNoAbsentee = (status: NodeStatus | null): boolean =>
   status?.conditions.every(({ code }) => code !== 'not-voting' && code !== 'validator-not-voting') === true
 
-/** Follows one node until it is in step. */
+/** Follows one node until it is caught up. */
 class Watch {
-  inStepSinceS: number | null = null
+  caughtUpSinceS: number | null = null
   allowedS: number | null = null
   lagWhenAllowedS: number | null = null
   lagS = 0
@@ -67,8 +67,8 @@ class Watch {
     this.#hasExecuted ||= seq > this.#executedSeq
     this.#executedSeq = Math.max(this.#executedSeq, seq)
     this.lagS = users.lagOf(this.#executedSeq)
-    const isInStep = this.#hasExecuted && this.lagS <= Math.max(1, (peer?.pace.lastLedgerMs ?? 0) / 1000)
-    this.inStepSinceS = isInStep ? (this.inStepSinceS ?? atS) : null
+    const isCaughtUp = this.#hasExecuted && this.lagS <= Math.max(1, (peer?.pace.lastLedgerMs ?? 0) / 1000)
+    this.caughtUpSinceS = isCaughtUp ? (this.caughtUpSinceS ?? atS) : null
     this.isAllowed = own?.sync === 'synced' && own.role === 'validator' && namesNoAbsentee(own)
     if (this.isAllowed) this.allowedS ??= atS
     const isMember = this.node.publicKey !== ''
@@ -110,19 +110,19 @@ export async function playReturn(network: Network, users: Users, { awayS, limitS
   const watches = isJoin ? [new Watch(await network.invite(), 0, 0)] : await takeAway(network, awayS)
   const startS = now()
   const before = users.perSecond(startS - (isJoin ? 3 * WARM_UP_S : awayS - WARM_UP_S), startS)
-  let inStepS: number | null = null
+  let caughtUpS: number | null = null
   for (let atS = 0; atS < limitS; atS = now() - startS) {
     const peer = (await network.nodes[0]?.status()) ?? null
     await Promise.all(watches.map((watch) => watch.poll(users, peer, atS)))
-    const sinceS = worstOf(watches.map(({ inStepSinceS }) => inStepSinceS))
-    if (sinceS !== null && atS - sinceS >= STAYS_S) inStepS ??= sinceS
-    if (watches.every(({ isAllowed }) => isAllowed) && (isEager || inStepS !== null)) break
+    const sinceS = worstOf(watches.map(({ caughtUpSinceS }) => caughtUpSinceS))
+    if (sinceS !== null && atS - sinceS >= STAYS_S) caughtUpS ??= sinceS
+    if (watches.every(({ isAllowed }) => isAllowed) && (isEager || caughtUpS !== null)) break
     await delay(POLL_MS)
   }
   const allowedS = worstOf(watches.map((watch) => watch.allowedS))
-  const endS = inStepS === null ? now() : startS + Math.max(inStepS, allowedS ?? 0)
+  const endS = caughtUpS === null ? now() : startS + Math.max(caughtUpS, allowedS ?? 0)
   return {
-    inStepS,
+    caughtUpS,
     allowedS,
     lagWhenAllowedS: worstOf(watches.map(({ lagWhenAllowedS }) => lagWhenAllowedS)),
     lagAtEndS: Math.max(...watches.map(({ lagS }) => lagS)),
