@@ -51,6 +51,8 @@ export function findCloses(effects: readonly ConsensusEffect[], from: number): {
 }
 
 export class Effects {
+  /** When the last ledger closed, by performance.now(). */
+  closedMs = performance.now()
   readonly #options: ConsensusDriverOptions
   readonly #driver: Driver
   readonly #core: Consensus
@@ -59,7 +61,6 @@ export class Effects {
   readonly #timers = new Set<NodeJS.Timeout>()
   /** When the first proposal for the ledger being decided arrived, by performance.now(). */
   #beganMs: number | null = null
-  #closedMs = performance.now()
   readonly #delay = new QuorumDelay((key) => this.#options.peers.roundTripMs?.(key) ?? null)
 
   constructor(options: ConsensusDriverOptions, driver: Driver) {
@@ -82,7 +83,7 @@ export class Effects {
   /** Measures the execution that has just ended, and the delay to a quorum. */
   measure(): Extract<ConsensusEvent, { type: 'executed' }>['measures'] {
     const nowMs = performance.now()
-    return { executionMs: nowMs - this.#closedMs, delayMs: this.#delay.read(this.#core, nowMs) }
+    return { executionMs: nowMs - this.closedMs, delayMs: this.#delay.read(this.#core, nowMs) }
   }
 
   clearTimers(): void {
@@ -200,7 +201,7 @@ export class Effects {
     this.clearTimers()
     const beganMs = this.#beganMs ?? performance.now()
     this.#beganMs = null
-    this.#closedMs = performance.now()
+    this.closedMs = performance.now()
     await this.#options.chain.append(run, beganMs)
     await this.#own.ledgerClosed(ledger.header.seq)
     this.#options.pool.forgetBefore(ledger.header.seq)

@@ -1,6 +1,7 @@
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { encodeLedgerRecord } from '../../../../src/base/codec/index.js'
+import { LedgersRequest } from '../../../../src/base/codec/pb/sync.js'
 import type { Ledger } from '../../../../src/base/model/index.js'
 import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.js'
 import { CatchUp, type CatchUpOptions } from '../../../../src/engine/replication/history/catch-up.js'
@@ -312,4 +313,27 @@ it('reads no further record from a peer while a ledger is being stored', async (
   await vi.waitUntil(() => tip === 3, { timeout: 30_000 })
   await catchUp.stop()
   expect(steps).toEqual(['read 1', 'stored 1', 'read 2', 'stored 2', 'read 3', 'stored 3'])
+})
+
+it('asks a peer that is some ledgers ahead for just those, and stores them together', async () => {
+  const chain = makeChain(20)
+  const [asked, tipsAtHandOver] = [[] as number[], new Set<number>()]
+  let tip = 0
+  const catchUp = makeCatchUp({
+    tip: () => tip,
+    link: async () => ({ link: chain[tip - 1]?.ledger ?? ZERO, config: GENESIS.config }),
+    fetch: async function* (_, request) {
+      asked.push(LedgersRequest.decode(request).count)
+      for (const { ledger, certificate } of chain) yield encodeLedgerRecord(ledger, certificate, GENESIS.config.unl)
+    },
+    adopt: async ({ header }) => {
+      tipsAtHandOver.add(tip)
+      await new Promise((resolve) => setImmediate(resolve))
+      tip = header.seq
+    }
+  })
+  catchUp.hear(20, 'honest')
+  await vi.waitUntil(() => tip === 20, { timeout: 30_000 })
+  await catchUp.stop()
+  expect({ asked, syncs: tipsAtHandOver.size }).toEqual({ asked: [20], syncs: 1 })
 })
