@@ -51,7 +51,7 @@ try {
     (site) => createCometBank(site, options),
     async () => {}
   )
-  const seat = { network, player: row.playerOf(network, USERS) }
+  const seat = { network, player: row.playerOf(network, USERS, 0) }
   const pids = network.cluster.pids()
   const applications = pids.slice(SIZE)
   console.log(
