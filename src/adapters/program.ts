@@ -36,6 +36,8 @@ export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
   guard?: string[]
   /** Returns the path of a further library to preload in the agreed world. */
   preload?: (() => string) | undefined
+  /** The path of a library to preload in any case. */
+  library?: string | undefined
   /** A limit on CPU time. It is set only for a run that serves one request and exits. */
   cpuSeconds?: number
 }
@@ -101,7 +103,7 @@ function homeVariables({
 
 export function startProgram(
   words: readonly string[],
-  { stateDir, bin: mirror, env, home, scratch, runFolder, args = [], guard, preload, cpuSeconds, ...options }: Start
+  { stateDir, bin: mirror, env, home, scratch, runFolder, args = [], guard, preload, library, cpuSeconds, ...options }: Start
 ): ChildProcess {
   const bin = mirror ?? findBin(stateDir)
   const limits = [memoryKib && `ulimit -d ${memoryKib}`, cpuSeconds && `ulimit -t ${cpuSeconds} 2>/dev/null`]
@@ -109,6 +111,7 @@ export function startProgram(
   const paths = { PYTHONPATH: [env.PYTHONPATH ?? [], mirror ?? resolve('bin')].flat().join(':'), HP_BIN: bin }
   const agreed = world.beginStart(cpuSeconds !== undefined)
   if (preload && agreed.env.LD_PRELOAD) agreed.env.LD_PRELOAD += `:${preload()}`
+  if (library) agreed.env.LD_PRELOAD = [agreed.env.LD_PRELOAD ?? process.env.LD_PRELOAD ?? [], library].flat().join(':')
   const shell = ['/bin/sh', '-c', [...limits.filter(Boolean), 'unset PWD OLDPWD', 'exec "$@"'].join('; '), 'sh']
   const starter = guard ? [...guard, String(memoryKib ?? 0), String(Math.ceil(cpuSeconds ?? 0))] : shell
   const [file = '', ...rest] = [...agreed.prefix, ...starter, ...findCommand(words, bin), ...args]

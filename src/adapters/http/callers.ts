@@ -14,6 +14,13 @@ import type { Header } from './message.js'
 export const CALLER = 'hp-caller'
 /** All callers for whom no validator vouches share this address. Servers would trust the loopback's too much. */
 const UNKNOWN = '240.0.0.0'
+/**
+ * Many servers grant the loopback more, so they see the adapter at this address. It belongs to nobody (RFC 7526), and unlike
+ * the ranges for documentation or 240/4, Python does not call it private.
+ */
+export const REMOTE_PEER = '192.88.99.1'
+/** The adapter connects from here. src/contract/native/peer shows it as `REMOTE_PEER`. */
+export const SOURCE_ADDRESS = '127.88.99.1'
 const FORM = /^(24[0-7](?:\.\d{1,3}){3}) ([0-9a-f]{64}) ([\w-]{86})$/
 const REMEMBERED_MAX = 1024
 

@@ -17,6 +17,7 @@ import type { StoredBody } from './message.js'
 export interface TcpAddress {
   host: string
   port: number
+  localAddress?: string
   /** Without it, the kernel chooses the source port. */
   localPort?: number
 }

@@ -2,7 +2,7 @@
  * Node.js and Python load these before the server. Where the server may not have the TCP port that it binds, they put a
  * unix socket in its place. That holds for all ports if the network is shared, so that a server with a fixed port runs
  * many times on one machine and nobody else reaches it. On the sandbox's own loopback, it holds only for the privileged
- * ports, and for addresses that the loopback does not have. The server still sees a client on the loopback.
+ * ports, and for addresses that the loopback does not have. The server sees a client at HP_PEER.
  *
  * They also turn off the timers that the languages' own HTTP servers keep for themselves. A timer might be a save, so the
  * adapter would have to wait for it (late-writes.ts, read-timers.ts).
@@ -29,7 +29,7 @@ const NODE = `
 const { appendFileSync, existsSync } = require('node:fs')
 const { Server } = require('node:net')
 const listen = Server.prototype.listen
-const { HP_SOCKET: first, HP_SWAP_BELOW: below, HP_PORT: wanted } = process.env
+const { HP_SOCKET: first, HP_SWAP_BELOW: below, HP_PORT: wanted, HP_PEER: peer } = process.env
 let count = 0
 const note = (port, path) => appendFileSync(first + '${OPENED}', port + ' ' + path + '\\n')
 // Node.js closes the connection right after the response, even if the program is still reading the body.
@@ -45,7 +45,8 @@ Server.prototype.listen = function (...args) {
   if (!first || (Number.isNaN(port) && !isAnyPort)) return listen.apply(this, args)
   // The peer of a TCP socket would be spelled differently on machines with and without IPv6.
   this.prependListener('connection', (socket) => {
-    for (const name of ['remoteAddress', 'localAddress']) Object.defineProperty(socket, name, { value: '127.0.0.1' })
+    const isOwn = socket.remoteAddress?.endsWith('127.0.0.1')
+    Object.defineProperties(socket, { remoteAddress: { value: isOwn ? '127.0.0.1' : peer }, localAddress: { value: '127.0.0.1' } })
   })
   // The adapter drops the header Date, whose cache expires by a timer, and limits the time of each request itself.
   if ('connectionsCheckingInterval' in this) {
@@ -104,6 +105,7 @@ def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
     is_ip = lambda self: self.family in (socket.AF_INET, socket.AF_INET6) and self.type == socket.SOCK_STREAM
     is_moved = lambda self: is_ip(self) and not isinstance(Raw.getsockname(self), tuple)
     address = ("127.0.0.1", int(os.environ["PORT"]))
+    caller = (os.environ["HP_PEER"], address[1])
     swapped = {}
 
     def bind(self, wanted):
@@ -127,13 +129,13 @@ def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
 
     def accept(self, accept=Socket.accept):
         connection, peer = accept(self)
-        return connection, address if is_moved(self) else peer
+        return connection, caller if is_moved(self) else peer
 
     # http.server asks for the name of its own address, which can take half a minute on a Mac.
     socket.getfqdn = lambda name="", usual=socket.getfqdn: "localhost" if name == address[0] else usual(name)
     Socket.bind, Socket.listen, Socket.accept = bind, listen, accept
     Socket.getsockname = lambda self: address if is_moved(self) else Raw.getsockname(self)
-    Socket.getpeername = lambda self: address if is_moved(self) else Raw.getpeername(self)
+    Socket.getpeername = lambda self: caller if is_moved(self) else Raw.getpeername(self)
     Socket.setsockopt = lambda self, *option: None if is_moved(self) else Raw.setsockopt(self, *option)
 
 redirect()

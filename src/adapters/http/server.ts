@@ -12,6 +12,7 @@ import { runningNow } from '../../sdk/node/running-clock.js'
 import {
   birthOf,
   findTcpListeners,
+  HAS_PROC,
   hasOwnNetwork,
   IS_SANDBOXED,
   isAlive,
@@ -24,7 +25,8 @@ import {
 import { ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.js'
 import { NOT_FOUND, signalQuietly, startProgram, warnOperator } from '../program.js'
 import { awaitEnd, endProcesses, Quiet } from '../quiet.js'
-import { writeHelper } from '../stdio/run-folders.js'
+import { HAS_HELPERS, writeHelper } from '../stdio/run-folders.js'
+import { REMOTE_PEER, SOURCE_ADDRESS } from './callers.js'
 import type { Address } from './connection.js'
 import { isInMemory } from './copy-layout.js'
 import { HEAD_BYTES_MAX } from './message.js'
@@ -68,6 +70,7 @@ interface ServerOptions {
   portrule?: PortRule | undefined
   home?: boolean | undefined
   entropy?: boolean | undefined
+  localproxy?: boolean | undefined
   /** True in the profiling run of `hp-p2p check` (../profile.ts), which only reports the ports, and so takes any. */
   survey?: boolean | undefined
   announce?: boolean | undefined
@@ -93,6 +96,7 @@ export class WebServer {
   readonly #family = new Map<number, string>()
   readonly #quiet: Quiet
   readonly #isReader: boolean
+  readonly #isLocal: boolean
   #exit: string | null = null
   readonly #namedPort: number | undefined
   readonly #freePort: number | undefined
@@ -112,6 +116,7 @@ export class WebServer {
     for (const [name, text] of Object.entries(PRELOADS)) writeFileSync(`${own}/${name}`, text)
     this.#socketPath = `${own}/socket`
     this.#isReader = options.isReader === true
+    this.#isLocal = options.localproxy === true
     this.#quiet = new Quiet(() => this.pids(), !this.#isReader)
     this.#namedPort = port
     this.#freePort = freePort
@@ -121,7 +126,10 @@ export class WebServer {
       HP_SOCKET: this.#socketPath,
       HOST: '127.0.0.1',
       PORT: String(port ?? usualPort),
-      // These three are for preloads.ts.
+      // gunicorn and uvicorn take the headers of a proxy only from here.
+      ...(!this.#isLocal && { FORWARDED_ALLOW_IPS: process.env.FORWARDED_ALLOW_IPS ?? REMOTE_PEER }),
+      // These four are for preloads.ts.
+      HP_PEER: this.#isLocal ? '127.0.0.1' : REMOTE_PEER,
       HP_SWAP_BELOW: String(hasOwnNetwork() ? UNPRIVILEGED_PORTS : ALL_PORTS),
       HP_PORT: String(port ?? ''),
       // The adapter's own headers would take a large head beyond the default of Node.js.
@@ -140,6 +148,7 @@ export class WebServer {
       home,
       scratch: own,
       preload: options.entropy === false ? undefined : () => writeHelper('entropy', own),
+      library: HAS_HELPERS && !this.#isLocal ? writeHelper('peer', own) : undefined,
       stdio: ['ignore', 'inherit', 'inherit']
     })
       .on('error', () => (this.#exit ??= 'could not be started'))
@@ -243,7 +252,9 @@ export class WebServer {
 
   /** Lists where the server listens, the likeliest place for requests first. @throws StartFailure */
   #findAddresses(): Address[] {
-    const listeners = findTcpListeners(this.pids())
+    // Only Linux has all of 127/8 on its loopback.
+    const source = HAS_PROC && !this.#isLocal && { localAddress: SOURCE_ADDRESS }
+    const listeners = findTcpListeners(this.pids()).map((each) => ({ ...each, ...(each.host !== '::1' && source) }))
     if (listeners.length > 0 && IS_SANDBOXED && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
     if (listeners.some(({ port }) => port !== (this.#freePort ?? port))) throw new PortClash(FIXED_PORT)
     const socket = existsSync(this.#socketPath) ? [{ path: this.#socketPath }] : []

@@ -56,7 +56,7 @@ describe('the server of the ledgers', () => {
     const { ask, writer } = await open()
     const { headers, text } = await ask('POST / one')
     expect(headers.map(([name]) => name)).toEqual(['set-cookie', 'set-cookie', 'content-type'])
-    expect(JSON.parse(text)).toMatchObject({ notes: 'one', from: '127.0.0.1' })
+    expect(JSON.parse(text)).toMatchObject({ notes: 'one', from: '192.88.99.1' })
     await writer.endLedger(hashOf(1))
     expect((await ask('GET /served')).text).toBe('2')
     expect(await ask('GET /twice')).toMatchObject({ status: 200, text: 'a' })
@@ -143,11 +143,11 @@ import time; time.sleep(0.3); open("starts", "a", buffering=1).write("x\\n"); se
   it('leaves only an empty write-ahead log in the state, and readers open its database', NEEDS_PYTHON, async () => {
     const { ask, read, writer, fileOf, state } = await open(['/usr/bin/python3', '-c', PYTHON_SERVER])
     for (const count of [1, 2]) {
-      expect((await ask('POST /')).text).toBe(`${count} 127.0.0.1`)
+      expect((await ask('POST /')).text).toBe(`${count} 192.88.99.1`)
       await writer.endLedger(hashOf(count))
       expect([fileOf('db-wal'), readGeneration(join(state, 'db'))]).toEqual(['', count])
     }
-    expect((await read('GET /', 'one')).text).toBe('2 127.0.0.1')
+    expect((await read('GET /', 'one')).text).toBe('2 192.88.99.1')
   })
 })
 
