@@ -103,7 +103,20 @@ function homeVariables({
 
 export function startProgram(
   words: readonly string[],
-  { stateDir, bin: mirror, env, home, scratch, runFolder, args = [], guard, preload, library, cpuSeconds, ...options }: Start
+  {
+    stateDir,
+    bin: mirror,
+    env,
+    home,
+    scratch,
+    runFolder,
+    args = [],
+    guard,
+    preload,
+    library,
+    cpuSeconds,
+    ...options
+  }: Start
 ): ChildProcess {
   const bin = mirror ?? findBin(stateDir)
   const limits = [memoryKib && `ulimit -d ${memoryKib}`, cpuSeconds && `ulimit -t ${cpuSeconds} 2>/dev/null`]

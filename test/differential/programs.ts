@@ -29,7 +29,7 @@ export interface Program {
   mmap?: number
   /** The milliseconds between periodic saves. */
   period?: number
-  /** The adapter's option. */
+  /** The adapter's option. A periodic server without it runs with the defaults, and all others with the quick options. */
   linger?: number
 }
 
@@ -50,13 +50,10 @@ const drawPool = (random: Random) => ({
   journal: random.pick(['wal', 'wal', 'delete'])
 })
 
-/** @param share of the period that `linger` has. Less than 1 is a wrong setting. */
-const periodic =
-  (share: number): Draw =>
-  (random) => {
-    const period = 100 * random.between(2, 8)
-    return { store: 'periodic', ...ALONE, period, linger: Math.round(share * period) }
-  }
+function drawPeriodic(random: Random): Program {
+  const period = 100 * random.between(2, 8)
+  return { store: 'periodic', ...ALONE, period, linger: 1.5 * period }
+}
 
 /** The seed chooses the details of each kind of program. */
 export const PROGRAMS: Record<string, Draw> = {
@@ -72,9 +69,8 @@ export const PROGRAMS: Record<string, Draw> = {
   timer: () => ({ store: 'timer', ...ALONE, linger: 600 }),
   sqlalchemy: (random) => ({ store: 'sqlalchemy', ...drawPool(random), mmap: drawMmap(random) }),
   go: (random) => ({ store: 'go', ...drawPool(random) }),
-  periodic: periodic(1.5),
-  'short-linger': periodic(0.1),
-  'no-linger': periodic(0)
+  periodic: drawPeriodic,
+  defaults: (random) => ({ store: 'periodic', ...ALONE, period: 100 * random.between(2, 8) })
 }
 
 export const settingsOf = (program: Program): string[] => Object.entries(program).map((entry) => entry.join('='))
@@ -118,8 +114,10 @@ export async function writeProject(program: Program, dir: string, cache: string)
     await cp(await cached(cache, SQLALCHEMY, install), bin, { recursive: true })
   }
   const [binary, ...binargs] = commandOf(program, 'bin', 8000)
+  const { period, linger } = program
+  const quick = (period === undefined || linger !== undefined) && { linger, shutdown: false, keepreader: 'sqlite' }
   // No request is meant to time out, however slow the machine is.
-  const adapteroptions = { timeout: 25, writes: ['/ledger/*'], linger: program.linger ?? 0, shutdown: false }
+  const adapteroptions = { timeout: 25, writes: ['/ledger/*'], ...quick }
   const json = { adapter: 'http', binary, binargs, adapteroptions, sample: ['POST /list'] }
   await writeFile(join(dir, 'contract.json'), JSON.stringify(json))
 }

@@ -74,7 +74,6 @@ class Comparison {
   async #take(step: Step): Promise<void> {
     const { network } = this
     if (step.kind === 'calls') return await this.#compare(step.calls)
-    if (step.kind === 'pause') return await delay(step.ms)
     if (step.kind === 'kill server') {
       // A node that is behind may be within a request, and a kill there would rightly change its result.
       await network.settle()

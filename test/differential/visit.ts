@@ -32,7 +32,6 @@ export type Step =
   | { kind: 'kill server' | 'restart node'; node: number }
   /** The node is killed while the call is under way, and the caller repeats it with the same key. */
   | { kind: 'kill node'; node: number; call: Call; afterMs: number }
-  | { kind: 'pause'; ms: number }
 
 export const isUndone = ({ action }: Call): boolean => STATUS_OF[action] === 502
 
@@ -81,35 +80,9 @@ export function drawVisit(random: Random, length: number): Step[] {
   return steps.slice(0, length)
 }
 
-/** Keeps a visit within what the manual promises for a server that saves late. */
-export function fitVisit({ period = 0, linger }: Program, steps: Step[]): Step[] {
-  if (linger === undefined) return steps
-  const isShort = linger < period
-  const fit = (call: Call): Call => {
-    // A wait beyond `linger` is made only for a request with an unsafe method that has succeeded.
-    if (isShort && linger > 0 && (call.action === 'error' || (call.action === 'put' && call.method === 'GET')))
-      return { ...call, method: 'POST', action: 'put', target: call.target.replace(/^[^?]*/, '/put') }
-    // A read server cannot show a write that a timer has yet to make.
-    return { ...call, target: call.target.replace(/^\/page\//, '/ledger/') }
-  }
-  const fitted = steps.map((step) => (step.kind === 'calls' ? calls(...step.calls.map(fit)) : step))
-  return isShort && linger === 0 ? withOverdueSaves(fitted, period) : fitted
-}
-
-/**
- * Without any wait, the save comes in a later ledger, and a request may fail in that very ledger. Reads, restarts and the
- * end of the visit need the save to be agreed first. No server is killed alone, since its timer would get out of step.
- */
-function withOverdueSaves(steps: Step[], periodMs: number): Step[] {
-  const pause: Step = { kind: 'pause', ms: 2 * periodMs + 200 }
-  const save = [pause, calls({ method: 'POST', action: 'list', target: '/list', node: 0 })]
-  const fit = (step: Step): Step[] => {
-    if (step.kind === 'kill server') return []
-    if (step.kind === 'kill node') return [calls(step.call)]
-    if (step.kind !== 'calls') return [...save, step, ...save]
-    if (step.calls.some(isRead)) return [...save, step]
-    const [kept, undone] = [step.calls.filter((call) => !isUndone(call)), step.calls.filter(isUndone)]
-    return undone.length === 0 ? [step] : [calls(...kept), pause, calls(...undone)]
-  }
-  return [...steps.flatMap(fit), ...save]
+/** A read server cannot show a write that a timer has yet to make, so such a program gets its pages through ledgers. */
+export function fitVisit({ period, linger }: Program, steps: Step[]): Step[] {
+  if (period === undefined && linger === undefined) return steps
+  const fit = (call: Call): Call => ({ ...call, target: call.target.replace(/^\/page\//, '/ledger/') })
+  return steps.map((step) => (step.kind === 'calls' ? calls(...step.calls.map(fit)) : step))
 }

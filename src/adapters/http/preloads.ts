@@ -5,7 +5,7 @@
  * ports, and for addresses that the loopback does not have. The server sees a client at HP_PEER.
  *
  * They also turn off the timers that the languages' own HTTP servers keep for themselves. A timer might be a save, so the
- * adapter would have to wait for it (late-writes.ts, read-timers.ts).
+ * adapter would have to run it (late-writes.ts, read-timers.ts).
  *
  * Requests go to HP_SOCKET. It takes the place of the port HP_PORT if that is set, and otherwise of the first one.
  * Each port is also noted in a file beside that socket, because only these languages can tell which came first.

@@ -15,7 +15,7 @@ const PLAIN_NAMES = [
   'session.json',
   'x-wal'
 ]
-/** The default of `disposable` matches these. */
+/** These are named like logs and caches, and hold data. */
 const LISTED_NAMES = ['trip.log', 'cache/b.txt', '.cache/c']
 const HEADERS = {
   'content-type': 'text/csv',

@@ -25,6 +25,7 @@ require('http').createServer(async (request, response) => {
   response.end(String(await eval(body || decodeURIComponent(request.url.slice(1)))))
 }).listen(3000)`
 const SERVER = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }
+const STAYING = { ...SERVER, adapteroptions: { shutdown: false } }
 const FILES = { 'bin/app.js': SCRIPTED }
 const SHELL = { adapter: 'stdio', binary: 'sh' }
 const SAVE_AND_EXIT = '{ fs.writeFileSync("saved", "at the end"); process.exit() }'
@@ -32,7 +33,7 @@ const post = (script: string): string => `POST /\n\n${script}`
 const get = (script: string): string => `GET /${encodeURIComponent(script)}`
 
 describe('data beside the code', () => {
-  const json = { ...SERVER, data: ['bin/db.json', 'bin/uploads', 'bin/lib/new.txt'] }
+  const json = { ...STAYING, data: ['bin/db.json', 'bin/uploads', 'bin/lib/new.txt'] }
   const files = { ...FILES, 'bin/db.json': 'first', 'bin/uploads/old': 'picture', 'bin/lib/code.js': '' }
   const db = '__dirname + "/db.json"'
   const show = `fs.readFileSync(${db})`
@@ -107,7 +108,7 @@ describe('data beside the code', () => {
 
 describe('an acknowledged write', () => {
   it('is awaited while the server works, and for a timer that has left no trace', async () => {
-    const { send, fileOf, dir } = await openAdapted(SERVER, FILES)
+    const { send, fileOf } = await openAdapted(SERVER, FILES)
     const work =
       'require("crypto").pbkdf2("a", "b", 200000, 32, "sha512", () => fs.writeFile("slow", "done", () => {}))'
     const { answers } = await send(
@@ -116,7 +117,6 @@ describe('an acknowledged write', () => {
     expect(brief(answers[1] ?? '')).toBe('200 done')
     await send([post('later(() => setTimeout(() => fs.writeFileSync("timed", "kept"), 600))')])
     expect(fileOf('timed')).toBe('kept')
-    expect(readFileSync(join(dir, 'log/contract.stderr.log'), 'utf8')).toMatch(/Warning: the server wrote timed \d+ ms/)
   })
 
   it('is awaited when a timer saves it beside the code, by a rename', async () => {
@@ -128,7 +128,7 @@ describe('an acknowledged write', () => {
   })
 
   it('is awaited from a process that has left the server', NEEDS_SANDBOX, async () => {
-    const { send, fileOf } = await openAdapted({ ...SERVER, adapteroptions: { shutdown: false } }, FILES)
+    const { send, fileOf } = await openAdapted(STAYING, FILES)
     const script = '(i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done; echo $i > counted) >/dev/null 2>&1 &'
     await send([post(`require("child_process").execSync(${JSON.stringify(script)})`)])
     expect(fileOf('counted')).toBe('100000\n')
@@ -151,12 +151,12 @@ describe('an acknowledged write', () => {
   })
 
   it('is told of when it comes too late, and saved when the node renews the program', async () => {
-    const { send, fileOf, dir } = await openAdapted({ ...SERVER, adapteroptions: { shutdown: false } }, FILES)
+    const { send, fileOf, dir } = await openAdapted(STAYING, FILES)
     const signal = join(dir, 'bin/signal')
     const poll = `setInterval(function () { if (fs.existsSync("../bin/signal")) { fs.writeFileSync("late", ""); clearInterval(this) } }, 20)`
     await send([post(`${poll}; process.on("SIGTERM", () => ${SAVE_AND_EXIT}); 0`)])
     writeFileSync(signal, '')
-    while (!existsSync(join(dir, 'state/late'))) await send([])
+    while (!existsSync(join(dir, 'state/late'))) await send([post('0')])
     await send([], { minutes: 24 * 60 })
     expect(fileOf('saved')).toBe('at the end')
     const log = readFileSync(join(dir, 'log/contract.stderr.log'), 'utf8')
@@ -172,10 +172,10 @@ describe('an acknowledged write', () => {
   })
 
   it('is told of when it comes too late, also in a ledger with a failed request', async () => {
-    const { send, dir } = await openAdapted({ ...SERVER, adapteroptions: { shutdown: false } }, FILES)
+    const { send, dir } = await openAdapted(STAYING, FILES)
     await send([post('setInterval(() => fs.existsSync("../bin/signal") && fs.writeFileSync("late", ""), 20); 0')])
     writeFileSync(join(dir, 'bin/signal'), '')
-    while (!existsSync(join(dir, 'state/late'))) await send([])
+    while (!existsSync(join(dir, 'state/late'))) await send([post('0')])
     await send([post('process.exit(1)')])
     expect(readFileSync(join(dir, 'log/contract.stderr.log'), 'utf8')).toContain('Warning: the server wrote late after')
   })
@@ -291,7 +291,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
 http.server.HTTPServer(("", 3000), Handler).serve_forever()`
 
 describe('a server', () => {
-  const json = { adapter: 'http', adapteroptions: { shutdown: false }, binary: 'python3', binargs: ['bin/app.py'] }
+  const json = {
+    adapter: 'http',
+    adapteroptions: { shutdown: false, keepreader: 'sqlite' },
+    binary: 'python3',
+    binargs: ['bin/app.py']
+  }
   const write = (sql: string) => `POST /${encodeURIComponent(sql)}`
   const count = get('SELECT count(*) FROM t')
 
@@ -325,7 +330,7 @@ describe('a server', () => {
 
   it('that writes at every start stays, for writes and for reads of a large state', NEEDS_SANDBOX, async () => {
     const files = { 'bin/app.js': `${SCRIPTED}; fs.appendFileSync('starts', 'x')` }
-    const { send, read, fileOf } = await openAdapted(SERVER, files)
+    const { send, read, fileOf } = await openAdapted(STAYING, files)
     const ask = async (script: string) => (await send([post(script)])).answers.map(brief)
     await ask('fs.mkdirSync("up"); fs.writeFileSync("up/film", ""); fs.truncateSync("up/film", 1e8)')
     expect([await ask('fs.writeFileSync("a", ""); served'), fileOf('starts')]).toEqual([['200 2'], 'x'])

@@ -40,7 +40,7 @@ async function open(journalMode: string) {
   const [state = '', own = '', other = ''] = ['state', 'w', 'r'].map((name) => join(dir, name))
   for (const folder of [state, own, other]) mkdirSync(folder)
   const words = [PYTHON, '-c', serverWith(journalMode)]
-  const options = { ...DEFAULT_OPTIONS, timeout: 600, shutdown: false }
+  const options = { ...DEFAULT_OPTIONS, timeout: 600, shutdown: false, keepreader: 'sqlite' as const }
   let writer = new LedgerServer(words, options, state, own)
   const reader = new ReadServer(words, options, state, other, join(dir, 'copy'))
   onTestFinished(async () => void (await Promise.all([writer.stop(), reader.stop()])))
