@@ -286,7 +286,9 @@ export class Network {
       if (needsRelay(target)) await this.#dial(withoutCircuit(target))
       key = await this.#dial(target)
     } catch (error) {
-      const words = `cannot connect to ${address}: ${(error as Error).message}`
+      const { message } = error as Error
+      const isShutOut = message.includes('gater.denyOutboundEncryptedConnection')
+      const words = `cannot connect to ${address}: ${isShutOut ? 'this node has banned that peer, or does not admit it' : message}`
       throw new NetworkError('unreachable', words, { cause: error })
     }
     if (key === null) throw new NetworkError('refused', `${address} did not accept this node`)

@@ -230,7 +230,7 @@ export async function approveInvitation(
   }
 }
 
-function isSame(a: ConfigApproval, b: ConfigApproval): boolean {
+export function isSame(a: ConfigApproval, b: ConfigApproval): boolean {
   return JSON.stringify(a) === JSON.stringify(b)
 }
 

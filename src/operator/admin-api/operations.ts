@@ -52,6 +52,8 @@ export interface BackupRequest {
   path: string
   /** How many of this node's backups the folder keeps. */
   keep?: number | undefined
+  /** With `keep`, older backups of other names are neither counted nor deleted. No route takes this. */
+  only?: ReadonlySet<string> | undefined
   /** False leaves the key pair out; true unless given. */
   keys?: boolean | undefined
   /** True writes the backup even if the program in force is missing. */

@@ -64,6 +64,8 @@ export interface RequestFilter {
   failed?: boolean | undefined
   /** Is looked for in the time, the user, the call, the answer and the logged lines, whatever the case. */
   text?: string | undefined
+  /** The console shows local times, and so searches them. The default is UTC. */
+  timeZone?: string | undefined
 }
 
 export interface RequestSearch extends RequestFilter {

@@ -56,7 +56,7 @@ function share(running: Running, source: object, work: () => Promise<unknown>): 
   return next
 }
 
-export function getDoctor(source: Pick<AdminSource, 'doctor'>): Promise<unknown> {
+function getDoctor(source: Pick<AdminSource, 'doctor'>): Promise<unknown> {
   return share(examining, source, () => source.doctor())
 }
 
@@ -66,7 +66,7 @@ function getVerify(source: AdminSource): Promise<unknown> {
   return share(verifying, source, () => verify().finally(() => verifyProgress.delete(source)))
 }
 
-export function previewRemoval(source: Pick<AdminSource, 'previewRemoval'>, key: string): Promise<unknown> {
+function previewRemoval(source: Pick<AdminSource, 'previewRemoval'>, key: string): Promise<unknown> {
   if (source.previewRemoval === undefined) throw new AdminError('not-found', 'this node does not preview removals')
   return source.previewRemoval(key)
 }

@@ -7,12 +7,13 @@ import { toArchiveError } from './errors.js'
 import { requireMounted } from './mounts.js'
 import { checkBackupFolder } from './place.js'
 import { readBackupStatus, recordBackup } from './record.js'
-import { rotateBackups } from './rotation.js'
+import { type Rotation, rotateBackups } from './rotation.js'
 import { type BackupOptions, type BackupParts, writeBackup } from './write-backup.js'
 
 export interface BackupOrder extends BackupOptions {
   /** With this, the path is a folder, which keeps so many backups. */
   keep?: number | undefined
+  only?: Rotation['only']
   /** False leaves the older backups to the caller, who has yet to copy this one. The default is true. */
   prune?: boolean | undefined
 }
@@ -20,7 +21,7 @@ export interface BackupOrder extends BackupOptions {
 /** @throws ArchiveError; ReserveError */
 export async function backUp(parts: BackupParts, path: ArchiveTarget, order: BackupOrder): Promise<BackupResult> {
   const { dir } = parts
-  const { keep, signal } = order
+  const { keep, only, signal } = order
   const write = (file: ArchiveTarget) => writeBackup(parts, file, order)
   await removeAbandonedScratch(dir)
   // Only the command knows whether a stream or a temporary file has become a backup, so neither is recorded here.
@@ -31,7 +32,7 @@ export async function backUp(parts: BackupParts, path: ArchiveTarget, order: Bac
     if (order.keys !== false) await checkBackupFolder(dir, path)
     const { publicKey } = (parts.running?.config ?? (await loadConfig(dir, { checkFiles: false, needsKey: false })))
       .keys
-    const rotation = { folder: resolve(path), nodeDir: dir, keep, publicKey, signal }
+    const rotation = { folder: resolve(path), nodeDir: dir, keep, only, publicKey, signal }
     const ofDisk = await requireMounted(rotation.folder, dir).catch((error: unknown) => {
       throw toArchiveError(error, `backups cannot be kept in ${rotation.folder}`)
     })

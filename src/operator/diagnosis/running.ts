@@ -24,8 +24,7 @@ import { examineDiskSpeed } from './machine.js'
 import { isClaimed } from './network.js'
 import { adviseOnRemovedNodejs, examineProgramFiles } from './program.js'
 
-/** `quick` omits the checks that load the disk. */
-export async function examineNode(node: NodeView, status: NodeStatus, { quick = false } = {}): Promise<DoctorReport> {
+export async function examineNode(node: NodeView, status: NodeStatus): Promise<DoctorReport> {
   const { dir } = node.config
   // `examineSecret` looks closer.
   const checks = runChecks(node, status).filter(({ code }) => code !== 'key-exposed')
@@ -39,7 +38,6 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
   if (isClaimed(reach)) checks.push(await examineClaimed(reach))
   checks.push(...(await examineNextStart(dir)), await examineSecret(dir))
   checks.push(...(await examineLinks(dir)), ...(await examineSetAside(dir)))
-  if (quick) return { running: true, checks }
   checks.push(...(await examineProgramFiles(node)))
   if (node.engine.status.lostSeq === null) checks.push(await examineLedgers(node.ledgers))
   checks.push(

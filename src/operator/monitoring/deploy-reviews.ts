@@ -13,8 +13,7 @@ import { BoundedMap } from '../../base/util/collections/index.js'
 import { tryParseJson } from '../../base/util/json.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
 import { describeGrantCost, findUnmetNeeds, formatNeeds } from '../../config/index.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import { AdminError, type AdminSource, type ApprovalResult, type PendingChangeView } from '../admin-api/index.js'
+import { AdminError, type AdminSource, type ApprovalResult } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import type { DeployReview, DeployReviews, DryRun } from '../web-console/index.js'
 
@@ -117,31 +116,18 @@ export class Reviews implements DeployReviews {
     return await this.#admin.approve({ wish: { kind: 'program', hash } })
   }
 
-  /** If the deploy had come into force meanwhile, an approval of the former program would be a vote to undo it. */
-  async withdraw(hash: Hash): Promise<ApprovalResult> {
-    if (!this.#find(hash)?.own) throw new AdminError('refused', 'this node has no pending approval of that program')
-    return await this.#admin.approve({ wish: { kind: 'program', hash: this.#inForce } })
-  }
-
   #isOutdated({ stateRoot, validUntilMs }: KeptReview): boolean {
     return Date.now() > validUntilMs && stateRoot !== this.#admin.state().root
   }
 
-  get #inForce(): Hash {
-    return this.#admin.config().agreed.program ?? ORIGINAL_PROGRAM
-  }
-
   /** A review describes one step, and is worthless once another program is in force. */
   #keyOf(hash: Hash): string {
-    return `${this.#inForce} ${hash}`
-  }
-
-  #find(hash: Hash): PendingChangeView | undefined {
-    return this.#admin.config().pending.find(({ wish }) => wish.kind === 'program' && wish.hash === hash)
+    return `${this.#admin.config().agreed.program} ${hash}`
   }
 
   #requireProposed(hash: Hash): void {
-    if (this.#find(hash)?.supporters.some((key) => key !== this.#self)) return
+    const change = this.#admin.config().pending.find(({ wish }) => wish.kind === 'program' && wish.hash === hash)
+    if (change?.supporters.some((key) => key !== this.#self)) return
     throw new AdminError('refused', 'no other validator proposes this program now: `hp-p2p deploy` proposes one')
   }
 

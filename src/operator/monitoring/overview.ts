@@ -7,35 +7,37 @@ import { join } from 'node:path'
 import { LOG_FILES, readLastLines, readTimedTail, toLogEntry } from '../../base/logs/index.js'
 import { numberOf } from '../../base/model/config-numbers.js'
 import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEYS, contractPaths, readNodeNames } from '../../config/index.js'
+import { describeUndone } from '../../governance/deploy/undone-words.js'
 import { costOfCopy } from '../../storage/state/index.js'
-import { listClaims } from '../admin-api/claimed-names.js'
-import type { AdminSource, DoctorCheck, NodeStatus } from '../admin-api/index.js'
-import { examineNode } from '../diagnosis/running.js'
+import { createLabeller, listClaims } from '../admin-api/claimed-names.js'
+import { listCauses } from '../admin-api/conditions.js'
+import type { AdminSource, NodeStatus } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import type { ConsoleSource, Details, Member, Overview } from '../web-console/index.js'
 import type { Activity } from './activity.js'
 import { cached } from './cached.js'
-import { createConsoleBackups } from './console-backups.js'
+import { backUpInto, createConsoleBackups } from './console-backups.js'
+import { followChange, previewChange, withdrawChange } from './console-changes.js'
 import { dryRunCommand, Reviews } from './deploy-reviews.js'
 
 const OVERVIEW_MS = 250
-const CHECKS_MS = 3000
-/** Backups in the node's own directory guard against a bad deploy, but not against the loss of the disk. */
-const LOCAL_BACKUPS = 3
+const NAMES_MS = 3000
 const LOG_LINES = 300
 const LOG_BYTES = 64 * 1024
 
 /** Collects what the console shows. */
 export function createConsoleSource(node: NodeView, admin: AdminSource, activity: Activity): ConsoleSource {
-  const checks = cached(CHECKS_MS, async () => (await examineNode(node, admin.status(), { quick: true })).checks)
   // `peers name` changes hp.cfg while the node runs. A mistake in the file only costs the names.
-  const names = cached(CHECKS_MS, () => readNodeNames(node.config.dir).catch(() => ({})))
+  const names = cached(NAMES_MS, () => readNodeNames(node.config.dir).catch(() => ({})))
   let loading: Promise<void> | undefined
   return {
     admin,
-    backups: createConsoleBackups(() =>
-      admin.backup({ path: contractPaths(node.config.dir).backups, keep: LOCAL_BACKUPS }, node.signal)
-    ),
+    backups: createConsoleBackups(() => backUpInto(contractPaths(node.config.dir).backups, admin, node.signal)),
+    changes: {
+      preview: (approval) => previewChange(node, approval),
+      follow: (approval, afterSeq) => followChange(admin, approval, afterSeq),
+      withdraw: (approval) => withdrawChange(admin, approval)
+    },
     deploys: new Reviews(
       admin,
       node,
@@ -46,9 +48,14 @@ export function createConsoleSource(node: NodeView, admin: AdminSource, activity
         .loadEarlier()
         .catch((err: unknown) => node.log.warn({ err }, 'the console lacks earlier ledgers'))
       await loading
-      return viewOverview(node, admin, activity, await checks())
+      return viewOverview(node, admin, activity)
     }),
-    details: cached(OVERVIEW_MS, async () => viewDetails(node, admin, await checks(), await names())),
+    details: cached(OVERVIEW_MS, async () => viewDetails(node, admin, await names())),
+    doctor: cached(0, async () => {
+      const { checks } = await admin.doctor()
+      const label = createLabeller(await names(), admin.peers())
+      return checks.map((each) => ({ ...each, found: label(each.found), advice: each.advice && label(each.advice) }))
+    }),
     log: async (source) => {
       const dir = contractPaths(node.config.dir).log
       if (source !== 'node') return await readTimedTail(dir, source, LOG_LINES, LOG_BYTES)
@@ -59,7 +66,7 @@ export function createConsoleSource(node: NodeView, admin: AdminSource, activity
 }
 
 /** Each field is named here, so that a new field of the admin API does not become public by accident. */
-function viewOverview(node: NodeView, admin: AdminSource, activity: Activity, checks: DoctorCheck[]): Overview {
+function viewOverview(node: NodeView, admin: AdminSource, activity: Activity): Overview {
   const status = admin.status()
   const { version, publicKey, contractId, role, seq, sync, quorum, pace, users, pendingInputs, uptimeS } = status
   const { files, bytes } = admin.state()
@@ -71,7 +78,6 @@ function viewOverview(node: NodeView, admin: AdminSource, activity: Activity, ch
     members: listMembers(node, admin, activity, status),
     ledgers: activity.ledgers,
     eventful: activity.eventful,
-    checks: checks.map(({ name, state, isDetail }) => ({ name, state, ...(isDetail && { isDetail }) })),
     conditions: status.conditions.map(({ code, severity, breaks, unready, causedBy }) => ({
       ...(causedBy && { causedBy }),
       code,
@@ -105,11 +111,18 @@ function listMembers(node: NodeView, admin: AdminSource, activity: Activity, sta
   })
 }
 
-function viewDetails(node: NodeView, admin: AdminSource, checks: DoctorCheck[], names: Details['names']): Details {
-  const { userUrls } = admin.status()
-  const userCount = node.gateway.server?.users().length ?? 0
+function viewDetails(node: NodeView, admin: AdminSource, names: Details['names']): Details {
+  const { userUrls, conditions, undoneDeploy, lastDifference } = admin.status()
   const peers = admin.peers()
+  const label = createLabeller(names, peers)
   const claims = listClaims(peers, names, (name, key) => `${name} (${key.slice(0, 16)})`)
   if (node.config.network.name) claims[node.publicKey] = node.config.network.name
-  return { checks, userUrls, peers, names: { ...claims, ...names }, userCount }
+  return {
+    ...{ userUrls, peers, lastDifference },
+    causes: listCauses(conditions).map((each) => ({ ...each, cause: label(each.cause), remedy: label(each.remedy) })),
+    undone: undoneDeploy && describeUndone(undoneDeploy),
+    stateRoot: node.state.committedRoot,
+    names: { ...claims, ...names },
+    userCount: node.gateway.server?.users().length ?? 0
+  }
 }

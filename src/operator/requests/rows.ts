@@ -78,7 +78,12 @@ export function* rowsOf(
     wanted === undefined ||
     spellings.some((spelling) => text.toLowerCase().includes(spelling)) ||
     (decoded !== undefined && has(decoded))
-  const isAllFound = has({ text: time }) || has({ text: time.replace('T', ' ') }) || shared.some(has)
+  // Swedish dates have the form of ISO 8601, with a space before the time.
+  const spelledTimes =
+    filter.timeZone !== undefined && /^[\d :-]+$/.test(wanted ?? '')
+      ? [new Date(ledger.header.timeMs).toLocaleString('sv', { timeZone: filter.timeZone })]
+      : [time, time.replace('T', ' ')]
+  const isAllFound = spelledTimes.some((text) => has({ text })) || shared.some(has)
   const budget = createInflateBudget()
   // Thousands of requests may share one large answer, which is examined once.
   const examined = new Map<Pair['answer'], ReturnType<typeof examine>>()

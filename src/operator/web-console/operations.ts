@@ -4,6 +4,7 @@
  */
 import * as v from 'valibot'
 import { LOG_FILES, type LogSource } from '../../base/logs/index.js'
+import { AdminError } from '../admin-api/errors.js'
 import {
   FIELDS,
   LEDGER_SEARCH,
@@ -16,7 +17,7 @@ import {
   startQuery,
   VALIDATOR_APPROVALS
 } from '../admin-api/requests.js'
-import { getDoctor, getLedger, previewRemoval } from '../admin-api/routes.js'
+import { getLedger } from '../admin-api/routes.js'
 import type { ConsoleSource } from './types.js'
 
 type Read = (source: ConsoleSource) => unknown
@@ -30,6 +31,14 @@ const APPROVAL = v.strictObject({
   ),
   force: v.optional(v.never('the console cannot force a change: use --force on the command line'))
 })
+const CHANGE = v.strictObject({
+  wish: v.variant('kind', [
+    ...VALIDATOR_APPROVALS,
+    SETTING_APPROVAL,
+    v.strictObject({ kind: v.literal('program'), hash: FIELDS.hash })
+  ])
+})
+const FOLLOWED = v.strictObject({ ...CHANGE.entries, afterSeq: v.number() })
 const ADDRESS = v.strictObject({ address: FIELDS.address })
 const PEER = v.strictObject({ peer: FIELDS.peer })
 const PROGRAM = v.strictObject({ hash: FIELDS.hash })
@@ -37,15 +46,25 @@ const REVIEW = v.strictObject({ hash: FIELDS.hash, again: v.optional(v.boolean()
 /** The node alone chooses the file, so that a session cannot put the node's key where it could fetch it. */
 const BACKUP = v.strictObject({})
 const SEARCH = v.pick(LEDGER_SEARCH, ['user', 'from'])
+const LOCAL_SEARCH = v.strictObject({
+  ...REQUEST_SEARCH.entries,
+  timeZone: v.optional(v.pipe(v.string(), v.check(isTimeZone, 'this node does not know that time zone')))
+})
 /** The console cannot raise a query's time limit. */
 const SHORT_QUERY = v.pick(QUERY, ['sql', 'list', 'database', 'prefix', 'limit'])
 
 const LEDGER_PATH = /^\/v1\/ledgers\/(.+)$/
-const REMOVAL_PATH = /^\/v1\/unl\/removals\/([0-9a-f]{64})$/
+
+function isTimeZone(timeZone: string): boolean {
+  try {
+    return Boolean(new Intl.DateTimeFormat('en', { timeZone }))
+  } catch {
+    return false
+  }
+}
 
 const READS = new Map<string, Read>([
-  ['/v1/config', ({ admin }) => ({ pending: admin.config().pending })],
-  ['/v1/doctor', ({ admin }) => getDoctor(admin)],
+  ['/doctor', (source) => source.doctor()],
   ['/v1/integrations', ({ admin }) => admin.integrations?.list() ?? []],
   ['/backup', ({ backups }) => backups.progress()],
   ...(Object.keys(LOG_FILES) as LogSource[]).map((name): [string, Read] => [
@@ -56,8 +75,17 @@ const READS = new Map<string, Read>([
 
 const CHANGES = new Map<string, Change>([
   ['/v1/wishes', ({ admin }, body) => admin.approve({ wish: parseBody(APPROVAL, body).wish })],
+  ['/changes/preview', ({ changes }, body) => changes.preview(parseBody(APPROVAL, body).wish)],
+  ['/changes/withdraw', ({ changes }, body) => changes.withdraw(parseBody(CHANGE, body).wish)],
+  [
+    '/changes/follow',
+    ({ changes }, body) => {
+      const { wish, afterSeq } = parseBody(FOLLOWED, body)
+      return changes.follow(wish, afterSeq)
+    }
+  ],
   ['/v1/ledgers/search', ({ admin }, body) => searchLedgers(admin, parseBody(SEARCH, body))],
-  ['/v1/ledgers/requests', ({ admin }, body) => searchRequests(admin, parseBody(REQUEST_SEARCH, body))],
+  ['/v1/ledgers/requests', ({ admin }, body) => searchRequests(admin, parseBody(LOCAL_SEARCH, body))],
   [
     '/deploys/review',
     ({ deploys }, body) => {
@@ -65,8 +93,14 @@ const CHANGES = new Map<string, Change>([
       return deploys.review(hash, again)
     }
   ],
-  ['/deploys/approve', ({ deploys }, body) => deploys.approve(parseBody(PROGRAM, body).hash)],
-  ['/deploys/withdraw', ({ deploys }, body) => deploys.withdraw(parseBody(PROGRAM, body).hash)],
+  [
+    '/deploys/approve',
+    ({ deploys, backups }, body) => {
+      const { hash } = parseBody(PROGRAM, body)
+      if (backups.progress().state === 'running') throw new AdminError('refused', 'a backup is being made: wait for it')
+      return deploys.approve(hash)
+    }
+  ],
   [
     '/backup',
     ({ backups }, body) => {
@@ -82,8 +116,6 @@ const CHANGES = new Map<string, Change>([
 
 /** Finds what a GET request asks for. */
 export function findRead(path: string): Read | undefined {
-  const key = REMOVAL_PATH.exec(path)?.[1]
-  if (key !== undefined) return ({ admin }) => previewRemoval(admin, key)
   const name = LEDGER_PATH.exec(path)?.[1]
   return name === undefined ? READS.get(path) : ({ admin }) => getLedger(admin, name)
 }

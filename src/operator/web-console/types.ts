@@ -4,9 +4,9 @@
  */
 
 import type { LogEntry, LogSource } from '../../base/logs/index.js'
-import type { ConfigNumber, Hash, PublicKey } from '../../base/model/index.js'
+import type { ConfigApproval, ConfigNumber, Hash, PublicKey } from '../../base/model/index.js'
 import type { ShownChange } from '../../base/util/data-change-words.js'
-import type { Condition } from '../admin-api/conditions.js'
+import type { Cause, PublicCondition } from '../admin-api/conditions.js'
 import type {
   Absentee,
   AdminSource,
@@ -78,8 +78,7 @@ export interface Overview
   ledgers: LedgerRow[]
   /** The recent ledgers that had inputs or went wrong. */
   eventful: LedgerRow[]
-  checks: Pick<DoctorCheck, 'name' | 'state' | 'isDetail'>[]
-  conditions: Pick<Condition, 'code' | 'severity' | 'breaks' | 'unready'>[]
+  conditions: PublicCondition[]
   settings: { name: ConfigNumber; key: string; value: number; doc: string }[]
   /** The hash of the deployed program, or null for the original. */
   program: string | null
@@ -88,8 +87,11 @@ export interface Overview
 }
 
 /** Only a signed-in operator may read this. */
-export interface Details {
-  checks: DoctorCheck[]
+export interface Details extends Pick<NodeStatus, 'lastDifference'> {
+  causes: Cause[]
+  /** What `status` says about the last deploy, if it was undone. */
+  undone: string[] | null
+  stateRoot: Hash
   peers: PeerRow[]
   /** The operator's names for nodes. */
   names: Record<PublicKey, string>
@@ -131,7 +133,26 @@ export interface DeployReviews {
   /** Starts the review of a program that another validator proposes, or returns how far it has come. */
   review(hash: Hash, again: boolean): DeployReview
   approve(hash: Hash): Promise<ApprovalResult>
-  withdraw(hash: Hash): Promise<ApprovalResult>
+}
+
+/** The warnings before an approval. With `dangers`, the node refuses it. */
+export interface ChangePreview {
+  notes: string[]
+  dangers: string[]
+}
+
+export interface ChangeProgress {
+  state: 'pending' | 'in-force' | 'undone' | 'withdrawn'
+  text: string
+  /** The last lines of a program that has failed. */
+  printed?: string[]
+  isFinal: boolean
+}
+
+export interface ConsoleChanges {
+  preview(approval: ConfigApproval): Promise<ChangePreview>
+  follow(approval: ConfigApproval, afterSeq: number): Promise<ChangeProgress>
+  withdraw(approval: ConfigApproval): Promise<ApprovalResult>
 }
 
 /** What has become of the last backup that the console has asked for. */
@@ -150,22 +171,21 @@ export interface ConsoleBackups {
 export interface ConsoleSource {
   admin: Pick<
     AdminSource,
-    | 'config'
-    | 'doctor'
     | 'integrations'
     | 'ledger'
     | 'searchLedgers'
     | 'searchRequests'
     | 'query'
     | 'approve'
-    | 'previewRemoval'
     | 'connectPeer'
     | 'banPeer'
     | 'unbanPeer'
   >
+  changes: ConsoleChanges
   deploys: DeployReviews
   backups: ConsoleBackups
   overview(): Promise<Overview>
   details(): Promise<Details>
+  doctor(): Promise<DoctorCheck[]>
   log(source: LogSource): Promise<LogEntry[]>
 }

@@ -184,12 +184,14 @@ describe('the port', () => {
     expect(seen).toContain(plain.publicKey)
     for (const secret of [cluster.dir, HOST, user.keyPair.publicKey, 'hello', 'lisbon'])
       expect(seen).not.toContain(secret)
-    for (const path of ['logs/stdout', 'v1/ledgers/1', 'v1/doctor']) expect(await statusOf(`api/${path}`)).toBe(401)
+    for (const path of ['logs/stdout', 'v1/ledgers/1', 'doctor']) expect(await statusOf(`api/${path}`)).toBe(401)
     for (const path of [
       'sign-in',
       'v1/wishes',
       'v1/peers/ban',
       'v1/ledgers/requests',
+      'changes/preview',
+      'changes/withdraw',
       'deploys/review',
       'deploys/approve'
     ])
@@ -328,16 +330,17 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
     .getByText(`noted ${MARKUP}`)
     .waitFor()
   await open('Health')
-  await press('Check ledgers and disk')
   await see('are sound')
 
   await open('Settings')
   await see('the program with which it was created')
   await press('Change roundtime')
   await page.getByLabel('New value').fill('900')
+  await press('Review')
   await press('Approve')
-  await see('It needs 1 more approval.')
+  await see('it needs 1 more approval.')
   await page.goto(await linkTo(plain.dir))
+  await press('Review')
   await press('Approve')
   await waitForMetric('roundtime_seconds', (value) => value === 0.9)
 
@@ -359,10 +362,7 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   expect(backup).toContain(join(watched.dir, 'hist', 'backups'))
   expect(await callCli(['restore', backup, join(cluster.dir, 'restored')])).toMatchObject({ code: 0 })
   await press('Approve deploy')
-  await cluster.waitUntil('the deploy', async () => {
-    return (await adminRequest(watched.dir, '/v1/programs')).deployments.at(-1)?.trial === 'passed'
-  })
-  await press('Close')
+  await see('it is in force')
 
   // "Why did my request fail?" The open list follows the new ledgers.
   await open('Requests')
@@ -385,11 +385,14 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   await compareLists()
 
   await open('Network')
-  await see('The network survives no failure: the quorum needs every validator.')
+  await press('lisbon')
+  await press('Remove this validator')
+  await see('Warning: Before that node stops for good')
+  await press('Close')
   await plain.stop()
   await named.getByText('absent').waitFor()
   await see('ask the other operators whether their nodes run')
-  await see(`${plain.publicKey} is not connected to this node`)
+  await see(`lisbon (${plain.publicKey.slice(0, 16)}…) is not connected to this node`)
   await page.setViewportSize({ width: 360, height: 700 })
   expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(360)
   await press('Sign out')

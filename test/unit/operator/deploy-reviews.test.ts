@@ -109,12 +109,4 @@ describe('a deploy in the console', () => {
     state.root = OTHER
     expect(await reviews.approve(NEW)).toEqual({ outcome: 'pending' })
   })
-
-  it('is withdrawn only while it is pending', async () => {
-    const { reviews, config, approve } = setUp({ supporters: [SELF] })
-    await reviews.withdraw(NEW)
-    config.pending = []
-    await expect(reviews.withdraw(NEW)).rejects.toThrow('no pending approval')
-    expect(approve.mock.calls).toEqual([[{ wish: { kind: 'program', hash: OLD } }]])
-  })
 })

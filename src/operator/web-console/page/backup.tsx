@@ -1,28 +1,50 @@
 /** Lets the node make a backup on its own machine. The file holds the node's key, and never comes to the browser. */
+import type { ComponentChildren as Children } from 'preact'
+import { useState } from 'preact/hooks'
 import { formatBytes } from '../../../base/util/format.js'
 import type { BackupProgress } from '../types.js'
+import { Loaded, POLL_MS, useData } from './loading.js'
+import { Button, Notice, useAction } from './parts.js'
 import { request } from './requests.js'
 
-const POLL_MS = 500
-
-async function backUp(): Promise<string> {
-  let progress = await request<BackupProgress>('backup', { body: {} })
-  while (progress.state === 'running') {
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS))
-    progress = await request<BackupProgress>('backup')
-  }
-  if (progress.state === 'none') throw new Error('The node has restarted: make the backup again.')
-  if (progress.state === 'failed') throw new Error(`No backup was made: ${progress.reason}`)
-  const { seq, path, bytes, notes = [] } = progress.result
-  const made = `The backup of ledger ${seq} is on the node’s machine, in ${path} (${formatBytes(bytes)}).`
-  return [made, ...notes.map((note) => `Note: ${note}.`)].join(' ')
+function Outcome({ progress }: { progress: BackupProgress }) {
+  if (progress.state === 'running') return <Notice tone="plain" text="The backup is being made…" />
+  if (progress.state === 'none') return <Notice tone="bad" text="The node has restarted: make the backup again." />
+  if (progress.state === 'failed') return <Notice tone="bad" text={`No backup was made: ${progress.reason}`} />
+  const { seq, path, bytes, notes } = progress.result
+  const text = `The backup of ledger ${seq} is on the node’s machine, in ${path} (${formatBytes(bytes)}).`
+  return <Notice tone="good" text={text} lines={notes} />
 }
 
-/** `run` comes from `useAction`, and shows the outcome. */
-export function BackupButton({ run }: { run: (action: () => Promise<string>) => void }) {
-  return (
-    <button type="button" onClick={() => run(backUp)}>
-      Make a backup
-    </button>
-  )
+/** `isAwaited` holds from the click until a backup has succeeded. */
+export function useBackup(): { button: Children; outcome: Children; isAwaited: boolean } {
+  const [starting, run, isStarting] = useAction()
+  const [clicks, setClicks] = useState({ made: 0, started: 0 })
+  const isStarted = clicks.made > 0 && clicks.started === clicks.made
+  const data = useData<BackupProgress | null>({
+    key: ['backup', clicks],
+    load: async (signal) => (isStarted ? await request('backup', { signal }) : null),
+    refreshMs: (progress) => progress?.state === 'running' && POLL_MS
+  })
+  const start = async (): Promise<void> => {
+    const made = clicks.made + 1
+    setClicks({ ...clicks, made })
+    await request('backup', { body: {} })
+    setClicks({ made, started: made })
+  }
+  return {
+    button: (
+      <Button
+        label="Make a backup"
+        disabled={isStarting || data.value?.state === 'running'}
+        onClick={() => run(start)}
+      />
+    ),
+    outcome: isStarted ? (
+      <Loaded data={data}>{(progress) => progress && <Outcome progress={progress} />}</Loaded>
+    ) : (
+      starting
+    ),
+    isAwaited: clicks.made > 0 && data.value?.state !== 'done'
+  }
 }

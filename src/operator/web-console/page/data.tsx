@@ -1,53 +1,80 @@
 /** The console's Data view: tables, SQL, keys, files and jobs of the agreed state, as a table or as a download. */
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { formatCount } from '../../../base/util/format.js'
-import { Mutex } from '../../../base/util/mutex.js'
-import { type Cell, DEFAULT_DATABASE, type QueryHead, type QueryRequest } from '../../admin-api/query.js'
+import {
+  type Cell,
+  DEFAULT_DATABASE,
+  type QueryHead,
+  type QueryReader,
+  type QueryRequest
+} from '../../admin-api/query.js'
 import { createExporter, distinctNames, type ExportFormat, textOfCell } from '../../admin-api/query-export.js'
 import type { Snapshot } from '../types.js'
-import { Card, type Column, Notice, type Order, SignInHint, Table, Toggle, useAction, visible } from './parts.js'
+import { Loaded, useData, useKept } from './loading.js'
+import {
+  Button,
+  Card,
+  type Column,
+  Notice,
+  type Order,
+  SignInHint,
+  Table,
+  Toggle,
+  useAction,
+  visible,
+  visibleLines
+} from './parts.js'
 import { query } from './requests.js'
 
 const SOURCES = { Tables: 'tables', SQL: null, Keys: 'keys', Files: 'files', Paths: 'paths', Jobs: 'jobs' } as const
 const PAGE_ROWS = 50
 const SHOWN = { rows: 200, cellLength: 1000 }
 
-interface Result {
-  columns: string[]
-  rows: (string | null)[][]
-}
+/** Each query starts a process on the node, so a view that follows the state asks seldom. */
+const REFRESH_MS = { rows: 3000, tables: 15_000 }
 
-type Found = Result & QueryHead & { isCut: boolean }
+interface Found extends QueryHead {
+  rows: (string | null)[][]
+  isCut: boolean
+  /** The root of the node's state when the query was sent. */
+  root: string
+}
 
 function shorten(cell: Cell): string | null {
   const text = cell === null ? null : textOfCell(cell)
   return text !== null && text.length > SHOWN.cellLength ? `${text.slice(0, SHOWN.cellLength)}…` : text
 }
 
-async function fetchRows(request: QueryRequest): Promise<Found> {
+async function fetchRows(request: QueryRequest, root: string, signal: AbortSignal): Promise<Found> {
   let head: QueryHead = { seq: 0, columns: [] }
-  const rows: Result['rows'] = []
-  const isCut = await query(
-    { limit: SHOWN.rows, ...request },
-    {
-      head(given) {
-        head = given
-      },
-      rows(given) {
-        for (const cells of given) rows.push(cells.map(shorten))
-      }
+  const rows: Found['rows'] = []
+  const reader: QueryReader = {
+    head(given) {
+      head = given
+    },
+    rows(given) {
+      for (const cells of given) rows.push(cells.map(shorten))
     }
-  )
-  return { ...head, rows, isCut }
+  }
+  const isCut = await query({ limit: SHOWN.rows, ...request }, reader, signal)
+  return { ...head, rows, isCut, root }
 }
 
+/** Loads the rows again whenever the state has changed. */
+const useLiveRows = (request: QueryRequest, root: string, refreshMs: number) =>
+  useData<Found>({
+    key: ['rows', request],
+    load: (signal) => fetchRows(request, root, signal),
+    refreshMs: (found) => found.root !== root && refreshMs
+  })
+
 /** The browser saves the file only once it is complete. */
-async function download(request: QueryRequest, format: ExportFormat): Promise<string> {
+async function download(request: QueryRequest, stem: string, format: ExportFormat): Promise<string> {
   const parts: string[] = []
   const exporter = createExporter(format, (text) => void parts.push(text))
   await query(request, exporter)
   await exporter.end()
-  const name = `${request.list ?? 'query'}.${format}`
+  const name = `${stem}-${new Date().toLocaleString('sv').replace(/\D+/g, '-')}.${format}`
   const href = URL.createObjectURL(new Blob(parts, { type: 'application/octet-stream' }))
   Object.assign(document.createElement('a'), { href, download: name }).click()
   // Some browsers read the address only after the click has returned.
@@ -55,118 +82,111 @@ async function download(request: QueryRequest, format: ExportFormat): Promise<st
   return `All rows are in ${name}.`
 }
 
-function Rows({ columns, rows, sorting }: Result & Pick<Parameters<typeof Table>[0], 'sorting'>) {
-  const show = (text: string | null | undefined) => (typeof text === 'string' ? visible(text) : <i>NULL</i>)
+function Rows({ columns, rows, sorting }: Found & Pick<Parameters<typeof Table>[0], 'sorting'>) {
+  const show = (text: string | null | undefined) => (typeof text === 'string' ? visibleLines(text) : <i>NULL</i>)
   const shown = distinctNames(columns.map(visible)).map(
-    (title, index): Column<Result['rows'][number]> => [title, (row) => show(row[index]), 'cell']
+    (title, index): Column<Found['rows'][number]> => [title, (row) => show(row[index]), 'cell']
   )
   return <Table rows={rows} columns={shown} keyOf={(row) => row} empty="No rows." sorting={sorting} />
 }
 
-function Exports({ request }: { request: QueryRequest }) {
+function Exports({ request, name }: { request: QueryRequest; name: string }) {
   const [notice, run] = useAction()
   return (
     <>
-      {(['csv', 'json'] as const).map((format) => (
-        <button key={format} type="button" onClick={() => run(() => download(request, format))}>
-          Export {format.toUpperCase()}
-        </button>
-      ))}
+      <Button label="Export CSV" onClick={() => run(() => download(request, name, 'csv'))} />
+      <Button label="Export JSON" onClick={() => run(() => download(request, name, 'json'))} />
       {notice}
     </>
   )
 }
 
-/** The node runs few queries at once, so quick clicks wait for each other here, and only the last one is asked. */
-const queries = new Mutex()
-
-/** Fetches the rows of a request whenever it, or `attempt`, changes. The last rows stay until then. */
-function useRows(request: QueryRequest | null, attempt = 0): Found | Error | null {
-  const [found, setFound] = useState<Found | Error | null>(null)
-  useEffect(() => {
-    let isActive = true
-    const show = (value: Found | Error) => isActive && setFound(value)
-    void queries.run(async () => isActive && request !== null && fetchRows(request).then(show, show))
-    return () => {
-      isActive = false
-    }
-  }, [JSON.stringify(request), attempt])
-  return found
+interface Place {
+  database: string
+  root: string
 }
 
-function TableRows({ database, table }: { database: string; table: string }) {
+function TableRows({ database, root, table }: Place & { table: string }) {
   const [order, setOrder] = useState<Order | null>(null)
   const [offset, setOffset] = useState(0)
   const orderBy =
     order === null ? '' : ` order by ${order.column + 1}${order.direction === 'descending' ? ' desc' : ''}`
   const sql = `select * from "${table.replaceAll('"', '""')}"${orderBy}`
-  const found = useRows({ database, sql: `${sql} limit ${PAGE_ROWS + 1} offset ${offset}`, limit: PAGE_ROWS })
-  if (found === null) return <p class="empty">Loading…</p>
-  if (found instanceof Error) return <Notice tone="bad" text={found.message} />
+  const page = { database, sql: `${sql} limit ${PAGE_ROWS + 1} offset ${offset}`, limit: PAGE_ROWS }
+  const data = useLiveRows(page, root, REFRESH_MS.rows)
   const set = (chosen: Order): void => {
     setOrder(chosen)
     setOffset(0)
   }
-  const range =
-    found.rows.length === 0 ? 'The state' : `Rows ${offset + 1} to ${offset + found.rows.length}, in the state`
+  const describe = ({ rows: { length }, seq }: Found): string =>
+    `${length === 0 ? 'The state' : `Rows ${offset + 1} to ${offset + length}, in the state`} after ledger ${seq}`
   return (
     <>
-      <Rows {...found} sorting={{ order, set }} />
+      <Loaded data={data}>{(found) => <Rows {...found} sorting={{ order, set }} />}</Loaded>
       <footer>
-        <span class="plain">{`${range} after ledger ${found.seq}`}</span>
+        <span class="plain">{data.value && describe(data.value)}</span>
         <div class="tools">
-          <button type="button" disabled={offset === 0} onClick={() => setOffset(offset - PAGE_ROWS)}>
-            Previous
-          </button>
-          <button type="button" disabled={!found.isCut} onClick={() => setOffset(offset + PAGE_ROWS)}>
-            Next
-          </button>
-          <Exports request={{ database, sql }} />
+          <Button label="Previous" disabled={offset === 0} onClick={() => setOffset(offset - PAGE_ROWS)} />
+          <Button label="Next" disabled={!data.value?.isCut} onClick={() => setOffset(offset + PAGE_ROWS)} />
+          <Exports request={{ database, sql }} name={table} />
         </div>
       </footer>
     </>
   )
 }
 
-function Tables({ database }: { database: string }) {
-  const found = useRows({ database, list: 'tables', limit: 10_000 })
-  const [chosen, choose] = useState<string | null>(null)
-  if (found === null) return <p class="empty">Loading…</p>
-  if (found instanceof Error)
+function Tables({ database, root }: Place) {
+  const data = useLiveRows({ database, list: 'tables', limit: 10_000 }, root, REFRESH_MS.tables)
+  const [chosen, choose] = useKept<string | null>(`table of ${database}`, null)
+  const show = ({ rows }: Found) => {
+    const names = rows.map(([, name]) => String(name))
+    const table = names.find((name) => name === chosen) ?? names[0]
+    if (table === undefined) return <p class="empty">The database has no tables.</p>
     return (
-      <Notice
-        tone="plain"
-        text={`No tables can be shown: ${found.message}. Keys, Files and Paths have the other data.`}
-      />
+      <>
+        <div class="tools query">
+          {names.map((name) => (
+            <Toggle key={name} label={visible(name)} isOn={name === table} set={() => choose(name)} />
+          ))}
+        </div>
+        <TableRows key={table} database={database} root={root} table={table} />
+      </>
     )
-  const names = found.rows.map(([, name]) => String(name))
-  const table = chosen ?? names[0]
-  if (table === undefined) return <p class="empty">The database has no tables.</p>
+  }
   return (
     <>
-      <div class="tools query">
-        {names.map((name) => (
-          <Toggle key={name} label={visible(name)} isOn={name === table} set={() => choose(name)} />
-        ))}
-      </div>
-      <TableRows key={table} database={database} table={table} />
+      <Loaded data={data}>{show}</Loaded>
+      {data.state === 'failed' && <p class="empty">Keys, Files and Paths have the data outside a database.</p>}
     </>
   )
 }
 
-/** A list is shown at once, and SQL when the operator runs it. */
-function Query({ list, database }: { list: QueryRequest['list'] | null; database: string }) {
-  const [text, setText] = useState('')
-  const request: QueryRequest = list === null ? { database, sql: text.trim() || undefined } : { list, prefix: text }
-  const [asked, ask] = useState({ request: list === null ? null : request, attempt: 0 })
-  const found = useRows(asked.request, asked.attempt)
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    ask({ request, attempt: asked.attempt + 1 })
-  }
-  const onInput = ({ currentTarget }: { currentTarget: { value: string } }) => setText(currentTarget.value)
+function Answer({ request, turn, root }: { request: QueryRequest; turn: number; root: string }) {
+  const data = useData({ key: ['query', request, turn], load: (signal) => fetchRows(request, root, signal) })
   const describe = ({ rows, seq, isCut }: Found): string =>
     `${formatCount(rows.length, 'row')}, in the state after ledger ${seq}.${isCut ? ' There are more, which an export includes.' : ''}`
+  return (
+    <Loaded data={data} busy="The query is running…">
+      {(found) => (
+        <>
+          <Notice tone="good" text={describe(found)} />
+          <Rows {...found} />
+        </>
+      )}
+    </Loaded>
+  )
+}
+
+/** A list is shown at once, and SQL when the operator runs it. */
+function Query({ list, database, root }: Place & { list: QueryRequest['list'] | null }) {
+  const [text, setText] = useKept(`text of ${list}`, '')
+  const request: QueryRequest = list === null ? { database, sql: text.trim() || undefined } : { list, prefix: text }
+  const [asked, ask] = useState(list === null ? null : { request, turn: 0 })
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    ask({ request, turn: (asked?.turn ?? 0) + 1 })
+  }
+  const onInput = ({ currentTarget }: { currentTarget: { value: string } }) => setText(currentTarget.value)
   return (
     <>
       <form class="query" onSubmit={submit}>
@@ -183,30 +203,18 @@ function Query({ list, database }: { list: QueryRequest['list'] | null; database
           <input aria-label="Prefix" placeholder="Prefix" value={text} onInput={onInput} />
         )}
         <button type="submit">Run</button>
-        <Exports request={request} />
+        <Exports request={request} name={list ?? 'query'} />
       </form>
-      {found === null && asked.request !== null && <p class="empty">Loading…</p>}
-      {found instanceof Error && <Notice tone="bad" text={found.message} />}
-      {found !== null && !(found instanceof Error) && (
-        <>
-          <Notice tone="good" text={describe(found)} />
-          <Rows {...found} />
-        </>
-      )}
+      {asked !== null && <Answer {...asked} root={root} />}
     </>
   )
 }
 
 export function Data({ details }: Snapshot) {
-  const [list, setList] = useState<(typeof SOURCES)[keyof typeof SOURCES]>('tables')
-  const [database, setDatabase] = useState(DEFAULT_DATABASE)
-  if (details === null) {
-    return (
-      <Card title="Data">
-        <SignInHint to="read the contract’s data" />
-      </Card>
-    )
-  }
+  const [source, setSource] = useKept<keyof typeof SOURCES>('source', 'Tables')
+  const [database, setDatabase] = useKept<string>('database', DEFAULT_DATABASE)
+  const list = SOURCES[source]
+  if (details === null) return <SignInHint to="read the contract’s data" card="Data" />
   const tools = (
     <>
       {(list === null || list === 'tables') && (
@@ -217,17 +225,17 @@ export function Data({ details }: Snapshot) {
           onChange={({ currentTarget }) => setDatabase(currentTarget.value.trim() || DEFAULT_DATABASE)}
         />
       )}
-      {Object.entries(SOURCES).map(([label, source]) => (
-        <Toggle key={label} label={label} isOn={list === source} set={() => setList(source)} />
+      {(Object.keys(SOURCES) as (typeof source)[]).map((label) => (
+        <Toggle key={label} label={label} isOn={label === source} set={() => setSource(label)} />
       ))}
     </>
   )
   return (
     <Card title="Data" tools={tools}>
       {list === 'tables' ? (
-        <Tables key={database} database={database} />
+        <Tables key={database} database={database} root={details.stateRoot} />
       ) : (
-        <Query key={list} list={list} database={database} />
+        <Query key={list} list={list} database={database} root={details.stateRoot} />
       )}
     </Card>
   )

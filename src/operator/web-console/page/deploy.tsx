@@ -1,19 +1,16 @@
 /** Announces a deploy that waits for this validator, and shows its dry run and its differences before the approval. */
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { describeDataChange, needsBackup } from '../../../base/util/data-change-words.js'
 import { formatCount } from '../../../base/util/format.js'
-import type { ApprovalResult, PendingChangeView } from '../../admin-api/index.js'
 import type { DeployReview, DryRun, Snapshot } from '../types.js'
-import { BackupButton } from './backup.js'
+import { useBackup } from './backup.js'
+import { type Followed, Progress, useChanges } from './changes.js'
+import { Loaded, useData } from './loading.js'
 import { namerOf } from './members.js'
-import { Dialog, formatDuration, Notice, Table, type Tone, useAction, visible } from './parts.js'
+import { Button, Dialog, formatDuration, Notice, Table, type Tone, useAction, visible } from './parts.js'
 import { request } from './requests.js'
-import { describeApproval } from './settings.js'
 
-const POLL_MS = 1000
 const LINE_TONES: Record<string, Tone> = { '+': 'good', '-': 'bad', '@': 'plain' }
-
-const hashOf = ({ wish }: PendingChangeView): string | null => (wish.kind === 'program' ? wish.hash : null)
 
 function Printed({ title, text, isDiff = false }: { title: string; text: string; isDiff?: boolean }) {
   if (text === '') return null
@@ -81,104 +78,91 @@ function DataChanges({ changes }: { changes: NonNullable<DryRun['changes']> }) {
   )
 }
 
-/** The node works on a review in the background, because a dry run on a large state outlasts any request. */
-function useReview(hash: string, turn: number): DeployReview | Error | null {
-  const [review, setReview] = useState<DeployReview | Error | null>(null)
-  useEffect(() => {
-    let isActive = true
-    const poll = async (): Promise<void> => {
-      // An earlier review knows nothing of the data that has come since.
-      for (let again = true; isActive; again = false) {
-        const next = await request<DeployReview>('deploys/review', { body: { hash, again } })
-        if (isActive) setReview(next)
-        if (next.isDone) return
-        await new Promise((resolve) => setTimeout(resolve, POLL_MS))
-      }
-    }
-    poll().catch((error: Error) => isActive && setReview(error))
-    return () => {
-      isActive = false
-    }
-  }, [hash, turn])
-  return review
-}
-
-function Review({ hash, mayApprove }: { hash: string; mayApprove: boolean }) {
-  const [turn, setTurn] = useState(0)
-  const review = useReview(hash, turn)
-  const [outcome, run] = useAction()
-  const [backupOutcome, runBackup] = useAction()
-  const again = (
-    <button type="button" onClick={() => setTurn(turn + 1)}>
-      Run again
-    </button>
-  )
-  if (review === null) return <p class="empty">Loading…</p>
-  if (review instanceof Error) {
-    return (
-      <>
-        <Notice tone="bad" text={review.message} />
-        <footer>{again}</footer>
-      </>
-    )
-  }
-  const { differences, dryRun, notes, refusal, isDone, startMs } = review
-  const approve = async () => describeApproval(await request<ApprovalResult>('deploys/approve', { body: { hash } }))
-  const progress = differences === null ? 'Fetching and comparing the program…' : 'The dry run is under way…'
+function Findings({ differences, dryRun, notes, refusal, isDone, startMs }: DeployReview) {
   return (
     <>
-      {!isDone && <Notice tone="plain" text={progress} />}
       {isDone && differences !== null && <Notice {...verdictOf(dryRun)} />}
-      {dryRun?.changes && <p>It used the data of {new Date(startMs).toLocaleString()}.</p>}
+      {dryRun?.changes && <p class="empty">It used the data of {new Date(startMs).toLocaleString()}.</p>}
       {dryRun?.changes && <DataChanges changes={dryRun.changes} />}
       <Printed title="Notes" text={notes} />
       <Printed title="What differs" text={differences ?? ''} isDiff />
       {refusal !== null && <Notice tone="bad" text={`This cannot be approved here: ${refusal}.`} />}
-      <div>{backupOutcome}</div>
-      {outcome}
-      {isDone && mayApprove && (
-        <footer>
-          {again}
-          <BackupButton run={runBackup} />
-          {refusal === null && (
-            <button type="button" class="primary" onClick={() => run(approve, `Approve the program ${hash}?`)}>
-              Approve deploy
-            </button>
-          )}
-        </footer>
-      )}
     </>
   )
 }
 
-/** The dialog outlives the announcement, so that the operator can read the outcome of the approval. */
-export function WaitingDeploys({ overview: { pending, role }, details }: Snapshot) {
-  const [chosen, choose] = useState<string | null>(null)
-  const waiting = role === 'validator' ? pending.filter((change) => hashOf(change) !== null && !change.own) : []
-  const announce = (change: PendingChangeView) => {
-    const { supporters, needed } = change
-    const hash = hashOf(change) as string
+/** The node works on a review in the background, because a dry run on a large state outlasts any request. */
+function Review({ hash, onApproved }: { hash: string; onApproved: () => void }) {
+  const { send } = useChanges()
+  const [turn, setTurn] = useState(0)
+  const [outcome, run, isSending] = useAction()
+  const backup = useBackup()
+  const review = useData<DeployReview>({
+    key: ['review', hash, turn],
+    // An earlier review knows nothing of the data that has come since.
+    load: (signal, known) => request('deploys/review', { body: { hash, again: known === undefined }, signal }),
+    isPartial: ({ isDone }) => !isDone
+  })
+  const approve = () => send('deploys/approve', { hash }, { kind: 'program', hash }).then(onApproved)
+  const busy = review.value?.differences ? 'The dry run is under way…' : 'Fetching and comparing the program…'
+  return (
+    <>
+      <Loaded data={review} busy={busy}>
+        {Findings}
+      </Loaded>
+      {backup.outcome}
+      {backup.isAwaited && (
+        <p class="empty">The approval waits for the backup. To do without, open the review again.</p>
+      )}
+      {outcome}
+      <footer>
+        <Button
+          label="Run again"
+          disabled={review.state === 'busy'}
+          onClick={() => run(async () => setTurn(turn + 1))}
+        />
+        {backup.button}
+        <Button
+          label="Approve deploy"
+          class="primary"
+          disabled={review.state !== 'ready' || review.value?.refusal !== null || backup.isAwaited || isSending}
+          onClick={() => run(approve, `Approve the program ${hash}?`)}
+        />
+      </footer>
+    </>
+  )
+}
+
+/** If others finish or withdraw a deploy during its review, the dialog says what has become of it. */
+export function WaitingDeploys({ overview: { pending, role, seq }, details }: Snapshot) {
+  const { nameChange } = useChanges()
+  const [chosen, choose] = useState<(Followed & { hash: string }) | null>(null)
+  const waiting = pending.flatMap(({ wish, own, ...support }) =>
+    role === 'validator' && wish.kind === 'program' && !own ? [{ wish, ...support }] : []
+  )
+  const announce = ({ wish, supporters, needed }: (typeof waiting)[number]) => {
     const names = supporters.map(namerOf(details)).join(', ')
+    const support = `proposed by ${names}, with ${supporters.length} of ${formatCount(needed, 'needed approval')}`
+    const review = () => choose({ wish, hash: wish.hash, afterSeq: seq, sinceMs: Date.now() })
     return (
-      <div key={hash} class="notice warn announcement" role="status">
-        <span>
-          <b>A deploy waits for your approval.</b> Program {hash.slice(0, 8)} is proposed by {visible(names)}, and has{' '}
-          {supporters.length} of {formatCount(needed, 'needed approval')}.{details === null && ' Sign in to review it.'}
-        </span>
-        {details !== null && (
-          <button type="button" onClick={() => choose(hash)}>
-            Review deploy
-          </button>
-        )}
-      </div>
+      <Notice
+        key={wish.hash}
+        tone="warn"
+        text={`${nameChange(wish)}? It is ${support}.`}
+        tools={details === null ? 'Sign in to review it.' : <Button label="Review deploy" onClick={review} />}
+      />
     )
   }
   return (
     <>
       {waiting.map(announce)}
-      {chosen !== null && (
-        <Dialog key="review" title={`Deploy of program ${chosen.slice(0, 8)}`} onClose={() => choose(null)}>
-          <Review hash={chosen} mayApprove={waiting.some((change) => hashOf(change) === chosen)} />
+      {chosen !== null && details !== null && (
+        <Dialog key="review" title={nameChange(chosen.wish)} onClose={() => choose(null)}>
+          {waiting.some(({ wish }) => wish.hash === chosen.hash) ? (
+            <Review hash={chosen.hash} onApproved={() => choose(null)} />
+          ) : (
+            <Progress of={chosen} />
+          )}
         </Dialog>
       )}
     </>

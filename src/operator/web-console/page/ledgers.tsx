@@ -1,16 +1,18 @@
 /** The console's Ledgers view: a table of recent ledgers, and a dialog with one ledger's inputs and outputs. */
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { formatBytes } from '../../../base/util/format.js'
-import type { ContentView, LedgerSummary, LedgersFound, LedgerView } from '../../admin-api/index.js'
-import type { LedgerRow, Overview, Snapshot } from '../types.js'
-import { type NameOf, namerOf } from './members.js'
+import type { ContentView, LedgersFound, LedgerView } from '../../admin-api/index.js'
+import type { Details, LedgerRow, Overview, Snapshot } from '../types.js'
+import { Loaded, POLL_MS, useData } from './loading.js'
+import { namerOf } from './members.js'
 import {
   Badge,
+  Button,
   Card,
   Dialog,
   Facts,
-  formatClock,
   formatDuration,
+  formatMoment,
   formatNumber,
   Notice,
   Prompt,
@@ -18,7 +20,7 @@ import {
   SignInHint,
   Table,
   Toggle,
-  visible
+  visibleLines
 } from './parts.js'
 import { request } from './requests.js'
 
@@ -50,7 +52,9 @@ function Messages({ title, rows, empty }: { title: string; rows: (ContentView & 
         ['User', ({ user }) => <ShortKey of={user} />],
         [
           `${title} (first bytes)`,
-          ({ preview, encoding }) => <span class="mono">{encoding === 'hex' ? `0x${preview}` : visible(preview)}</span>,
+          ({ preview, encoding }) => (
+            <span class="lines mono">{encoding === 'hex' ? `0x${preview}` : visibleLines(preview)}</span>
+          ),
           'text'
         ],
         ['Size', ({ bytes }) => formatBytes(bytes), 'number']
@@ -59,15 +63,36 @@ function Messages({ title, rows, empty }: { title: string; rows: (ContentView & 
   )
 }
 
-function LedgerContent({ name, isSettled, nameOf }: { name: string; isSettled: boolean; nameOf: NameOf }) {
-  const [ledger, setLedger] = useState<LedgerView | Error | null>(null)
-  // The ledger is read again once its outputs are agreed.
-  useEffect(
-    () => void request<LedgerView>(`v1/ledgers/${encodeURIComponent(name)}`).then(setLedger, setLedger),
-    [name, isSettled]
+/** The ledger is read again until the next one has recorded its outcome, and its outputs are stored. */
+const useLedger = (name: string) =>
+  useData<LedgerView>({
+    key: ['ledger', name],
+    load: (signal) => request(`v1/ledgers/${encodeURIComponent(name)}`, { signal }),
+    refreshMs: ({ outcome, outputs }) => (outcome === null || outputs === null) && POLL_MS
+  })
+
+/** Says why an execution had no effect, or lost its outputs. `status` reports only on the last results that differed. */
+function Failure({ ledger: { seq, outcome }, details }: { ledger: LedgerView; details: Details }) {
+  if (outcome === null || outcome.status === 'ok') return null
+  if (outcome.status === 'failed')
+    return <Notice tone="bad" text={`The execution of ledger ${seq} failed. The contract’s log may say why.`} />
+  const last = details.lastDifference
+  const report =
+    last === null || last.seq === seq ? '' : ` This is the report on the last difference, in ledger ${last.seq}:`
+  return (
+    <Notice tone="bad" text={`The validators got different results for ledger ${seq}.${report}`} lines={last?.lines} />
   )
-  if (ledger === null) return <p class="empty">Loading…</p>
-  if (ledger instanceof Error) return <Notice tone="bad" text={ledger.message} />
+}
+
+export function FailureOf({ seq, details }: { seq: number; details: Details }) {
+  return <Loaded data={useLedger(String(seq))}>{(ledger) => <Failure ledger={ledger} details={details} />}</Loaded>
+}
+
+function OneLedger({ name, details }: { name: string; details: Details }) {
+  return <Loaded data={useLedger(name)}>{(ledger) => <LedgerContent ledger={ledger} details={details} />}</Loaded>
+}
+
+function LedgerContent({ ledger, details }: { ledger: LedgerView; details: Details }) {
   const { hash, time, certificate, result, userList, outputs } = ledger
   const inputs = userList.flatMap(({ key, firstInputs }) => firstInputs.map((input) => ({ ...input, user: key })))
   const requests = inputs.flatMap((input) => [
@@ -77,11 +102,12 @@ function LedgerContent({ name, isSettled, nameOf }: { name: string; isSettled: b
   const notListed = inputs.reduce((sum, { later }) => sum + (later?.notListed ?? 0), 0)
   return (
     <>
+      <Failure ledger={ledger} details={details} />
       <Facts
         of={{
           Hash: hash,
           'Agreed time': time,
-          'Signed by': certificate?.signers.map(nameOf).join(', '),
+          'Signed by': certificate?.signers.map(namerOf(details)).join(', '),
           'Hash of the state before': result.stateRoot,
           Inputs: inputs.length < ledger.inputs ? `${ledger.inputs}, of which ${inputs.length} are shown` : null,
           'Requests not shown': notListed > 0 ? String(notListed) : null,
@@ -96,49 +122,38 @@ function LedgerContent({ name, isSettled, nameOf }: { name: string; isSettled: b
 
 /** Searches backwards through the kept ledgers, a part at a time, until the wanted number is found. */
 function LedgersOfUser({ user, choose }: { user: string; choose: (name: string) => void }) {
-  const [found, setFound] = useState<{ ledgers: LedgerSummary[]; next?: number | null }>({ ledgers: [] })
   const [wanted, setWanted] = useState(LEDGERS_PER_SEARCH)
-  const [error, setError] = useState<Error | null>(null)
-  const isSearching = found.next !== null && found.ledgers.length < wanted
-  useEffect(() => {
-    if (!isSearching) return
-    request<LedgersFound>('v1/ledgers/search', { body: { user, from: found.next } }).then(
-      ({ ledgers, next }) => setFound({ ledgers: [...found.ledgers, ...ledgers], next }),
-      setError
-    )
-  }, [user, found, isSearching])
-  if (error !== null) return <Notice tone="bad" text={error.message} />
-  return (
+  const data = useData<LedgersFound>({
+    key: ['ledgers', user],
+    async load(signal, known) {
+      const part = await request<LedgersFound>('v1/ledgers/search', { body: { user, from: known?.next }, signal })
+      return { ledgers: [...(known?.ledgers ?? []), ...part.ledgers], next: part.next }
+    },
+    isPartial: ({ ledgers, next }) => next !== null && ledgers.length < wanted
+  })
+  const show = ({ ledgers, next }: LedgersFound) => (
     <>
       <Table
-        rows={found.ledgers}
+        rows={ledgers}
         keyOf={({ seq }) => seq}
-        empty={isSearching ? 'Searching…' : 'No ledger that this node keeps has an input of this user.'}
+        empty={next === null ? 'No ledger that this node keeps has an input of this user.' : 'None so far.'}
         columns={[
-          [
-            'Ledger',
-            ({ seq }) => (
-              <button type="button" class="link" onClick={() => choose(String(seq))}>
-                {seq}
-              </button>
-            )
-          ],
-          ['Agreed time', ({ time }) => time],
+          ['Ledger', ({ seq }) => <Button label={String(seq)} class="link" onClick={() => choose(String(seq))} />],
+          ['Time', ({ time }) => formatMoment(Date.parse(time))],
           ['Inputs of all users', ({ inputs }) => formatNumber(inputs), 'number']
         ]}
       />
-      {found.next !== null && found.ledgers.length > 0 && (
-        <p class="empty">
-          <button
-            type="button"
-            disabled={isSearching}
-            onClick={() => setWanted(found.ledgers.length + LEDGERS_PER_SEARCH)}
-          >
-            {isSearching ? 'Searching…' : 'Search older ledgers'}
-          </button>
-        </p>
+      {next !== null && data.state === 'ready' && (
+        <footer>
+          <Button label="Search older ledgers" onClick={() => setWanted(ledgers.length + LEDGERS_PER_SEARCH)} />
+        </footer>
       )}
     </>
+  )
+  return (
+    <Loaded data={data} busy="Searching…">
+      {show}
+    </Loaded>
   )
 }
 
@@ -163,15 +178,8 @@ export function Ledgers({ overview, details }: Snapshot) {
         keyOf={({ seq }) => seq}
         empty={hidesIdle ? 'No recent ledger had inputs or went wrong.' : 'No ledger has closed yet.'}
         columns={[
-          [
-            'Ledger',
-            ({ seq }) => (
-              <button type="button" class="link" onClick={() => choose(String(seq))}>
-                {seq}
-              </button>
-            )
-          ],
-          ['Time', ({ timeMs }) => formatClock(timeMs)],
+          ['Ledger', ({ seq }) => <Button label={String(seq)} class="link" onClick={() => choose(String(seq))} />],
+          ['Time', ({ timeMs }) => formatMoment(timeMs)],
           ['Hash', ({ hash }) => <ShortKey of={hash} />, 'wide'],
           ['Execution', Result],
           ['Users', ({ users }) => formatNumber(users), 'number wide'],
@@ -180,7 +188,7 @@ export function Ledgers({ overview, details }: Snapshot) {
           ['Run time', ({ durationMs }) => formatDuration(durationMs), 'number wide']
         ]}
       />
-      {user !== null && (
+      {user !== null && details !== null && (
         <Dialog title={`Ledgers of user ${user.slice(0, 16)}`} onClose={() => setUser(null)}>
           <LedgersOfUser user={user} choose={choose} />
         </Dialog>
@@ -190,7 +198,7 @@ export function Ledgers({ overview, details }: Snapshot) {
           {details === null ? (
             <SignInHint to="read inputs and outputs" />
           ) : (
-            <LedgerContent nameOf={namerOf(details)} name={chosen} isSettled={overview.seq > Number(chosen) + 1} />
+            <OneLedger name={chosen} details={details} />
           )}
         </Dialog>
       )}

@@ -2,18 +2,23 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { LogEntry, LogSource } from '../../../base/logs/index.js'
 import type { Snapshot } from '../types.js'
+import { Loaded, POLL_MS, useData } from './loading.js'
 import { Card, formatMoment, SignInHint, Toggle, visible } from './parts.js'
-import { usePolled } from './requests.js'
+import { request } from './requests.js'
 
 const END_PX = 24
 
 function Log({ title, source }: { title: string; source: LogSource }) {
   const [isPaused, setPaused] = useState(false)
   const [isAtEnd, setAtEnd] = useState(true)
-  // New lines would push away what a reader has scrolled back to.
-  const { value: entries, error } = usePolled<LogEntry[]>(`logs/${source}`, isPaused || !isAtEnd)
+  const log = useData<LogEntry[]>({
+    key: ['log', source],
+    load: (signal) => request(`logs/${source}`, { signal }),
+    // New lines would push away what a reader has scrolled back to.
+    refreshMs: () => !isPaused && isAtEnd && POLL_MS
+  })
   const box = useRef<HTMLDivElement>(null)
-  useLayoutEffect(() => box.current?.scrollTo(0, box.current.scrollHeight), [entries])
+  useLayoutEffect(() => box.current?.scrollTo(0, box.current.scrollHeight), [log.value])
   const onScroll = ({ currentTarget: { scrollHeight, scrollTop, clientHeight } }: { currentTarget: Element }) =>
     setAtEnd(scrollHeight - scrollTop - clientHeight < END_PX)
   const pause = (isOn: boolean): void => {
@@ -22,31 +27,32 @@ function Log({ title, source }: { title: string; source: LogSource }) {
   }
   return (
     <Card title={title} tools={<Toggle label="Pause" isOn={isPaused || !isAtEnd} set={pause} />}>
-      {entries?.length ? (
-        <div class="log mono" ref={box} onScroll={onScroll}>
-          {entries.map(({ timeMs, level, text }, index) => (
-            <div key={index} data-level={level}>
-              {timeMs !== null && (
-                <time title={new Date(timeMs).toString()}>{`${formatMoment(timeMs)} ${level?.padEnd(5) ?? ''} `}</time>
-              )}
-              {visible(text)}
+      <Loaded data={log}>
+        {(entries) =>
+          entries.length > 0 ? (
+            <div class="log mono" ref={box} onScroll={onScroll}>
+              {entries.map(({ timeMs, level, text }, index) => (
+                <div key={index} data-level={level}>
+                  {timeMs !== null && (
+                    <time
+                      title={new Date(timeMs).toString()}
+                    >{`${formatMoment(timeMs)} ${level?.padEnd(5) ?? ''} `}</time>
+                  )}
+                  {visible(text)}
+                </div>
+              ))}
             </div>
-          ))}
-        </div>
-      ) : (
-        <p class="empty">{error?.message ?? (entries ? 'Nothing has been written yet.' : 'Loading…')}</p>
-      )}
+          ) : (
+            <p class="empty">Nothing has been written yet.</p>
+          )
+        }
+      </Loaded>
     </Card>
   )
 }
 
 export function Logs({ details }: Snapshot) {
-  if (details === null)
-    return (
-      <Card title="Logs">
-        <SignInHint to="read the logs" />
-      </Card>
-    )
+  if (details === null) return <SignInHint to="read the logs" card="Logs" />
   return (
     <>
       <Log title="Contract: stdout" source="stdout" />

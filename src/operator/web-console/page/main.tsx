@@ -2,39 +2,32 @@
  * The entry point of the operator's web console, a Preact application. It polls the node for a snapshot of its status
  * once a second, and renders the view that the URL's fragment names.
  */
+import { QueryClientProvider } from '@tanstack/preact-query'
 import { render } from 'preact'
-import { useEffect } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import { formatBytes, formatCount } from '../../../base/util/format.js'
-import type { SyncState } from '../../admin-api/index.js'
 import type { Overview, Snapshot } from '../types.js'
+import { PendingChanges, WithChanges } from './changes.js'
 import { Data } from './data.js'
 import { WaitingDeploys } from './deploy.js'
-import { Health, needsAttention } from './health.js'
+import { Health, toneOf, Verdict } from './health.js'
 import { Ledgers } from './ledgers.js'
+import { createClient, Loaded, POLL_MS, useData } from './loading.js'
 import { Logs } from './logs.js'
 import { namerOf } from './members.js'
 import { Network } from './network.js'
-import { Badge, Card, formatDuration, formatNumber, Notice, ShortKey, SignInHint, type Tone, visible } from './parts.js'
+import { Badge, Button, Card, formatDuration, formatNumber, Notice, ShortKey, SignInHint, visible } from './parts.js'
 import { Requests } from './request-list.js'
-import { signIn, signOut, usePolled } from './requests.js'
+import { CallError, request, SESSION, signIn, signOut } from './requests.js'
 import { Settings } from './settings.js'
+
+const SNAPSHOT_TIMEOUT_MS = 5000
 
 const VIEWS = Object.entries({ Network, Requests, Data, Ledgers, Logs, Health, Settings }).map(([name, View]) => ({
   name,
   View,
   hash: `#${name.toLowerCase()}`
 }))
-
-const SYNC_TONES: Record<SyncState, Tone> = {
-  synced: 'good',
-  starting: 'plain',
-  stopping: 'plain',
-  'catching-up': 'warn',
-  'waiting-for-quorum': 'bad',
-  stalled: 'bad',
-  diverged: 'bad',
-  forked: 'bad'
-}
 
 function Figures({ seq, silenceMs, quorum, pace, users, pendingInputs, state }: Overview) {
   const figures = [
@@ -78,7 +71,7 @@ function Masthead({ overview, details, isLive }: Snapshot & { isLive: boolean })
       <img src="icon.svg" alt="" width="36" height="36" />
       <div>
         <h1>
-          {visible(contractId)} <Badge tone={isLive ? SYNC_TONES[overview.sync] : 'bad'}>{state}</Badge>
+          {visible(contractId)} <Badge tone={isLive ? 'plain' : 'bad'}>{state}</Badge>
         </h1>
         <p>
           {role} {details?.names[publicKey]} <ShortKey of={publicKey} />
@@ -88,69 +81,92 @@ function Masthead({ overview, details, isLive }: Snapshot & { isLive: boolean })
           </span>
         </p>
       </div>
-      {details === null ? (
-        <Badge tone="plain">read-only</Badge>
-      ) : (
-        <button type="button" onClick={signOut}>
-          Sign out
-        </button>
-      )}
+      {details === null ? <Badge tone="plain">read-only</Badge> : <Button label="Sign out" onClick={leave} />}
     </div>
   )
 }
 
-function App({ hash, refusal }: { hash: string; refusal: string | null }) {
-  const { value: snapshot, error } = usePolled<Snapshot>('snapshot')
-  const refused = refusal !== null && <Notice tone="warn" text={refusal} />
-  if (snapshot === undefined || error?.status === 401) {
-    const body =
-      error?.status === 401 ? <SignInHint to="see this node" /> : <p class="empty">{error?.message ?? 'Loading…'}</p>
+function App({ hash, warning }: { hash: string; warning: string | null }) {
+  const data = useData<Snapshot>({
+    key: ['snapshot'],
+    load: (signal) => request('snapshot', { signal, timeoutMs: SNAPSHOT_TIMEOUT_MS }),
+    refreshMs: () => POLL_MS
+  })
+  const { value: snapshot, error } = data
+  const warned = warning !== null && <Notice tone="warn" text={warning} />
+  const isShutOut = error instanceof CallError && error.status === 401
+  if (snapshot === undefined || isShutOut) {
     return (
       <main>
-        {refused}
-        <Card title="hp-p2p console">{body}</Card>
+        {warned}
+        <Card title="hp-p2p console">
+          {isShutOut ? <SignInHint to="see this node" /> : <Loaded data={data}>{() => null}</Loaded>}
+        </Card>
       </main>
     )
   }
-  const { View } = VIEWS.find((view) => view.hash === (hash === '#users' ? '#requests' : hash)) ?? { View: Network }
-  const troubles = snapshot.overview.checks.filter(needsAttention)
-  const tone = troubles.some(({ state }) => state === 'problem') ? 'bad' : 'warn'
+  const { View } = VIEWS.find((view) => view.hash === hash) ?? { View: Network }
+  const tone = toneOf(snapshot.overview)
   return (
     <>
       <header class="top">
-        <Masthead {...snapshot} isLive={error === undefined} />
+        <Masthead {...snapshot} isLive={error === null} />
         <nav>
           {VIEWS.map((view) => (
             <a key={view.name} href={view.hash} aria-current={view.View === View ? 'page' : undefined}>
               {view.name}
-              {view.View === Health && troubles.length > 0 && <Badge tone={tone}>{troubles.length}</Badge>}
+              {view.View === Network && tone !== 'good' && <Badge tone={tone}>!</Badge>}
             </a>
           ))}
         </nav>
       </header>
-      <main class={error && 'stale'}>
-        {refused}
+      <main class={error ? 'stale' : undefined}>
+        {warned}
         {error && (
           <Notice
             tone="bad"
-            text={`This view is out of date: ${error.message}. If the node was restarted, sign in with \`hp-p2p console\` again.`}
+            text={`This view is out of date: ${error.message}. If the node was restarted, sign in with hp-p2p console again.`}
+            tools={data.state === 'failed' && <Button label="Try again" onClick={data.resume} />}
           />
         )}
-        <WaitingDeploys {...snapshot} />
-        {View === Network && <Figures {...snapshot.overview} />}
-        <View {...snapshot} />
+        <WithChanges snapshot={snapshot}>
+          {View === Network && <Verdict {...snapshot} />}
+          <WaitingDeploys {...snapshot} />
+          {(View === Network || View === Settings) && <PendingChanges {...snapshot} />}
+          {View === Network && <Figures {...snapshot.overview} />}
+          <View {...snapshot} />
+        </WithChanges>
       </main>
     </>
   )
 }
 
-async function show(): Promise<void> {
-  const refusal = await signIn().then(
-    () => null,
-    (error: Error) => error.message
+/** Each session has its own cache, so nothing that it has loaded outlasts it. */
+function Session(props: Parameters<typeof App>[0]) {
+  const [client] = useState(createClient)
+  return (
+    <QueryClientProvider client={client}>
+      <App {...props} />
+    </QueryClientProvider>
   )
-  render(<App hash={location.hash} refusal={refusal} />, document.getElementById('app') as HTMLElement)
 }
 
-addEventListener('hashchange', show)
-void show()
+function show(warning: string | null = null): void {
+  const session = <Session key={sessionStorage.getItem(SESSION) ?? ''} hash={location.hash} warning={warning} />
+  render(session, document.getElementById('app') as HTMLElement)
+}
+
+function leave(): void {
+  signOut().catch(() => show('This tab has forgotten its session, but the node could not be told to end it.'))
+  show()
+}
+
+function enter(): void {
+  signIn().then(
+    () => show(),
+    (error: Error) => show(error.message)
+  )
+}
+
+addEventListener('hashchange', enter)
+enter()

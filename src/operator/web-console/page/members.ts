@@ -1,9 +1,6 @@
 /** Turns the status of a member, which is this node or a peer, into the labels that the console shows. */
-import type { Details, Member } from '../types.js'
-import type { Tone } from './parts.js'
-
-/** A validator that misses fewer ledgers in a row still counts as voting. */
-const LATE_LEDGERS = 3
+import type { Details, Member, Snapshot } from '../types.js'
+import { formatMoment, type Tone } from './parts.js'
 
 export type NameOf = (publicKey: string) => string
 
@@ -13,18 +10,25 @@ export const namerOf =
   (publicKey) =>
     details?.names[publicKey] ?? publicKey.slice(0, 8)
 
+/** The causes that `status` gives for a validator that does not vote. The others leave it absent. */
+const ABSENCES: Partial<Record<string, string>> = {
+  silent: 'not voting',
+  frozen: 'not answering',
+  lagging: 'behind',
+  banned: 'banned'
+}
+
 /** Sums up how a node is doing. Nobody counts as voting while no ledger closes. */
-export function statusOf(member: Member, isHalted: boolean): { tone: Tone; word: string } {
-  const recent = member.participation.slice(-LATE_LEDGERS)
-  // A validator's messages may arrive through other peers.
-  if (!member.connected && (isHalted || recent.at(-1) !== 'included')) return { tone: 'bad', word: 'absent' }
-  if (member.absence === 'silent') return { tone: 'bad', word: 'not voting' }
-  if (member.absence === 'frozen') return { tone: 'bad', word: 'not answering' }
-  if (member.isSlow && !isHalted) return { tone: 'warn', word: 'slow' }
+export function statusOf(member: Member, { overview: { sync }, details }: Snapshot): { tone: Tone; word: string } {
+  const untilMs = details?.peers.find(({ publicKey }) => publicKey === member.publicKey)?.bannedUntilMs
+  if (untilMs) return { tone: 'bad', word: `banned until ${formatMoment(untilMs)}` }
+  if (member.absence !== null) return { tone: 'bad', word: ABSENCES[member.absence] ?? 'absent' }
+  if (!member.connected) return { tone: 'warn', word: 'not connected' }
   if (member.synced === false) return { tone: 'warn', word: 'behind' }
   if (!member.isValidator) return { tone: 'plain', word: 'following' }
-  if (isHalted || recent.length === 0) return { tone: 'plain', word: 'waiting' }
-  return recent.includes('included') ? { tone: 'good', word: 'voting' } : { tone: 'warn', word: 'late' }
+  if (sync === 'stalled' || sync === 'waiting-for-quorum' || sync === 'forked')
+    return { tone: 'plain', word: 'waiting' }
+  return member.isSlow ? { tone: 'warn', word: 'slow' } : { tone: 'good', word: 'voting' }
 }
 
 export function describeLink({ isSelf, connected, relayed, relay, transport }: Member, nameOf: NameOf): string {

@@ -4,18 +4,19 @@
  */
 import { useState } from 'preact/hooks'
 import { formatBytes } from '../../../base/util/format.js'
-import { describeResilience } from '../../admin-api/resilience-words.js'
 import type { Member, Snapshot } from '../types.js'
-import { Checks, needsAttention } from './health.js'
+import { useChanges } from './changes.js'
 import { LinkMap } from './link-map.js'
 import { describeLink, namerOf, statusOf } from './members.js'
 import {
   Badge,
+  Button,
   Card,
   type Column,
   Dialog,
   Facts,
   formatDuration,
+  formatMoment,
   formatNumber,
   Prompt,
   ShortKey,
@@ -25,9 +26,9 @@ import {
   visible
 } from './parts.js'
 import { request } from './requests.js'
-import { PendingChanges, sendApproval } from './settings.js'
 
 function Strip({ participation }: Member) {
+  if (participation.length === 0) return <span class="plain">none seen yet</span>
   const label = `${participation.filter((part) => part === 'included').length} of the last ${participation.length} ledgers include this validator’s proposal`
   return (
     <span class="strip" role="img" aria-label={label} title={label}>
@@ -51,26 +52,18 @@ function Legend({ names }: { names: string[] }) {
   )
 }
 
-function Survival({ overview: { resilience, quorum }, details }: Snapshot) {
-  if (resilience === undefined) return null
-  const { found, remedy } = describeResilience(resilience, quorum, namerOf(details))
-  return (
-    <p class="survival">
-      The network survives {found}.{remedy !== null && ` To change that, ${remedy.replaceAll('`', '')}.`}
-    </p>
-  )
-}
-
 function NodeDialog({ overview, details, publicKey, onClose }: Snapshot & { publicKey: string; onClose: () => void }) {
   const [outcome, run] = useAction()
   const member = overview.members.find((each) => each.publicKey === publicKey)
   const peer = details?.peers.find((each) => each.publicKey === publicKey)
   const nameOf = namerOf(details)
   const name = nameOf(publicKey)
-  const change = member?.isValidator ? 'Approve removing this validator' : 'Approve adding this node as a validator'
-  const question = `${member?.isValidator ? 'Approve removing the validator' : 'Approve adding the validator'} ${publicKey}?`
-  const approve = () =>
-    sendApproval({ kind: member?.isValidator ? 'remove-validator' : 'add-validator', key: publicKey })
+  const change = member?.isValidator ? 'Remove this validator…' : 'Add as a validator…'
+  const { ask } = useChanges()
+  const review = (): void => {
+    onClose()
+    ask({ kind: member?.isValidator ? 'remove-validator' : 'add-validator', key: publicKey })
+  }
   const ban = () => request('v1/peers/ban', { body: { peer: publicKey } }).then(() => `${name} is banned for a day.`)
   const unban = () => request('v1/peers/unban', { body: { peer: publicKey } }).then(() => 'The ban is lifted.')
   const risk = member?.isValidator ? ' Without this validator’s votes, this node may close no more ledgers.' : ''
@@ -87,6 +80,7 @@ function NodeDialog({ overview, details, publicKey, onClose }: Snapshot & { publ
           'Clock offset': peer && formatDuration(peer.clockOffsetMs),
           Traffic: peer && `${formatBytes(peer.bytesIn)} in, ${formatBytes(peer.bytesOut)} out`,
           'Last error': peer?.lastError,
+          'Banned until': peer?.bannedUntilMs ? formatMoment(peer.bannedUntilMs) : null,
           'Banned because': peer?.banReason
         }}
       />
@@ -95,21 +89,11 @@ function NodeDialog({ overview, details, publicKey, onClose }: Snapshot & { publ
         <SignInHint to="see addresses or change anything" />
       ) : (
         <footer>
-          {overview.role === 'validator' && (
-            <button type="button" onClick={() => run(approve, question)}>
-              {change}
-            </button>
-          )}
+          {overview.role === 'validator' && <Button label={change} onClick={review} />}
           {peer?.bannedUntilMs === null && (
-            <button type="button" class="danger" onClick={() => run(ban, `Ban ${name} for a day?${risk}`)}>
-              Ban for a day
-            </button>
+            <Button label="Ban for a day" class="danger" onClick={() => run(ban, `Ban ${name} for a day?${risk}`)} />
           )}
-          {peer?.bannedUntilMs && (
-            <button type="button" onClick={() => run(unban)}>
-              Lift the ban
-            </button>
-          )}
+          {peer?.bannedUntilMs && <Button label="Lift the ban" onClick={() => run(unban)} />}
         </footer>
       )}
     </Dialog>
@@ -118,11 +102,9 @@ function NodeDialog({ overview, details, publicKey, onClose }: Snapshot & { publ
 
 export function Network(snapshot: Snapshot) {
   const { overview, details } = snapshot
-  const { members, sync } = overview
+  const { members } = overview
   const [chosen, choose] = useState<string | null>(null)
   const [outcome, run] = useAction()
-  const isHalted = sync === 'stalled' || sync === 'waiting-for-quorum'
-  const troubles = details?.checks.filter(needsAttention) ?? []
   const others = details?.peers.filter((peer) => !members.some(({ publicKey }) => publicKey === peer.publicKey)) ?? []
   const waiting = others.filter(({ waitingSinceMs }) => waitingSinceMs !== undefined)
   const refused = others.filter((peer) => !waiting.includes(peer))
@@ -142,7 +124,7 @@ export function Network(snapshot: Snapshot) {
   const state: Column<Member> = [
     'Status',
     (member) => {
-      const { tone, word } = statusOf(member, isHalted)
+      const { tone, word } = statusOf(member, snapshot)
       return <Badge tone={tone}>{word}</Badge>
     }
   ]
@@ -158,7 +140,7 @@ export function Network(snapshot: Snapshot) {
             <Table
               rows={members.filter(({ isValidator }) => isValidator)}
               keyOf={keyOf}
-              columns={[node, state, ['Proposals in recent ledgers', Strip], ['Link', link, 'wide'], ...figures]}
+              columns={[node, state, ['Recent proposals', Strip, 'wide'], ['Link', link, 'wide'], ...figures]}
             />
           </Card>
           <Card title="Observers">
@@ -197,8 +179,7 @@ export function Network(snapshot: Snapshot) {
           )}
         </div>
         <Card title="Links" tools={<Legend names={['direct', 'relayed']} />}>
-          <LinkMap members={members} isHalted={isHalted} nameOf={nameOf} />
-          <Survival {...snapshot} />
+          <LinkMap {...snapshot} />
           {outcome}
           {details !== null && (
             <footer>
@@ -207,12 +188,6 @@ export function Network(snapshot: Snapshot) {
           )}
         </Card>
       </div>
-      {troubles.length > 0 && (
-        <Card title="Needs attention">
-          <Checks checks={troubles} />
-        </Card>
-      )}
-      <PendingChanges {...snapshot} />
       {chosen !== null && <NodeDialog {...snapshot} publicKey={chosen} onClose={() => choose(null)} />}
     </>
   )

@@ -26,6 +26,8 @@ export function visible(text: string): string {
   return text.replace(/(?!\t)[\p{Cc}\p{Bidi_Control}]/gu, (mark) => `\\u{${mark.charCodeAt(0).toString(16)}}`)
 }
 
+export const visibleLines = (text: string): string => text.split(/\r?\n/).map(visible).join('\n')
+
 /** Renders text between backticks as code. Text that quotes a peer or a contract must not pass through here. */
 export function Prose({ text }: { text: string }) {
   return (
@@ -41,11 +43,23 @@ export function Badge({ tone, children }: { tone: Tone; children: Children }) {
   return <span class={`badge ${tone}`}>{children}</span>
 }
 
-export function Notice({ tone, text }: { tone: Tone; text: string }) {
+export function Button({ label, ...rest }: { label: string; onClick: () => void; disabled?: boolean; class?: string }) {
   return (
-    <p class={`notice ${tone}`} role="status">
-      {visible(text)}
-    </p>
+    <button type="button" {...rest}>
+      {label}
+    </button>
+  )
+}
+
+/** `lines` quote a program, or add to the text. */
+export function Notice(props: { tone: Tone; text: string; lines?: string[] | undefined; tools?: Children }) {
+  const { tone, text, lines = [], tools } = props
+  return (
+    <div class={`notice ${tone}`} role="status">
+      <span>{visible(text)}</span>
+      {tools}
+      {lines.length > 0 && <div class="lines mono">{lines.map(visible).join('\n')}</div>}
+    </div>
   )
 }
 
@@ -69,12 +83,14 @@ export function Card({ title, tools, children }: { title: string; tools?: Childr
   )
 }
 
-export function SignInHint({ to }: { to: string }) {
-  return (
+/** With `card`, the hint stands for a whole view. */
+export function SignInHint({ to, card }: { to: string; card?: string }) {
+  const hint = (
     <p class="empty">
       To {to}, sign in: run <code>hp-p2p console</code> as the node’s owner and open its link.
     </p>
   )
+  return card === undefined ? hint : <Card title={card}>{hint}</Card>
 }
 
 export function Toggle({ label, isOn, set }: { label: string; isOn: boolean; set: (isOn: boolean) => void }) {
@@ -162,14 +178,7 @@ export function Dialog({ title, onClose, children }: { title: string; onClose: (
   useEffect(() => dialog.current?.showModal(), [])
   return (
     <dialog ref={dialog} onClose={onClose} aria-label={title}>
-      <Card
-        title={title}
-        tools={
-          <button type="button" onClick={() => dialog.current?.close()}>
-            Close
-          </button>
-        }
-      >
+      <Card title={title} tools={<Button label="Close" onClick={() => dialog.current?.close()} />}>
         {children}
       </Card>
     </dialog>
@@ -191,16 +200,23 @@ export function Prompt(props: { label: string; button: string; pattern?: string;
   )
 }
 
-/** Returns the notice that tells an action's outcome, and the function that starts an action after an optional question. */
-export function useAction(): [Children, (action: () => Promise<string>, question?: string) => void] {
+type Action = () => Promise<unknown>
+
+/**
+ * Returns the notice with an action's outcome, the function that starts one after an optional question, and whether one
+ * is running. An action may return the text of its success. It is never repeated, because a lost call may have arrived.
+ */
+export function useAction(): [Children, (action: Action, question?: string) => void, boolean] {
   const [notice, setNotice] = useState<{ tone: Tone; text: string } | null>(null)
-  const run = (action: () => Promise<string>, question?: string): void => {
+  const run = (action: Action, question?: string): void => {
     if (question !== undefined && !confirm(question)) return
     setNotice({ tone: 'plain', text: 'Working…' })
     action().then(
-      (text) => setNotice({ tone: 'good', text }),
+      (text) => setNotice(typeof text === 'string' ? { tone: 'good', text } : null),
       (error: Error) => setNotice({ tone: 'bad', text: error.message })
     )
   }
-  return [notice && <Notice key="outcome" {...notice} />, run]
+  const isRunning = notice?.tone === 'plain'
+  const tools = !isRunning && <Button label="Dismiss" onClick={() => setNotice(null)} />
+  return [notice && <Notice key="outcome" {...notice} tools={tools} />, run, isRunning]
 }

@@ -1,6 +1,7 @@
 /** The console's Requests view: what users have asked and got, and a dialog with one request and its logged lines. */
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { formatBytes, formatCount } from '../../../base/util/format.js'
+import { describeAwaited } from '../../admin-api/history-words.js'
 import {
   type LoggedLine,
   OUTCOME_WORDS,
@@ -12,9 +13,12 @@ import {
   type RequestsFound,
   type RequestText
 } from '../../admin-api/request-list.js'
-import type { Snapshot } from '../types.js'
+import type { Details, Snapshot } from '../types.js'
+import { FailureOf } from './ledgers.js'
+import { type Data, Loaded, useData } from './loading.js'
 import {
   Badge,
+  Button,
   Card,
   Dialog,
   Facts,
@@ -24,7 +28,8 @@ import {
   Table,
   Toggle,
   type Tone,
-  visible
+  visible,
+  visibleLines
 } from './parts.js'
 import { request } from './requests.js'
 
@@ -53,9 +58,7 @@ function brief(sent: RequestText): string {
 }
 
 function Text({ title, of }: { title: string; of: RequestText }) {
-  const show = (content: RequestText) => (
-    <div class="log mono">{content.text.split(/\r?\n/).map(visible).join('\n') + restOf(content)}</div>
-  )
+  const show = (content: RequestText) => <div class="log mono">{visibleLines(content.text) + restOf(content)}</div>
   return (
     <section aria-label={title}>
       <h3>{title}</h3>
@@ -87,12 +90,13 @@ function Lines({ title, lines }: { title: string; lines: LoggedLine[] }) {
   )
 }
 
-function RequestDetails({ row }: { row: RequestRow }) {
+function RequestDetails({ row, details }: { row: RequestRow; details: Details }) {
   const { time, user, isSigned, ledger, outcome, call, answer, logged, linesNotListed } = row
   const answerTitle = row.isAnswerShared ? 'Answer to several messages of this user' : 'Answer'
   return (
     <>
       <Notice tone={TONES[outcome]} text={OUTCOME_WORDS[outcome]} />
+      {['failed', 'retried', 'unknown'].includes(outcome) && <FailureOf seq={ledger} details={details} />}
       <Facts of={{ Time: time, User: isSigned ? user : `${user} (unsigned)`, Ledger: String(ledger) }} />
       <Text title="Call" of={call} />
       {answer !== null && <Text title={outcome === 'error' ? 'Error' : answerTitle} of={answer} />}
@@ -108,69 +112,51 @@ function RequestDetails({ row }: { row: RequestRow }) {
 }
 
 interface Listing extends RequestsFound {
-  /** The node's last ledger when the search began. */
+  /** The node's last ledger when the newest requests were read. */
   seq: number
-  isDone: boolean
 }
 
-/** Searches backwards, a part at a time, until `wanted` requests are found. */
-async function* search(query: RequestSearch, wanted: number): AsyncGenerator<Omit<Listing, 'seq'>> {
-  let requests: RequestRow[] = []
-  for (let from: RequestsFound['next'] | undefined, isDone = false; !isDone; ) {
-    const count = Math.min(REQUESTS_LISTED.most, wanted - requests.length)
-    const part: RequestsFound = await request('v1/ledgers/requests', { body: { ...query, from, count } })
-    requests = [...requests, ...part.requests]
-    from = part.next
-    isDone = from === null || requests.length >= wanted
-    yield { requests, next: from, isDone }
+function search(query: RequestSearch, signal: AbortSignal): Promise<RequestsFound> {
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions()
+  return request('v1/ledgers/requests', { body: { ...query, timeZone: query.text && timeZone }, signal })
+}
+
+/** Searches backwards, a part at a time. That may read the whole history, so afterwards only new ledgers are read. */
+function useRequests(filter: RequestFilter, turn: number, wanted: number, seq: number): Data<Listing> {
+  const isPartial = ({ requests, next }: RequestsFound): boolean => next !== null && requests.length < wanted
+  const extend = async <T extends RequestsFound>(known: T, signal: AbortSignal, after?: number): Promise<T> => {
+    const count = Math.min(REQUESTS_LISTED.most, wanted - known.requests.length)
+    const part = await search({ ...filter, after, from: known.next ?? undefined, count }, signal)
+    return { ...known, ...part, requests: [...known.requests, ...part.requests] }
   }
+  return useData<Listing>({
+    key: ['requests', filter, turn],
+    async load(signal, known) {
+      const none = { requests: [], next: null, seq }
+      if (known === undefined || isPartial(known)) return await extend(known ?? none, signal)
+      const after = Math.max(0, known.seq - UNSETTLED_LEDGERS)
+      let fresh = await extend<Listing>(none, signal, after)
+      while (isPartial(fresh)) fresh = await extend(fresh, signal, after)
+      if (fresh.next !== null) return fresh
+      const all = [...fresh.requests, ...known.requests.filter(({ ledger }) => ledger <= after)]
+      const cut = all[wanted]
+      const next = cut === undefined ? known.next : { ledger: cut.ledger, index: cut.index }
+      return { ...known, seq, requests: all.slice(0, wanted), next }
+    },
+    isPartial,
+    refreshMs: (known) => known.seq !== seq && FOLLOW_MS
+  })
 }
 
-/** A search may read the whole history, so it is made once. Afterwards only the newest ledgers are read again. */
-function useRequests(filter: RequestFilter, wanted: number, seq: number): Listing | Error | null {
-  const [listing, setListing] = useState<Listing | Error | null>(null)
-  const newest = useRef(seq)
-  newest.current = seq
-  useEffect(() => {
-    let isActive = true
-    const follow = async (): Promise<void> => {
-      let known: Listing = { requests: [], next: null, isDone: false, seq: newest.current }
-      setListing((last) => (last === null || last instanceof Error ? null : { ...last, isDone: false }))
-      for await (const part of search(filter, wanted)) {
-        if (!isActive) return
-        known = { ...known, ...part }
-        setListing(known)
-      }
-      for (; isActive; await new Promise((resolve) => setTimeout(resolve, FOLLOW_MS))) {
-        if (newest.current === known.seq) continue
-        const after = Math.max(0, known.seq - UNSETTLED_LEDGERS)
-        const older = known.requests.filter(({ ledger }) => ledger <= after)
-        known = { ...known, seq: newest.current }
-        for await (const { requests, next, isDone } of search({ ...filter, after }, wanted)) {
-          if (!isActive) return
-          if (!isDone) continue
-          const all = next === null ? [...requests, ...older] : requests
-          known = { ...known, requests: all.slice(0, wanted), next: next ?? all[wanted] ?? known.next }
-          setListing(known)
-        }
-      }
-    }
-    follow().catch((error: Error) => isActive && setListing(error))
-    return () => {
-      isActive = false
-    }
-  }, [filter, wanted])
-  return listing
-}
-
-function List({ seq }: { seq: number }) {
+function List({ seq, details }: { seq: number; details: Details }) {
   const [filter, setFilter] = useState<RequestFilter>({})
+  const [turn, setTurn] = useState(0)
   const [wanted, setWanted] = useState(REQUESTS_LISTED.usual)
   const [chosen, choose] = useState<RequestRow | null>(null)
-  const listing = useRequests(filter, wanted, seq)
-  const found = listing instanceof Error ? null : listing
+  const listing = useRequests(filter, turn, wanted, seq)
   const change = (changed: RequestFilter): void => {
     setFilter({ ...filter, ...changed })
+    setTurn(turn + 1)
     setWanted(REQUESTS_LISTED.usual)
   }
   const submit = (event: Event): void => {
@@ -188,25 +174,20 @@ function List({ seq }: { seq: number }) {
           type="search"
           maxLength={1000}
           aria-label="Search requests"
-          placeholder="Text, key or date"
+          placeholder="Text, key or time"
         />
         <button type="submit">Search</button>
       </form>
     </>
   )
-  const rows = found?.requests ?? []
-  return (
-    <Card title="Requests" tools={tools}>
-      {listing instanceof Error && <Notice tone="bad" text={`${listing.message}. Search to try again.`} />}
+  const show = ({ requests, next, awaitedBefore }: Listing) => (
+    <>
+      {awaitedBefore && <Notice tone="warn" text={`The list lacks ${describeAwaited(awaitedBefore)}.`} />}
       <Table
-        rows={rows}
+        rows={requests}
         keyOf={keyOf}
         empty={
-          found?.isDone
-            ? 'The ledgers that this node keeps have no such request.'
-            : listing instanceof Error
-              ? ''
-              : 'Searching…'
+          next === null && !awaitedBefore ? 'The ledgers that this node keeps have no such request.' : 'None so far.'
         }
         columns={[
           ['Time', ({ time }) => formatMoment(Date.parse(time)), 'wide'],
@@ -220,11 +201,7 @@ function List({ seq }: { seq: number }) {
           ],
           [
             'Call',
-            (row) => (
-              <button type="button" class="link mono" onClick={() => choose(row)}>
-                {brief(row.call) || '(empty)'}
-              </button>
-            ),
+            (row) => <Button label={brief(row.call) || '(empty)'} class="link mono" onClick={() => choose(row)} />,
             'half'
           ],
           ['Outcome', ({ outcome }) => <Badge tone={TONES[outcome]}>{outcome}</Badge>],
@@ -232,16 +209,22 @@ function List({ seq }: { seq: number }) {
           ['Log lines', ({ logged, linesNotListed }) => logged.length + linesNotListed || '–', 'number wide']
         ]}
       />
-      {found?.next && rows.length > 0 && (
-        <p class="empty">
-          <button type="button" disabled={!found.isDone} onClick={() => setWanted(wanted + REQUESTS_LISTED.most)}>
-            {!found.isDone ? 'Searching…' : 'Show older requests'}
-          </button>
-        </p>
+      {next !== null && listing.state === 'ready' && (
+        <footer>
+          <Button label="Show older requests" onClick={() => setWanted(wanted + REQUESTS_LISTED.most)} />
+        </footer>
       )}
-      {chosen !== null && (
+    </>
+  )
+  const current = chosen && (listing.value?.requests.find((row) => keyOf(row) === keyOf(chosen)) ?? chosen)
+  return (
+    <Card title="Requests" tools={tools}>
+      <Loaded data={listing} busy="Searching…">
+        {show}
+      </Loaded>
+      {current !== null && (
         <Dialog title="Request" onClose={() => choose(null)}>
-          <RequestDetails row={rows.find((row) => keyOf(row) === keyOf(chosen)) ?? chosen} />
+          <RequestDetails row={current} details={details} />
         </Dialog>
       )}
     </Card>
@@ -249,17 +232,11 @@ function List({ seq }: { seq: number }) {
 }
 
 export function Requests({ overview, details }: Snapshot) {
-  if (details === null) {
-    return (
-      <Card title="Requests">
-        <SignInHint to="see what users have asked" />
-      </Card>
-    )
-  }
+  if (details === null) return <SignInHint to="see what users have asked" card="Requests" />
   const users = `${formatCount(details.userCount, 'user')} connected at ${details.userUrls.join(', ')}.`
   return (
     <>
-      <List seq={overview.seq} />
+      <List seq={overview.seq} details={details} />
       <p class="plain">
         {details.userUrls.length > 0 ? `This node has ${users}` : 'This node takes no users, because pubport is off.'}{' '}
         Reads, and requests that no ledger has taken, are not listed.

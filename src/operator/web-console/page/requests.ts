@@ -1,16 +1,16 @@
-/** The console page's client for the node's API (../api.ts): requests, signing in and out, and polling. */
-import { useEffect, useState } from 'preact/hooks'
+/** The console page's client for the node's API (../api.ts). Views do not call it to read: see loading.tsx. */
 import { QueryError, type QueryReader, type QueryRequest, readQueryAnswer } from '../../admin-api/query.js'
 
-const SESSION = 'session'
-const POLL_MS = 1000
-const POLL_TIMEOUT_MS = 5000
+export const SESSION = 'session'
+const QUERY_PATH = 'v1/state/query'
 
 /** The status is 0 when the node did not answer. */
 export class CallError extends Error {
   constructor(
     readonly status: number,
-    message: string
+    message: string,
+    /** True if the same call may succeed in a moment. */
+    readonly isTransient = status === 0 || status >= 500
   ) {
     super(message)
   }
@@ -20,6 +20,7 @@ interface RequestOptions {
   body?: object
   token?: string
   timeoutMs?: number
+  signal?: AbortSignal | undefined
 }
 
 /** Sends a GET request, or a POST request if there is a body. */
@@ -28,8 +29,8 @@ export function request<T>(path: string, options: RequestOptions = {}): Promise<
 }
 
 /** Runs a query on the state. Returns whether its `limit` has left rows out. */
-export function query(body: QueryRequest, reader: QueryReader): Promise<boolean> {
-  return call('v1/state/query', { body }, (response) => readQueryAnswer(chunksOf(response), reader))
+export function query(body: QueryRequest, reader: QueryReader, signal?: AbortSignal): Promise<boolean> {
+  return call(QUERY_PATH, { body, signal }, (response) => readQueryAnswer(chunksOf(response), reader))
 }
 
 /** Safari cannot iterate over a stream. */
@@ -42,18 +43,21 @@ async function call<T>(path: string, options: RequestOptions, read: (response: R
   const { body, token = sessionStorage.getItem(SESSION), timeoutMs = 60_000 } = options
   const headers = { 'content-type': 'application/json', ...(token ? { authorization: `Bearer ${token}` } : {}) }
   const post = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }
-  const timeout = new AbortController()
-  const timer = setTimeout(() => timeout.abort(), timeoutMs)
+  const ending = new AbortController()
+  const timer = setTimeout(() => ending.abort(), timeoutMs)
+  options.signal?.addEventListener('abort', () => ending.abort())
   try {
     // Under the page's policy of no referrer, some browsers would send `Origin: null`, which the node refuses.
     const response = await fetch(`api/${path}`, {
       headers,
       referrerPolicy: 'same-origin',
-      signal: timeout.signal,
+      signal: ending.signal,
       ...post
     })
-    if (!response.ok) throw new CallError(response.status, (await response.json()).error)
-    return await read(response)
+    if (response.ok) return await read(response)
+    // The node runs few queries at once, and a cancelled one takes a moment to end.
+    const isBusy = path === QUERY_PATH && response.status === 409
+    throw new CallError(response.status, (await response.json()).error, isBusy || undefined)
   } catch (error) {
     throw error instanceof CallError || error instanceof QueryError
       ? error
@@ -72,31 +76,9 @@ export async function signIn(): Promise<void> {
   sessionStorage.setItem(SESSION, session)
 }
 
-export async function signOut(): Promise<void> {
-  await request('sign-out', { body: {} }).finally(() => sessionStorage.removeItem(SESSION))
-  location.reload()
-}
-
-/** Fetches a path once a second while the tab is visible. The last value outlives an error. */
-export function usePolled<T>(path: string, isPaused = false): { value?: T; error?: CallError } {
-  const [state, setState] = useState<{ value?: T; error?: CallError }>({})
-  useEffect(() => {
-    let isActive = !isPaused
-    const poll = async (): Promise<void> => {
-      while (isActive) {
-        if (!document.hidden) {
-          await request<T>(path, { timeoutMs: POLL_TIMEOUT_MS }).then(
-            (value) => isActive && setState({ value }),
-            (error: CallError) => isActive && setState((last) => ({ ...last, error }))
-          )
-        }
-        await new Promise((resolve) => setTimeout(resolve, POLL_MS))
-      }
-    }
-    void poll()
-    return () => {
-      isActive = false
-    }
-  }, [path, isPaused])
-  return state
+/** The tab forgets its session at once, whether or not the node answers. */
+export function signOut(): Promise<unknown> {
+  const revoked = request('sign-out', { body: {} })
+  sessionStorage.removeItem(SESSION)
+  return revoked
 }

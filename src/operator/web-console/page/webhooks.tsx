@@ -1,8 +1,9 @@
 /** The Health view's cards with each webhook's last attempts. They quote receivers, so only an operator gets them. */
 import type { IntegrationRow } from '../../admin-api/integrations.js'
 import { describeAttempt } from '../../admin-api/webhook-words.js'
+import { Loaded, POLL_MS, useData } from './loading.js'
 import { Badge, Card, formatClock, Table, visible } from './parts.js'
-import { usePolled } from './requests.js'
+import { request } from './requests.js'
 
 const TONES = { delivered: 'good', rejected: 'warn', unsent: 'warn', failed: 'bad' } as const
 
@@ -26,6 +27,12 @@ function Attempts({ name, webhook, delivery, attempts = [] }: IntegrationRow) {
 }
 
 export function Webhooks() {
-  const { value = [] } = usePolled<IntegrationRow[]>('v1/integrations')
-  return <>{value.map((each) => each.webhook && <Attempts key={each.name} {...each} />)}</>
+  const data = useData<IntegrationRow[]>({
+    key: ['integrations'],
+    load: (signal) => request('v1/integrations', { signal }),
+    refreshMs: () => POLL_MS
+  })
+  return (
+    <Loaded data={data}>{(rows) => rows.map((each) => each.webhook && <Attempts key={each.name} {...each} />)}</Loaded>
+  )
 }

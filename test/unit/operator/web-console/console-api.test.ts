@@ -22,10 +22,20 @@ function signIn() {
   ])
   const admin = Object.fromEntries(entries) as AdminSource
   const unused = () => Promise.reject(new Error('no test asks for a snapshot'))
-  const deploys = { review: () => expect.unreachable(), approve: unused, withdraw: unused }
+  const deploys = { review: () => expect.unreachable(), approve: unused }
+  const changes = { preview: unused, follow: unused, withdraw: unused }
   const backUp = vi.fn<() => Promise<BackupResult>>()
   const backups = createConsoleBackups(backUp)
-  const source: ConsoleSource = { admin, deploys, backups, overview: unused, details: unused, log: async () => [] }
+  const source: ConsoleSource = {
+    admin,
+    deploys,
+    backups,
+    changes,
+    doctor: unused,
+    overview: unused,
+    details: unused,
+    log: async () => []
+  }
   const api = new ConsoleApi(source, true, pino({ level: 'silent' }))
   const authorization = `Bearer ${api.sessions.issue()}`
   const ask = (path: string, body?: unknown, headers: IncomingHttpHeaders = {}) => {
@@ -62,13 +72,6 @@ describe('a signed-in operator', () => {
     expect(await ask('/logs/stderr')).toEqual([])
   })
 
-  it('shares one examination among concurrent requests', async () => {
-    const { ask, calls } = signIn()
-    const [report] = await Promise.all([ask('/v1/doctor'), ask('/v1/doctor')])
-    expect(report).toMatchObject({ running: true })
-    expect(calls).toEqual([['doctor']])
-  })
-
   it('makes one backup at a time, and learns why one has failed', async () => {
     const { ask, backUp } = signIn()
     await expect(ask('/backup', {}, { authorization: '' })).rejects.toMatchObject({ status: 401 })
@@ -79,10 +82,7 @@ describe('a signed-in operator', () => {
     backUp.mockReturnValue(new Promise(() => {}))
     for (const _ of [1, 2]) expect(await ask('/backup', {})).toEqual({ state: 'running' })
     expect(backUp).toHaveBeenCalledTimes(2)
-  })
-
-  it('reads only the pending changes of the config', async () => {
-    expect(await signIn().ask('/v1/config')).toEqual({ pending: [] })
+    await expect(ask('/deploys/approve', { hash: HASH })).rejects.toThrow('a backup is being made')
   })
 
   it.each([
@@ -93,6 +93,7 @@ describe('a signed-in operator', () => {
     ['run a program unconfined', '/deploys/review', { hash: HASH, unconfined: true }, 'no such field'],
     ['name a folder as a program', '/deploys/review', { hash: './contract' }, 'must be a hash'],
     ["choose a backup's place", '/backup', { path: 'bin/hp-public/key' }, 'no such field'],
+    ['search in no time zone', '/v1/ledgers/requests', { text: '12', timeZone: 'Mars' }, 'time zone'],
     ['ban for years', '/v1/peers/ban', { peer: KEY, seconds: 300_000_000 }, 'seconds'],
     ['write the reason of a ban', '/v1/peers/ban', { peer: KEY, reason: 'it signed twice' }, 'reason']
   ])('cannot %s', async (_what, path, body, words) => {
