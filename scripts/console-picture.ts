@@ -1,4 +1,4 @@
-/** Retakes docs/pictures/console.png: `npm run build && npx tsx scripts/console-picture.ts`. It needs Chromium. */
+/** Retakes docs/pictures/console*.png: `npm run build && npx tsx scripts/console-picture.ts`. It needs Chromium. */
 
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -50,17 +50,26 @@ const network = await startNetwork(NAMES.length, { contractid: 'ballot' }, proje
 try {
   const [dir, otherDir] = network.nodes.map((node) => node.dir) as [string, string]
   for (const [index, name] of NAMES.entries()) cli('peers', 'name', dir, (await network.status(index)).publicKey, name)
+  cli('backup', dir, join(folder, 'paris.hpb'))
+  await using browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--no-proxy-server'] })
+  const page = await browser.newPage({ viewport: { width: 1200, height: 780 } })
+  await page.goto(JSON.parse(cli('console', dir, '--json')).url)
   const users = await Promise.all(network.urls.map((url) => HotPocketClient.connect(url, { sign: true })))
   for (const [user, vote] of VOTES) await users[user]?.request(vote).catch(() => {})
+  await page.getByText('All is well.').waitFor()
+  await page.getByText('The network survives any 1 failure.').waitFor()
+  // The page polls once a second.
+  await page.waitForTimeout(3000)
+  await page.screenshot({ path: pathOf('docs/pictures/console.png') })
+
   appendFileSync(source, "MOTIONS['new-van'].isOpen = true\n")
   cli('deploy', otherDir, project)
-  await using browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--no-proxy-server'] })
-  const page = await browser.newPage({ viewport: { width: 1200, height: 600 } })
-  await page.goto(JSON.parse(cli('console', dir, '--json')).url)
+  await page.setViewportSize({ width: 1200, height: 600 })
   await page.getByText('is proposed by oslo').waitFor()
   await page.getByRole('link', { name: 'Requests' }).click()
   await page.getByText('"yes":3').waitFor()
-  await page.screenshot({ path: pathOf('docs/pictures/console.png') })
+  await page.mouse.move(0, 0)
+  await page.screenshot({ path: pathOf('docs/pictures/console-requests.png') })
   for (const user of users) await user.close()
 } finally {
   await network.stop()

@@ -2,10 +2,12 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { open as openFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Page } from 'playwright-core'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { findInPath } from '../../../src/base/util/executable.js'
+import { withOpen } from '../../../src/base/util/files.js'
 import { HotPocketClient } from '../../../src/client/node.js'
 import { contractPaths } from '../../../src/config/index.js'
 import { adminRequest, type ConsoleLink } from '../../../src/operator/admin-api/index.js'
@@ -271,7 +273,7 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
 
   it('has the verdict of doctor, also after a change of tabs', async () => {
     const { journal } = contractPaths(own.dir)
-    writeFileSync(journal, Buffer.alloc(64, 1), { flag: 'r+' })
+    await withOpen(openFile(journal, 'r+'), (file) => file.write('damage', 1000))
     for (const _ of [1, 2]) {
       await open('Logs')
       await open('Health')

@@ -140,7 +140,7 @@ export function Network(snapshot: Snapshot) {
             <Table
               rows={members.filter(({ isValidator }) => isValidator)}
               keyOf={keyOf}
-              columns={[node, state, ['Recent proposals', Strip, 'wide'], ['Link', link, 'wide'], ...figures]}
+              columns={[node, state, ['Recent proposals', Strip], ['Link', link, 'wide'], ...figures]}
             />
           </Card>
           <Card title="Observers">

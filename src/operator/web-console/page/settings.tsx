@@ -50,7 +50,7 @@ export function Settings({ overview, details }: Snapshot) {
           rows={overview.settings}
           keyOf={({ key }) => key}
           columns={[
-            ['Setting', ({ key }) => <span class="mono">{key}</span>, 'name'],
+            ['Setting', ({ key }) => <span class="mono">{key}</span>],
             ['Value', ({ value }) => formatNumber(value), 'number'],
             ['Meaning', ({ doc }) => <Prose text={doc} />, 'text wide'],
             [
