@@ -5,12 +5,13 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { open as openFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Page } from 'playwright-core'
-import { beforeAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { findInPath } from '../../../src/base/util/executable.js'
 import { withOpen } from '../../../src/base/util/files.js'
 import { HotPocketClient } from '../../../src/client/node.js'
 import { contractPaths } from '../../../src/config/index.js'
 import { adminRequest, type ConsoleLink } from '../../../src/operator/admin-api/index.js'
+import type { Member, Snapshot } from '../../../src/operator/web-console/index.js'
 import { HAS_BROWSER, openPage } from '../../helpers/browser.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { Cluster, onCleanup } from '../../helpers/cluster.js'
@@ -53,12 +54,10 @@ async function startCaddy(upstream: string): Promise<string> {
   writeFileSync(join(home, 'Caddyfile'), `{\n${options.join('\n')}\n}\n${site} {\n${proxy}\n}\n`)
   const caddy = spawn('caddy', ['run'], { cwd: home, env: { PATH: process.env.PATH, HOME: home }, stdio: 'ignore' })
   const ended = once(caddy, 'exit')
-  stops.push(async () => void (caddy.kill('SIGKILL') && (await ended)))
+  onCleanup(async () => void (caddy.kill('SIGKILL') && (await ended)))
   await cluster.waitUntil('Caddy', () => page.goto(site).catch(() => null))
   return site
 }
-const stops: (() => Promise<void>)[] = []
-onCleanup(async () => void (await Promise.all(stops.map((stop) => stop()))))
 
 /** Two other validators propose a program with these migrations, so that it lacks only this one's approval. */
 async function propose(...migrations: string[]): Promise<void> {
@@ -102,16 +101,16 @@ async function review(key: string, value: string): Promise<void> {
   await press('Review')
 }
 
-describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
-  beforeAll(async () => {
-    await cluster.startAll()
-    for (const [name, { publicKey }] of Object.entries({ oslo, lisbon, vienna }))
-      await succeed('peers', 'name', own.dir, publicKey, name)
-    const link = new URL((await callJson<ConsoleLink>(['console', own.dir])).url)
-    page.on('dialog', (dialog) => void dialog.accept())
-    await page.goto(`${await startCaddy(link.host)}/${link.hash}`)
-  }, 240_000)
+if (CAN_RUN) {
+  await cluster.startAll()
+  for (const [name, { publicKey }] of Object.entries({ oslo, lisbon, vienna }))
+    await succeed('peers', 'name', own.dir, publicKey, name)
+  const link = new URL((await callJson<ConsoleLink>(['console', own.dir])).url)
+  page.on('dialog', (dialog) => void dialog.accept())
+  await page.goto(`${await startCaddy(link.host)}/${link.hash}`)
+}
 
+describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
   it('shows healthy validators before it has seen a ledger', async () => {
     await page.getByRole('region', { name: 'Status' }).getByText('The network survives any 1 failure').waitFor()
     await expect.poll(() => page.getByRole('cell', { name: 'voting', exact: true }).count()).toBe(4)
@@ -126,7 +125,7 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
   })
 
   it('opens with the verdict of status while requests fail', async () => {
-    await send(...Array.from({ length: 12 }, () => 'crash'))
+    await send(...Array.from({ length: 60 }, () => 'crash'))
     const verdict = page.getByRole('region', { name: 'Status' })
     await verdict.getByText('Failing or delayed: requests.').waitFor()
     await see('ValueError: a bug')
@@ -179,6 +178,13 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
   it('says why a deploy was undone', async () => {
     await propose(CREATE, DELETE, PICKY)
     await press('Review deploy')
+    await see('The dry run passed')
+    const refusal = { status: 409, json: { error: 'the data has changed' } }
+    await page.route('**/deploys/approve', (route) => route.fulfill(refusal), { times: 1 })
+    await press('Approve deploy')
+    await see('the data has changed')
+    await press('Run again')
+    await gone('the data has changed')
     await see('The dry run passed')
     await send('poison')
     await press('Approve deploy')
@@ -237,6 +243,22 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     await press('Search')
   })
 
+  it('pages through the requests, and denies none while ledgers are awaited', async () => {
+    await press('Show older requests')
+    await expect.poll(() => button('crash').count()).toBe(60)
+    await send('newest')
+    await button('newest').waitFor()
+    expect(await button('crash').count()).toBe(60)
+    const json = { requests: [], next: null, awaitedBefore: 7 }
+    await page.route('**/ledgers/requests', (route) => route.fulfill({ json }), { times: 1 })
+    await page.getByLabel('Search requests').fill('unheard of')
+    await press('Search')
+    await see('The list lacks the ledgers before 7')
+    expect(await page.getByText('no such request').count()).toBe(0)
+    await page.getByLabel('Search requests').fill('')
+    await press('Search')
+  })
+
   it('names the cause of a request whose results differed', async () => {
     await send('random')
     const { lastDifference } = await own.waitFor('the report', (status) => status.lastDifference !== null)
@@ -260,7 +282,7 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     await press('Connect')
     await see('this node has banned that peer')
     await press('Dismiss')
-    await gone('this node has banned that peer')
+    await gone('cannot connect to')
     await succeed('peers', 'unban', own.dir, vienna.publicKey)
     await page.setViewportSize({ width: 360, height: 700 })
     await open('Settings')
@@ -269,6 +291,33 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
       expect(x + width).toBeLessThanOrEqual(360)
     }
     await page.setViewportSize({ width: 1280, height: 800 })
+  })
+
+  it('draws a map whose long labels neither overlap nor leave it', async () => {
+    await open('Network')
+    let count = 0
+    await page.route('**/api/snapshot', async (route) => {
+      const json: Snapshot = await (await route.fetch()).json()
+      const { members } = json.overview
+      for (let index = members.length; index < count; index++) {
+        const publicKey = String(index).repeat(64)
+        members.push({ ...(members[0] as Member), publicKey, isSelf: false })
+        Object.assign(json.details?.names ?? {}, { [publicKey]: `frankfurt-am-main (${publicKey.slice(0, 16)})` })
+      }
+      await route.fulfill({ json })
+    })
+    for (count of [5, 7, 9]) {
+      await expect.poll(() => page.locator('.map circle').count()).toBe(count)
+      const [map, ...labels] = await page
+        .locator('.map, .map g text:first-of-type')
+        .evaluateAll((all) => all.map((each) => each.getBoundingClientRect().toJSON() as DOMRect))
+      const touches = (a: DOMRect, b: DOMRect) =>
+        a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom
+      expect(labels).toHaveLength(count)
+      expect(labels.filter((a) => labels.some((b) => a !== b && touches(a, b)))).toEqual([])
+      expect(labels.filter(({ left, right }) => left < (map?.left ?? 0) || right > (map?.right ?? 0))).toEqual([])
+    }
+    await page.unrouteAll({ behavior: 'wait' })
   })
 
   it('has the verdict of doctor, also after a change of tabs', async () => {

@@ -392,6 +392,7 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   await plain.stop()
   await named.getByText('absent').waitFor()
   await see('ask the other operators whether their nodes run')
+  await open('Health')
   await see(`lisbon (${plain.publicKey.slice(0, 16)}…) is not connected to this node`)
   await page.setViewportSize({ width: 360, height: 700 })
   expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(360)

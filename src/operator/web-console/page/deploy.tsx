@@ -5,9 +5,9 @@ import { formatCount } from '../../../base/util/format.js'
 import type { DeployReview, DryRun, Snapshot } from '../types.js'
 import { useBackup } from './backup.js'
 import { type Followed, Progress, useChanges } from './changes.js'
-import { Loaded, useData } from './loading.js'
+import { Loaded, POLL_MS, useData } from './loading.js'
 import { namerOf } from './members.js'
-import { Button, Dialog, formatDuration, Notice, Table, type Tone, useAction, visible } from './parts.js'
+import { Button, Dialog, formatDuration, formatMoment, Notice, Table, type Tone, useAction, visible } from './parts.js'
 import { request } from './requests.js'
 
 const LINE_TONES: Record<string, Tone> = { '+': 'good', '-': 'bad', '@': 'plain' }
@@ -82,7 +82,7 @@ function Findings({ differences, dryRun, notes, refusal, isDone, startMs }: Depl
   return (
     <>
       {isDone && differences !== null && <Notice {...verdictOf(dryRun)} />}
-      {dryRun?.changes && <p class="empty">It used the data of {new Date(startMs).toLocaleString()}.</p>}
+      {dryRun?.changes && <p class="empty">It used the data of {formatMoment(startMs)}.</p>}
       {dryRun?.changes && <DataChanges changes={dryRun.changes} />}
       <Printed title="Notes" text={notes} />
       <Printed title="What differs" text={differences ?? ''} isDiff />
@@ -101,7 +101,8 @@ function Review({ hash, onApproved }: { hash: string; onApproved: () => void }) 
     key: ['review', hash, turn],
     // An earlier review knows nothing of the data that has come since.
     load: (signal, known) => request('deploys/review', { body: { hash, again: known === undefined }, signal }),
-    isPartial: ({ isDone }) => !isDone
+    isPartial: ({ isDone }) => !isDone,
+    partMs: POLL_MS
   })
   const approve = () => send('deploys/approve', { hash }, { kind: 'program', hash }).then(onApproved)
   const busy = review.value?.differences ? 'The dry run is under way…' : 'Fetching and comparing the program…'

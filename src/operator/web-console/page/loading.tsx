@@ -11,8 +11,6 @@ import { Button, Notice } from './parts.js'
 import { CallError } from './requests.js'
 
 export const POLL_MS = 1000
-/** The pause before the next part of an answer. */
-const PART_MS = 200
 
 export const createClient = (): QueryClient =>
   new QueryClient({
@@ -35,6 +33,8 @@ interface Source<T> {
   load(signal: AbortSignal, known: T | undefined): Promise<T>
   /** While this is true, the view is busy, and `load` gets the next part. */
   isPartial?(value: T): boolean
+  /** The pause between two parts. */
+  partMs?: number
   /** The time after which to load again, or false while the value is up to date. */
   refreshMs?(value: T): number | false
 }
@@ -48,7 +48,7 @@ export interface Data<T> {
   resume(): void
 }
 
-export function useData<T>({ key: queryKey, load, isPartial, refreshMs }: Source<T>): Data<T> {
+export function useData<T>({ key: queryKey, load, isPartial, partMs = 20, refreshMs }: Source<T>): Data<T> {
   const client = useQueryClient()
   const id = JSON.stringify(queryKey)
   const [cancelled, setCancelled] = useState<string | null>(null)
@@ -59,7 +59,7 @@ export function useData<T>({ key: queryKey, load, isPartial, refreshMs }: Source
     enabled: cancelled !== id,
     refetchInterval({ state: { data, error } }) {
       if (data === undefined || error !== null) return false
-      return isPartial?.(data) ? PART_MS : (refreshMs?.(data) ?? false)
+      return isPartial?.(data) ? partMs : (refreshMs?.(data) ?? false)
     }
   })
   const progress = data === undefined || isPartial?.(data) ? 'busy' : 'ready'
