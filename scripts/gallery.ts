@@ -19,7 +19,7 @@
  * - All nodes end with one state. From step 4 on, no result differs and no node copies the state.
  *
  * The exit code is 1 if an acknowledged write is lost, if a program fails that `check` has passed, or if a project lacks
- * a setting that `check` proposes.
+ * a setting that it needs according to `check`.
  *
  * git and s3rver are visited by their real clients instead (test/gallery/clients.ts), and must work.
  *
@@ -31,7 +31,7 @@ import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../src/base/util/thrown.js'
 import { CLIENT_VISITS, type ClientVisit, driveBare, driveNetwork } from '../test/gallery/clients.js'
-import { findMissingTools, install, setOptions, setRequestTimeout } from '../test/gallery/install.js'
+import { findMissingTools, install, setRequestTimeout } from '../test/gallery/install.js'
 import type { Unrest } from '../test/gallery/network.js'
 import { listPageCells, listPageTitles } from '../test/gallery/page-table.js'
 import { type PageTimes, timePages } from '../test/gallery/pages.js'
@@ -52,7 +52,6 @@ const USAGE = `usage: npm run gallery -- [options] [program...]
   --only PART     ${PARTS.join(', ')} (default: check and network)
   --pages         only time each program's page, on one validator. Standard output gets only the table
   --before DIR    with --pages: also time the build in this checkout, in the same turns
-  --keepreader    with --pages: give the adapter that option. A program that then shows an old page fails
   --files N       with --pages: add so many empty files to each node's state
   --writes N      of a visit, from ${WRITES_MIN} to ${WRITES_MAX} (default: ${WRITES_MAX}). With --pages, from 1 (default: 5)
   --nodes N       (default: ${NODES})
@@ -70,7 +69,6 @@ const { values, positionals } = parseOptions(USAGE, {
     only: { type: 'string' },
     pages: { type: 'boolean', default: false },
     before: { type: 'string' },
-    keepreader: { type: 'boolean', default: false },
     files: { type: 'string' },
     writes: { type: 'string' },
     nodes: { type: 'string', default: String(NODES) },
@@ -87,8 +85,6 @@ if (values.pages && values.only !== undefined) refuse('--pages and --only exclud
 if (values.before !== undefined && !values.pages) refuse('--before needs --pages')
 if (values.files !== undefined && !values.pages) refuse('--files needs --pages')
 const files = readCount(values.files ?? '0', 'files')
-if (values.keepreader && (!values.pages || values.before !== undefined))
-  refuse('--keepreader needs --pages, and excludes --before')
 const parts = values.only === undefined ? ['check', 'network'] : [values.only]
 const checkouts = values.before === undefined ? [undefined] : [undefined, resolve(values.before)]
 const writes = values.pages
@@ -135,7 +131,6 @@ async function tryProgram(row: Row, dir: string): Promise<void> {
   }
   if (values.pages) {
     if (timeout !== undefined) await setRequestTimeout(project, timeout)
-    if (values.keepreader) await setOptions(project, { keepreader: true })
     row.times = await timePages(visit, { ...place, files }, checkouts, pairs)
     return
   }
@@ -145,7 +140,6 @@ async function tryProgram(row: Row, dir: string): Promise<void> {
     const { isPassed, printed, proposed, missing, starts, seconds } = row.checked
     if (values.verbose || !isPassed) say(printed)
     say(`check proposes ${proposed.join(', ') || 'nothing'}, after ${starts} starts and ${seconds} s`)
-    if (printed.includes('keepreader')) say('check advises keepreader')
     if (missing.length > 0) say(`contract.json lacks ${missing.join(', ')}`)
   }
   if (parts.includes('network')) {

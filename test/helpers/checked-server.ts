@@ -29,8 +29,8 @@ export async function makeProject(sample: string[], app: string, json: object = 
   return (await prepareAdapted(keys, { 'bin/app.js': app, ...files })).project
 }
 
-export async function check(project: string): Promise<SettingsReport> {
-  const { code, stdout } = await callCli(['check', project, '--rounds', '1', '--json'])
+export async function check(project: string, ...more: string[]): Promise<SettingsReport> {
+  const { code, stdout } = await callCli(['check', project, '--rounds', '1', '--json', ...more])
   const report = JSON.parse(stdout) as SettingsReport
   expect(code).toBe(report.ok ? 0 : 1)
   return report
@@ -43,4 +43,6 @@ export async function startNetwork(project: string) {
     fetch(cluster.node(0).userUrl.replace('ws', 'http') + path, init)
   return { cluster, call }
 }
-export const NO_WAIT = { adapteroptions: { linger: 0 } }
+
+/** Spares a check the starts of the defaults, and its trials of quicker options. */
+export const KEPT = { adapteroptions: { shutdown: false, keepreader: false } }

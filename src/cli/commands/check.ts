@@ -6,13 +6,14 @@
 
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { formatCount } from '../../base/util/format.js'
 import { ConfigError } from '../../config/index.js'
 import { describeStaleRead } from '../../users/reads/service/stale-read.js'
 import { nameEntropy } from '../debug/check/adapters/entropy.js'
 import type { SettingsReport } from '../debug/check/adapters/find-settings.js'
 import type { Need, Settings } from '../debug/check/adapters/needs.js'
+import type { SpeedUp } from '../debug/check/adapters/speed-ups.js'
 import { describeCoverage, describeFailedInputs, isAllRefused } from '../debug/check/coverage.js'
 import { describeLeak } from '../debug/check/describe-leak.js'
 import {
@@ -26,7 +27,7 @@ import type { CheckReport } from '../debug/check/report.js'
 import { SpareCopies } from '../debug/check/spare-copies.js'
 import { type Contract, prepareContract } from '../devnet/contract.js'
 import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js'
-import { CliError } from '../errors.js'
+import { CliError, usageError } from '../errors.js'
 import { readNamedText } from '../named-file.js'
 import { untilSignal } from '../operator/long-task.js'
 import { collect, interfaceOption, wholeNumber } from '../options.js'
@@ -39,6 +40,7 @@ import {
 } from '../project/adapters/advice.js'
 import { type AdapterFlags, adapterOption, adapterOptionsOption, binargsOption } from '../project/adapters/choice.js'
 import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.js'
+import { writeSettings } from '../project/adapters/write-settings.js'
 import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.js'
 import { listIncludable } from '../project/include.js'
 import { CheckProgress } from '../terminal/check-progress.js'
@@ -59,10 +61,12 @@ interface CheckOptions extends AdapterFlags {
   interface?: 'fdlist' | 'hotpocket'
   rounds?: number
   json?: boolean
+  write?: boolean
 }
 
 type Prepared = Seed | Contract
-type Report = CheckReport & Partial<SettingsReport>
+/** `written` is the file that `--write` has changed. */
+type Report = CheckReport & Partial<SettingsReport> & { written?: string }
 
 const PRINTED_LINE_MAX = 400
 
@@ -97,11 +101,20 @@ function shorten(line: string): string {
   return text.length > PRINTED_LINE_MAX ? `${text.slice(0, PRINTED_LINE_MAX)}…` : text
 }
 
+const formatPairs = (keys: object): string[] =>
+  Object.entries(keys).map(([key, value]) => `  "${key}": ${JSON.stringify(value)}`)
+
+const formatSpeedUp = ({ options, gain, reliesOn }: SpeedUp): string[] => [
+  formatPairs(options).join(',').replaceAll(',  ', ', '),
+  `    gain: ${gain.of} took ${gain.afterMs} ms instead of ${gain.beforeMs} ms`,
+  `    right only if, for all requests, ${reliesOn}`
+]
+
 function formatReport(report: Report, binsettings: unknown): string[] {
-  const { needs = [], settings = {}, okWithSettings = report.ok, exectimeout } = report
+  const { needs = [], settings = {}, speedUps = [], okWithSettings = report.ok, exectimeout, written } = report
   const runs = formatRuns({ ...report, ok: okWithSettings }, binsettings)
   const lines = needs.flatMap(({ problem, remedy }) => [problem, `  remedy: ${remedy}`])
-  const pairs = Object.entries(settings).map(([key, value]) => `  "${key}": ${JSON.stringify(value)}`)
+  const pairs = formatPairs(settings)
   lines.push(
     ...(pairs.length > 0 && runs.length > 0 ? ['with these settings:', ...runs.map((line) => `  ${line}`)] : runs)
   )
@@ -109,8 +122,16 @@ function formatReport(report: Report, binsettings: unknown): string[] {
     lines.push(
       `its network needs more time for an execution: give \`dev\` and \`new\` the option --exectimeout ${exectimeout}`
     )
+  if (speedUps.length > 0)
+    lines.push(
+      'these "adapteroptions" are quicker, and gave the same answers and state for these inputs:',
+      ...speedUps.flatMap(formatSpeedUp)
+    )
+  if (written !== undefined) return [...lines, `wrote these settings into ${written}`]
+  if (okWithSettings && pairs.length + speedUps.length > 0)
+    lines.push('`hp-p2p check --write` puts all these settings into the contract.json of a project')
   if (pairs.length > 0)
-    lines.push('put these keys into contract.json, in place of those that it has:', '{', pairs.join(',\n'), '}')
+    lines.push('it needs these keys in contract.json, in place of those that it has:', '{', pairs.join(',\n'), '}')
   return lines
 }
 
@@ -214,6 +235,8 @@ async function checkAdapted(
 }
 
 async function runCheck(named: string, options: CheckOptions): Promise<void> {
+  const file = join(named, CONTRACT_JSON)
+  if (options.write && !existsSync(file)) throw usageError(`--write needs a project, and there is no ${file}`)
   const ofLastUser = (texts: string[]): Input[] => texts.map((text) => ({ text, user: options.user?.at(-1) }))
   const filed = options.inputs === undefined ? [] : await readInputFile(options.inputs)
   const given = [...(options.input ?? []), ...ofLastUser(filed)]
@@ -242,6 +265,11 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   ).finally(() => shown.end())
   const isEmpty = report.ok && isAllRefused(report)
   const isMostlyFailed = listFailedInputs(report, settings).length > 0
+  const { settings: needed = {}, speedUps = [] } = report
+  const quicker = Object.assign({}, ...speedUps.map((each) => each.options))
+  const isProven = report.okWithSettings && !isAllRefused(report) && !isMostlyFailed
+  if (options.write && isProven && (await writeSettings(file, needed, quicker)))
+    Object.assign(report, { ok: true, written: file })
   const failing = { ok: false, ...(isMostlyFailed && { okWithSettings: false }) }
   if (options.json) printValue(isEmpty || isMostlyFailed ? { ...report, ...failing } : report)
   else printLine(printableLines(formatReport(report, settings).join('\n')))
@@ -249,7 +277,7 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   if (!report.hasEffect && !isHotPocket && mayNeedAdapter(settings)) printNote(ADAPTER_HINT)
   const lacksSettings = report.needs !== undefined && !report.ok
   if (lacksSettings && report.okWithSettings && !isMostlyFailed)
-    throw new CliError('the program passes only with the proposed settings: change its contract.json')
+    throw new CliError('the program passes only with the proposed settings: change its contract.json, or add --write')
   if (lacksSettings) throw new CliError('the program fails even with the proposed settings')
   if (report.leaks.length > 0) throw new CliError('the contract is not deterministic')
   if (report.staleRead !== undefined) throw new CliError('the contract answers reads with outdated values')
@@ -272,7 +300,7 @@ export function addCheckCommand(program: Command): void {
   command
     .argument('<program>', 'an executable, a project folder, a folder as for hpdevkit, or an example')
     .description(
-      'Check that a contract is deterministic: run it in two different environments, and report why its results differ. For an adapted program, also find the settings that it needs.'
+      'Check that a contract is deterministic: run it in two different environments, and report why its results differ. For an adapted program, also find the settings that it needs, and those that make it quicker.'
     )
     .option('--input <text>', "an input; may be repeated (default: the project's sample, or hello)", collectInput)
     .option('--inputs <file>', 'a file with one input on each line')
@@ -289,6 +317,12 @@ export function addCheckCommand(program: Command): void {
       '--rounds <n>',
       'how many times to run the check, each with new processes and different random bytes (default: 4, for which a web server keeps running)',
       wholeNumber(1, 100)
+    )
+    .addOption(
+      new Option(
+        '--write',
+        "put the proposed settings into the project's contract.json, if the check passes with them"
+      ).conflicts(['adapter', 'adapterOption', 'binargs'])
     )
     .option('--json', 'print JSON')
     .addHelpText(

@@ -28,6 +28,7 @@ import {
 } from '../../governance/programs/manifest.js'
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
+import { adviseOnSpeed } from './adapters/advice.js'
 import { withBytecode } from './adapters/bytecode.js'
 import { isAdapter } from './adapters/choice.js'
 import { markFolders, withEmptyFolders } from './adapters/data.js'
@@ -238,6 +239,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   const unclear = choice === 'http' ? checkSessions(adapterOptions) : null
   if (unclear !== null) throw new CliError(`in "adapteroptions" of contract.json, ${unclear}`)
   notes.push(...describeIdleOptions(adapter?.name ?? null, { ...json.adapteroptions, ...(adapter && { data }) }))
+  if (options.changes === undefined) notes.push(...adviseOnSpeed(choice, adapterOptions))
   refuseOwnVariables(json.env ?? [], adapter?.name)
   if (json.env?.length && options.target) notes.push('every operator and every peer can read "env" of contract.json')
   const included = await findIncluded(output, json.include ?? [])

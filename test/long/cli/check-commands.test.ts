@@ -32,11 +32,11 @@ describe('a check of a command', skipFor(findTracingLack()), () => {
     expect(notes).toEqual(stderr ? [] : [expect.stringContaining('"stderr": true')])
   })
 
-  it('proposes "disposable" for the cache of a query, and passes without it too', async () => {
+  it('names "disposable" for the cache of a query, and leaves that choice to the author', async () => {
     const script =
       'set -e; case $1 in add) echo $2 >> items;; list) mkdir -p cache; sort -u items | tee cache/sorted;; esac'
-    const { settings, ok, okWithSettings } = await check(await projectOf(script, ['add a', 'list']))
-    expect([settings.adapteroptions?.disposable, ok, okWithSettings]).toEqual([['state/cache/'], true, true])
+    const { settings, ok, notes } = await check(await projectOf(script, ['add a', 'list']))
+    expect([settings, ok, notes]).toEqual([{}, true, [expect.stringContaining('"disposable": ["state/cache/"]')]])
   })
 
   it.each([

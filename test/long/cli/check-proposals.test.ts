@@ -1,19 +1,14 @@
 import { execFileSync } from 'node:child_process'
-import { closeSync, constants, openSync, readFileSync, readSync, writeFileSync } from 'node:fs'
+import { closeSync, constants, openSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { parseRequest } from '../../../src/adapters/http/message.js'
 import { varyRequest } from '../../../src/cli/debug/check/adapters/vary-request.js'
 import { callCli } from '../../helpers/call-cli.js'
-import { check, makeProject, NO_WAIT, serverOf, startNetwork } from '../../helpers/checked-server.js'
+import { check, KEPT, makeProject, serverOf, startNetwork } from '../../helpers/checked-server.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
-
-function paste(project: string, settings: object): void {
-  const path = join(project, 'contract.json')
-  writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), ...settings }))
-}
 
 const SESSIONS = serverOf(
   'const sessions = new Set()',
@@ -30,7 +25,7 @@ const SESSIONS = serverOf(
 
 describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
   it('refuses a server that logs users out on a network, and proposes the settings with which it works there', async () => {
-    const project = await makeProject(['POST /login', 'GET /me'], SESSIONS, NO_WAIT)
+    const project = await makeProject(['POST /login', 'GET /me'], SESSIONS)
     const visit = async () => {
       const { call } = await startNetwork(project)
       const cookie = (await call('/login', { method: 'POST' })).headers.get('set-cookie') ?? ''
@@ -38,12 +33,12 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     }
     const { ok, okWithSettings, settings } = await check(project)
     expect([ok, await visit()]).toEqual([false, 'nobody'])
-    expect(settings).toEqual({ adapteroptions: { timeout: 60, linger: 0, writes: ['/*', '!/static/*.css'] } })
-    paste(project, settings)
+    expect(settings).toEqual({ adapteroptions: { timeout: 60, writes: ['/*', '!/static/*.css'], shutdown: false } })
+    await check(project, '--write')
     expect([okWithSettings, await visit()]).toEqual([true, 'ada'])
   })
 
-  it('starts a server that needs no setting at most ten times, says how far it is, and advises `keepreader`', async () => {
+  it('starts a server that has its settings at most ten times, and says how far it is', async () => {
     // A pipe is the one thing outside that the sandbox lets a server write to.
     const folder = await makeTempDir()
     const pipe = join(folder, 'starts')
@@ -55,12 +50,14 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
       `if (body) fs.appendFileSync('notes', body + ' at ' + Date.now() + ' ')
       return load('notes') + ' nonce ' + require('crypto').randomUUID() + ' took ' + process.uptime().toFixed(0)`
     )
-    const project = await makeProject(['POST / milk', 'GET /'], app, { sandboxpaths: [folder] })
+    const project = await makeProject(['POST / milk', 'GET /'], app, {
+      sandboxpaths: [folder],
+      adapteroptions: { shutdown: false, keepreader: true }
+    })
     const { code, stdout, stderr } = await callCli(['check', project, '--json'])
     const counted = readSync(starts, Buffer.alloc(100))
     expect([code, JSON.parse(stdout)]).toMatchObject([0, { ok: true, starts: counted }])
     expect(counted).toBeLessThanOrEqual(10)
-    expect(JSON.parse(stdout).notes.join()).toContain('"keepreader": true')
     expect(stderr).toMatch(/^\[step 1 of 4, .*^\[step 3 of 4, [^\]]* starts\] comparing two machines$/ms)
   })
 
@@ -70,7 +67,9 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
       '',
       "fs.writeFileSync(line.slice(6), fs.readdirSync('.').length > 12 ? require('crypto').randomUUID() : ''); return 'ok'"
     )
-    const project = await makeProject(['POST /a'], app, { adapteroptions: { timeout: 60, linger: 0, world: false } })
+    const project = await makeProject(['POST /a'], app, {
+      adapteroptions: { timeout: 60, shutdown: false, world: false }
+    })
     const { ok, ledgers } = JSON.parse((await callCli(['check', project, '--json'])).stdout)
     expect([ok, ledgers.at(-1).about]).toEqual([false, 'varied inputs, so that the data grows'])
   })
@@ -87,7 +86,7 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
       const startWorker = () => require('child_process').spawn('sleep', ['1000'], { stdio: 'ignore' })`,
         `${work}; return 'ok'`
       )
-      const project = await makeProject(['POST /a'], app, { adapteroptions: { linger: 0, timeout: 19 } })
+      const project = await makeProject(['POST /a'], app, { adapteroptions: { shutdown: false, timeout: 19 } })
       const { stdout, stderr } = await callCli(['check', project, '--json'])
       const { ok, notes, ledgers } = JSON.parse(stdout)
       expect([ok, ledgers.at(-1).about]).toEqual([true, 'no input'])
@@ -101,7 +100,7 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
       '',
       "if (!cookie) response.setHeader('set-cookie', 'id=' + require('crypto').randomUUID()); return 'hi'"
     )
-    const { notes } = await check(await makeProject(['GET /'], app, NO_WAIT))
+    const { notes } = await check(await makeProject(['GET /'], app, KEPT))
     expect(notes).toContain('input 1 took a ledger in 2 of 3 visits, because it sets a new cookie')
   })
 
@@ -112,11 +111,6 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     )
     const { settings, okWithSettings, leaks } = await check(await makeProject(['POST / bread', 'GET /'], app))
     expect([settings, okWithSettings, leaks]).toEqual([{ data: ['bin/orders.log'] }, true, []])
-  })
-
-  it('passes a search by POST with the default wait for a save, and says how to turn that off', async () => {
-    const report = await check(await makeProject(['POST /search milk'], serverOf('', "return 'nothing found'")))
-    expect([report.ok, report.notes.join()]).toEqual([true, expect.stringContaining('"overtime": 0')])
   })
 
   it('says where a file of the home folder belongs, if the server does not start without it', async () => {

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { callCli } from '../../helpers/call-cli.js'
-import { check, makeProject, NO_WAIT, serverOf, startNetwork } from '../../helpers/checked-server.js'
+import { check, KEPT, makeProject, serverOf, startNetwork } from '../../helpers/checked-server.js'
 import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
 
@@ -16,13 +16,13 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
   it('passes a program with data whose code is too large for /tmp', async () => {
     const app = serverOf('', `if (body) fs.writeFileSync(__dirname + '/note', body); return load(__dirname + '/note')`)
     const files = { 'bin/manual.pdf': 'x'.repeat(40_000_000) }
-    const project = await makeProject(['PUT / milk', 'PUT / tea'], app, { ...NO_WAIT, data: ['bin/note'] }, files)
+    const project = await makeProject(['PUT / milk', 'PUT / tea'], app, { ...KEPT, data: ['bin/note'] }, files)
     expect(await check(project)).toMatchObject({ ok: true, leaks: [] })
   })
 
   it('refuses data in memory, which a network loses', async () => {
     const app = serverOf("let notes = ''", 'return (notes += body)')
-    const project = await makeProject(['POST / milk;'], app, NO_WAIT)
+    const project = await makeProject(['POST / milk;'], app)
     expect(await check(project)).toMatchObject({ okWithSettings: false, settings: {}, leaks: [{ cause: 'memory' }] })
     const { cluster, call } = await startNetwork(project)
     await call('/', { method: 'POST', body: 'milk;' })
@@ -40,21 +40,12 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
       if (body) fs.writeFileSync('note', body), revision++
       return load('note') + ' revision ' + revision + ' took ' + (100 + process.uptime()).toFixed(0)`
     )
-    const report = await check(await makeProject(['POST /login', 'PUT / milk', 'GET /', 'GET /probe'], app, NO_WAIT))
+    const report = await check(await makeProject(['POST /login', 'PUT / milk', 'GET /', 'GET /probe'], app, KEPT))
     expect(report).toMatchObject({
       okWithSettings: true,
       needs: [{ key: 'disposable', value: expect.arrayContaining(['state/probe-cache']) }]
     })
     expect(report.notes.join()).toContain('resets when')
-  })
-
-  it('does not advise `keepreader` for a server that keeps its file in memory', async () => {
-    const app = serverOf(
-      "let notes = load('notes')",
-      "if (body) fs.writeFileSync('notes', (notes += body + ' ')); return notes"
-    )
-    const { ok, notes } = await check(await makeProject(['POST / milk', 'GET /'], app, NO_WAIT))
-    expect([ok, notes.join()]).toEqual([true, expect.not.stringContaining('keepreader')])
   })
 
   it('finds a late port, data, local files and a timer in one run, as text to paste', async () => {
@@ -69,13 +60,19 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
       return (notes += body)`,
       'setTimeout(() => server.listen(process.env.PORT), 3000)'
     )
-    const project = await makeProject(['POST / milk;', 'GET /'], app, {}, { 'bin/spool/readme': '' })
+    const project = await makeProject(['POST / milk;', 'GET /'], app, KEPT, { 'bin/spool/readme': '' })
     mkdirSync(join(project, 'bin/log'))
     const { code, stdout } = await callCli(['check', project, '--rounds', '1'])
     expect([code, stdout]).toEqual([1, expect.stringContaining('no difference found')])
     expect(JSON.parse(stdout.slice(stdout.indexOf('\n{')))).toEqual({
       data: ['bin/notes.json', 'bin/spool/'],
-      adapteroptions: { timeout: 60, port: 8000, local: ['bin/app.pid', 'bin/log/'], linger: expect.any(Number) }
+      adapteroptions: {
+        ...KEPT.adapteroptions,
+        timeout: 60,
+        port: 8000,
+        local: ['bin/app.pid', 'bin/log/'],
+        linger: expect.any(Number)
+      }
     })
   })
 
@@ -94,13 +91,13 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
   const FORM_SAMPLE = ['GET /', 'GET /form', 'POST /save text=hi']
 
   it('proposes nothing for a GET whose token a form needs', async () => {
-    const project = await makeProject(FORM_SAMPLE, formOf("require('crypto').randomUUID()"), NO_WAIT)
+    const project = await makeProject(FORM_SAMPLE, formOf("require('crypto').randomUUID()"), KEPT)
     expect(await find(project)).toEqual([true, {}])
   })
 
   it('refuses such a GET if its token differs between nodes', async () => {
     const draw = "require('crypto').createHash('md5').update(load('/proc/self/stat')).digest('hex')"
-    const report = await check(await makeProject(FORM_SAMPLE, formOf(draw), NO_WAIT))
+    const report = await check(await makeProject(FORM_SAMPLE, formOf(draw), KEPT))
     expect([report.okWithSettings, report.notes.join()]).toEqual([false, expect.stringContaining('state/token')])
     expect(report.leaks).not.toEqual([])
   })
@@ -113,13 +110,13 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
         if (line === 'POST /out') return fs.writeFileSync('left', ''), (text = '')
         ${show}`
       )
-    const once = await makeProject(['POST /in', 'GET /'], appOf("return [text, (text = '')][0]"), NO_WAIT)
+    const once = await makeProject(['POST /in', 'GET /'], appOf("return [text, (text = '')][0]"), KEPT)
     expect(await check(once)).toMatchObject({ ok: true, notes: [expect.stringContaining('input 2 differs')] })
-    const session = await makeProject(['POST /in', 'GET /', 'POST /out'], appOf('return text'), NO_WAIT)
+    const session = await makeProject(['POST /in', 'GET /', 'POST /out'], appOf('return text'), KEPT)
     expect(await find(session)).toEqual([true, { writes: ['/*'] }])
   })
 
-  it('proposes restarts for a server that caches rows', NEEDS_PYTHON, async () => {
+  it('refuses `keepreader` for a server that caches rows', NEEDS_PYTHON, async () => {
     const app = `
 import sqlite3, wsgiref.simple_server
 db = sqlite3.connect('db.sqlite', isolation_level=None)
@@ -134,9 +131,13 @@ def serve(request, start):
     start('200 OK', [])
     return [b'%d' % cached]
 wsgiref.simple_server.make_server('127.0.0.1', 3000, serve).serve_forever()`
-    const python = { binary: 'python3', binargs: ['bin/app.py'] }
+    const python = {
+      binary: 'python3',
+      binargs: ['bin/app.py'],
+      adapteroptions: { shutdown: false, keepreader: 'sqlite' }
+    }
     const project = await makeProject(['POST / a', 'GET /'], '', python, { 'bin/app.py': app })
-    expect(await find(project)).toEqual([true, { restart: true }])
+    expect(await find(project)).toEqual([true, { keepreader: false }])
   })
 
   const HIDDEN = '/etc/shells'

@@ -1,7 +1,6 @@
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { judgeLateWrites } from '../../../src/cli/debug/check/adapters/late-writes.js'
 import { judgeProfile } from '../../../src/cli/debug/check/adapters/profile.js'
 import { parseContractJson } from '../../../src/cli/project/contract-json.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
@@ -80,43 +79,27 @@ describe('a survey', () => {
     ])
   })
 
-  it('asks for a wait or a shutdown until the project has it', () => {
+  const KEPT = { shutdown: false }
+
+  it('asks for a wait or a shutdown only if the options would miss a save', () => {
     const late = { beside: [], late: [{ path: 'db', afterMs: 1000 }] }
-    expect(remediesOf(late, { linger: 500 })).toEqual([expect.stringContaining('"linger": 1500')])
-    expect(remediesOf(late, { linger: 1500 })).toEqual([])
+    for (const options of [KEPT, { linger: 500 }])
+      expect(remediesOf(late, options)).toEqual([expect.stringContaining('"linger": 1500')])
+    expect(remediesOf(late, { ...KEPT, linger: 1500 })).toEqual([])
     const atEnd = { beside: [], hasUnsaved: true, atShutdown: [{ path: 'db', isDoubtful: false }] }
-    expect(remediesOf(atEnd, {})).toEqual([expect.stringContaining('"shutdown": true')])
-    expect(judgeProfile(atEnd, { shutdown: true })).toEqual({ needs: [], notes: [] })
-    expect(judgeProfile({ beside: [], hasUnsaved: true }, {}).notes).toEqual([expect.stringContaining('wrote nothing')])
+    expect(remediesOf(atEnd, KEPT)).toEqual([expect.stringContaining('"shutdown": true')])
+    for (const survey of [late, atEnd]) expect(judgeProfile(survey, {})).toEqual({ needs: [], notes: [] })
   })
 
-  it('names what a POST that writes nothing costs, until the project has chosen that wait', () => {
-    const costOf = (...given: Parameters<typeof judgeProfile>) =>
-      /by (\d+) ms.*"overtime": 0/.exec(judgeProfile(...given).notes.join())?.[1]
-    const login = { beside: [], hasUnsaved: true }
-    const late = { beside: [], late: [{ path: 'db', afterMs: 1000 }] }
-    expect([costOf(login, {}), costOf(late, { linger: 1500 })]).toEqual(['1000', '5000'])
-    for (const options of [{ overtime: 0 }, { overtime: 300 }, { linger: 0 }, { shutdown: true }])
-      expect(costOf(login, options)).toBeUndefined()
-    // Until `linger` is set, only that wait keeps the save.
-    expect(costOf(late, {})).toBeUndefined()
+  it('asks for a shutdown if no wait is long enough, and for the defaults if that saves nothing', () => {
+    const saving = (isSavedAtEnd: boolean) => ({ beside: [], late: [{ path: 'db', afterMs: 30_000, isSavedAtEnd }] })
+    expect(remediesOf(saving(true), KEPT)).toEqual([expect.stringContaining('"shutdown": true')])
+    expect(remediesOf(saving(true), { linger: 0 })).toEqual([])
+    expect(remediesOf(saving(false), KEPT)).toEqual([expect.stringContaining('remove "shutdown"')])
   })
 
-  it('asks for a shutdown if no wait is long enough, and for a wait if a shutdown saves nothing', () => {
-    const saving = (afterMs: number, isSavedAtEnd: boolean) => ({
-      beside: [],
-      late: [{ path: 'db', afterMs, isSavedAtEnd }]
-    })
-    expect(remediesOf(saving(30_000, true), {})).toEqual([expect.stringContaining('"shutdown": true')])
-    expect(remediesOf(saving(30_000, true), { shutdown: true })).toEqual([])
-    expect(remediesOf(saving(30_000, false), {})).toEqual([expect.stringContaining('make the server save')])
-    expect(remediesOf(saving(2000, false), { shutdown: true })).toEqual([expect.stringContaining('"linger": 3000')])
-  })
-
-  it('asks for nothing in a doubtful case, until a restart has lost something', () => {
-    const late = [{ path: 'index', afterMs: 10_000, isDoubtful: true }]
-    const survey = { beside: [], late, atShutdown: [{ path: 'dump', isDoubtful: true }] }
-    expect(judgeProfile(survey, {})).toEqual({ needs: [], notes: [expect.stringContaining('writes dump when it is')] })
-    expect(judgeLateWrites(survey, {}, true).needs.map(({ key }) => key)).toEqual(['linger', 'shutdown'])
+  it('only names a write that may be a background job', () => {
+    const survey = { beside: [], late: [{ path: 'index', afterMs: 10_000, isDoubtful: true }] }
+    expect(judgeProfile(survey, KEPT)).toEqual({ needs: [], notes: [expect.stringContaining('writes index long')] })
   })
 })

@@ -12,8 +12,8 @@ const OWN_LIST = { disposable: [] }
 /** Whether each kind of advice would throw this file's writes away. */
 const offersOf = (name: string, kept: string[] = []): boolean[] => [
   proposeDisposable([name], OWN_LIST, '', [], kept).length > 0,
-  proposeLocal([name], {}, '', { kept }).length > 0,
-  describeWritten(0, [name], OWN_LIST, kept).includes('disposable')
+  proposeLocal([name], {}, kept).length > 0,
+  describeWritten(0, [name], kept).includes('disposable')
 ]
 
 it.each([

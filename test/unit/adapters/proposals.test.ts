@@ -40,7 +40,7 @@ describe('the requests of check', () => {
 describe('the settings that check proposes', () => {
   it("keep LMDB's lock file local if it makes trouble, and never its data", () => {
     const paths = ['state/db/lock.mdb', 'state/db/data.mdb']
-    expect(valuesOf(proposeLocal(paths, {}, 'differ', { differ: true })).local).toEqual(['state/db/lock.mdb'])
+    expect(valuesOf(proposeLocal(paths, {})).local).toEqual(['state/db/lock.mdb'])
     expect(describeWritten(0, ['state/db/lock.mdb'])).toContain('"local"')
   })
 
@@ -52,27 +52,18 @@ describe('the settings that check proposes', () => {
       local: ['bin/app.pid', 'bin/var/cache/']
     })
     expect(valuesOf(judgeProfile({ beside: ['bin/app.log'] }, {}, false).needs)).toEqual({ data: ['bin/app.log'] })
-    expect(proposeLocal(['state/app.log'], { data: ['bin/app.log'] }, 'differ')).toEqual([])
+    expect(proposeLocal(['state/app.log'], { data: ['bin/app.log'] })).toEqual([])
   })
 
-  it("keep LevelDB's data, and give up a search index only if it differs between nodes", () => {
+  it("keep LevelDB's data, and give up a search index if it differs between nodes", () => {
     const paths = ['state/db/000003.log', 'state/db/LOG', 'state/indexers/a/root.bolt', 'state/index/all.db']
-    expect(valuesOf(proposeLocal(paths, {}, 'are late')).local).toEqual(['state/db/LOG'])
-    expect(valuesOf(proposeLocal(paths, {}, 'differ', { differ: true })).local).toEqual([
-      'state/db/LOG',
-      'state/indexers/'
-    ])
+    expect(valuesOf(proposeLocal(paths, {})).local).toEqual(['state/db/LOG', 'state/indexers/'])
   })
 
   it('take a folder for data whole if the program writes to several places in it', () => {
     const dataOf = (...beside: string[]) => valuesOf(judgeProfile({ beside }, {}).needs).data
     expect(dataOf('bin/data/pages/', 'bin/data/meta/')).toEqual(['bin/data/'])
     expect(dataOf('bin/data/db', 'bin/data/db-wal')).toEqual(['bin/data/db'])
-  })
-
-  it('make a log that is flushed late local, rather than wait for it', () => {
-    const { needs } = judgeProfile({ beside: [], late: [{ path: 'log/app', afterMs: 1000 }] }, { local: ['bin/tmp/'] })
-    expect(valuesOf(needs)).toEqual({ local: ['bin/tmp/', 'state/log/'] })
   })
 
   it('keep the options that the project has', () => {

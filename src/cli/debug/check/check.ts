@@ -61,10 +61,7 @@ export async function checkContract(
     // A command that fails on every input needs other inputs or files, and no further rounds.
     if (!report.ok || (isAdapted && isAllRefused(report))) return report
     if (round + 1 < rounds) continue
-    if (isAdapted) {
-      const { needs, notes } = await tryAsReads(lab, inputs)
-      return { ...report, notes: [...report.notes, ...notes], ...(needs.length > 0 && { needs }) }
-    }
+    if (isAdapted) return { ...report, notes: [...report.notes, ...(await tryAsReads(lab, inputs))] }
     if (!readsCanRemember(settingsOf(subject))) return report
     progress.begin('looking for outdated reads')
     const staleRead = await findStaleRead(lab, inputs, encoded)

@@ -134,7 +134,7 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
     if (web !== undefined) {
       const files = await listDifferingFiles(first, second)
       const { kept } = lab.subject
-      const needs = proposeLocal(files, options ?? {}, 'differ between nodes', { differ: true, kept })
+      const needs = proposeLocal(files, options ?? {}, kept)
       const { input = -1 } = step
       // The first ledger also has the writes of the start, and a log must not make a read's ledger void.
       const isOwn = (index > 0 || files.length === 0) && !(web.asking.has(input) && needs.length > 0)
@@ -142,7 +142,7 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
       if (written !== undefined && needs.length === 0) {
         const trouble = `input ${input + 1} differs between nodes`
         needs.push(...proposeDisposable(written, options ?? {}, trouble, web.stored, kept))
-        if (written.length > 0) warning ??= describeWritten(input, written, options, kept)
+        if (written.length > 0) warning ??= describeWritten(input, written, kept)
       }
       if (sent > 0 && web.reads.has(input) && isOwn && written === undefined)
         return { report: cutShort(), runs: firstRuns, unsteadyRead: input }

@@ -4,8 +4,8 @@
  * Two worlds can exchange messages on the party line, the channel between a contract's instances on different nodes.
  */
 import { join } from 'node:path'
-import { adaptedOf } from '../../../adapters/arguments.js'
-import { type AdaptedCommand, MIRROR_FOLDER } from '../../../adapters/options.js'
+import { adaptedOf, toArguments } from '../../../adapters/arguments.js'
+import { ADAPTER_FILE, type AdaptedCommand, type AdapterOptions, MIRROR_FOLDER } from '../../../adapters/options.js'
 import type { ConsensusConfig, PublicKey } from '../../../base/model/index.js'
 import { WIRE } from '../../../base/model/wire.js'
 import { removeTree } from '../../../base/util/remove-tree.js'
@@ -21,7 +21,7 @@ import { type Execution, findSandboxLack, type SandboxFact } from '../../../cont
 import { listOwnFiles } from '../../../contract/run/own-files.js'
 import { ScratchNode, type ScratchRun } from '../scratch-node.js'
 import { Browser } from './adapters/browser.js'
-import { announcingStarts, takePrinted } from './adapters/server-starts.js'
+import { takePrinted } from './adapters/server-starts.js'
 import { Progress } from './progress.js'
 import { keysOf, type Step } from './scenario.js'
 import { startInWorld } from './start-in-world.js'
@@ -57,6 +57,16 @@ export const isWebServer = (subject: Command): boolean => settingsOf(subject).in
 
 export const adaptedCommandOf = ({ binargs }: Command): AdaptedCommand | null =>
   adaptedOf({ args: [binargs ?? []].flat() })
+
+/** The same program with further options of its adapter, if it has one. */
+export function withOptions<Program extends Command>(program: Program, more: Partial<AdapterOptions>): Program {
+  const command = adaptedCommandOf(program)
+  if (command === null) return program
+  return {
+    ...program,
+    binargs: [ADAPTER_FILE, ...toArguments({ ...command, options: { ...command.options, ...more } })]
+  }
+}
 
 /** The results of one ledger in each world of an experiment. */
 export interface StepResults {
@@ -107,6 +117,11 @@ export class Lab {
     readonly signal: AbortSignal,
     readonly progress = new Progress()
   ) {}
+
+  /** A lab like this one for another program. */
+  for(subject: Subject | StoredSubject): Lab {
+    return new Lab(subject, this.dir, this.round, this.signal, this.progress)
+  }
 
   /**
    * Yields each ledger's results. Their changed content stays readable after the experiment. A step is taken only when the
@@ -196,14 +211,14 @@ export class Lab {
     const browser = isWebServer(subject) && !('site' in subject) ? new Browser() : null
     // A node loses the program's private copy of bin/ (adapters/mirror.ts) only together with the adapter that has made it.
     const installed = [...listOwnFiles(dir), ...(isAdapter ? [MIRROR_FOLDER] : [])]
-    return { world, browser, installed, node: await ScratchNode.open(config, { dir, intercept }) }
+    return { world, browser, installed, node: await ScratchNode.open(config, { dir, ...(!world.isPlain && { intercept }) }) }
   }
 
   async #create({ senders: _, ...subject }: Subject, dir: string, node: 0 | 1): Promise<NodeConfig> {
     const unl = this.validators.map(({ publicKey }) => publicKey)
-    const counted = isWebServer(subject) && adaptedCommandOf(subject) && { binargs: announcingStarts(subject.binargs) }
+    const counted = isWebServer(subject) ? withOptions(subject, { announce: true }) : subject
     // The command's variables are meant for the real node.
-    await createContractDir(dir, { ...subject, ...counted, keys: this.validators[node], unl, variables: {} })
+    await createContractDir(dir, { ...counted, keys: this.validators[node], unl, variables: {} })
     await subject.install(dir, node)
     // These nodes have throwaway keys and no users, so they run on any machine.
     machineLack ??= findSandboxLack(dir)

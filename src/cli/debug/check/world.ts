@@ -33,6 +33,8 @@ export interface World {
   losesPrivateFiles: boolean
   /** A resident program restarts for each ledger. */
   isCold: boolean
+  /** Nothing is simulated. Only then does the runner shut an adapter down gracefully. */
+  isPlain?: boolean
 }
 
 export const FIRST_WORLD: World = {

@@ -6,8 +6,8 @@
  * | A visit as on a network, with a restart  | 2, and 1-2 of reads | What a user would miss, and the reads that write  |
  * | Two machines (server-plan.ts)            | 2                   | Differences, and the answers of the bare program  |
  * | Further machines                         | what is left of 8   | Differences that only a start or a first use has  |
- * | A visit with `keepreader`, if it may help | 2                   | Whether pages stay true without a restart         |
  *
+ * Those are the starts with `"shutdown": false`. By default, each ledger and each read after a change has its own.
  * A visit sends the inputs as a browser would. The one in the table tests the restart and the reads together.
  *
  * Invariant: that combined visit can only show that all is well. If a user would miss anything in it, experiments that
@@ -18,10 +18,10 @@ import type { Lab } from '../lab.js'
 import type { CheckReport } from '../report.js'
 import { ROUNDS } from '../scenario.js'
 import { FIRST_WORLD, SECOND_WORLD, type World } from '../world.js'
-import { judgeConstantWrites, listStored, listWritten } from './disposable.js'
+import { describeConstantWrites, listStored, listWritten } from './disposable.js'
 import { findServerMemory, type MemoryFindings } from './server-memory.js'
 import { ServerPlan } from './server-plan.js'
-import { adviseKeeping, checkServerReads, findReadGaps, hasOtherStatus } from './server-reads.js'
+import { checkServerReads, findReadGaps, hasOtherStatus } from './server-reads.js'
 import { type Answer, type Gap, Visits, type Way } from './visits.js'
 
 /** The profiling run's start is the eighth. */
@@ -72,7 +72,7 @@ export async function checkServer(
     noteUnsteady(compared.unsteadyRead)
   }
   if (!compared.report.ok) return compared.report
-  if (plan.dropped.size === 0) await visits.adoptReference(compared.runs)
+  if (plan.dropped.size === 0 && visits.options.shutdown === false) await visits.adoptReference(compared.runs)
 
   progress.enter(4, STEPS)
   if (visit === null || visits.voided.size > 0) visit = await visits.play(way)
@@ -84,9 +84,7 @@ export async function checkServer(
     return { ...report, notes: [...report.notes, ...voided.map(describeVoid)] }
   }
   if (!report.ok) return finish()
-  const { needs, notes } = judgeConstantWrites(visits, visit)
-  if (needs.length > 0) return { ...finish(), ok: false, needs }
-  report.notes.push(...notes)
+  report.notes.push(...describeConstantWrites(visits, visit))
   // Outside the agreed world, each start has other random bytes, such as the seed of a hash table.
   const isAgreed = lab.hasTracer && lab.sandbox?.active === true && visits.options.world !== false
   const asked = 2 * ((rounds ?? ROUNDS) - 1)
@@ -100,7 +98,6 @@ export async function checkServer(
     if (further.unsteadyRead !== undefined) noteUnsteady(further.unsteadyRead)
     else if (!further.report.ok) return further.report
   }
-  report.notes.push(...(await adviseKeeping(visits)))
   return finish()
 }
 

@@ -1,6 +1,6 @@
 /**
  * The part of `hp-p2p check` that sends a command's inputs as reads. Many commands write an index or a log even for a query,
- * and are then refused. `check` cannot know which inputs are meant as queries, so it proposes `disposable` only where:
+ * and are then refused. `check` cannot know which inputs are meant as queries, so it mentions `disposable` only where:
  *
  * - all that the read writes is named like a log or a cache (disposable.ts), and the input does not name it,
  * - and every answer stays the same if those inputs never take a ledger.
@@ -14,7 +14,6 @@ import { adaptedCommandOf, type Lab } from '../lab.js'
 import { planScenario, type Step, toRequest } from '../scenario.js'
 import { FIRST_WORLD } from '../world.js'
 import { proposeDisposable } from './disposable.js'
-import type { Need } from './needs.js'
 import { VisitReader } from './visit-reader.js'
 
 /** Each read copies a further part of a large state. */
@@ -80,7 +79,7 @@ const nameInputs = (reads: WritingRead[]): string =>
 const nameWritten = (reads: WritingRead[]): string => listNames([...new Set(reads.flatMap(({ written }) => written))])
 
 /** @param inputs whole messages */
-export async function tryAsReads(lab: Lab, inputs: readonly Uint8Array[]): Promise<{ needs: Need[]; notes: string[] }> {
+export async function tryAsReads(lab: Lab, inputs: readonly Uint8Array[]): Promise<string[]> {
   const { senders = [], kept } = lab.subject
   const options = adaptedCommandOf(lab.subject)?.options ?? {}
   const requests = inputs.map(toRequest)
@@ -98,13 +97,11 @@ export async function tryAsReads(lab: Lab, inputs: readonly Uint8Array[]): Promi
   const dropped = likely.map(({ input }) => input)
   const isSafe = likely.length > 0 && (await listAnswers(lab, steps, [])) === (await listAnswers(lab, steps, dropped))
   // A request runs these inputs all the same, and the project may never send them as reads.
-  if (isSafe) return { needs: propose(likely).map((need) => ({ ...need, isOptional: true })), notes: [] }
+  if (isSafe) return propose(likely).map(({ problem, remedy }) => `${problem}, and then ${remedy}`)
   // These files may be the program's data, so `disposable` is not mentioned: reads would then drop writes in silence.
-  const notes =
-    refused.length === 0
-      ? []
-      : [`only a request, and no read, can run ${nameInputs(refused)}, because of writes to ${nameWritten(refused)}`]
-  return { needs: [], notes }
+  return refused.length === 0
+    ? []
+    : [`only a request, and no read, can run ${nameInputs(refused)}, because of writes to ${nameWritten(refused)}`]
 }
 
 const stemOf = (path: string): string => basename(path).replace(/(?<=.)\.\w+$/, '')

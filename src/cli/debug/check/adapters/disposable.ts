@@ -1,9 +1,9 @@
 /**
- * Proposes entries of the option `disposable`, for reads whose writes take a ledger at every visit or make nodes differ.
- * This guesses by names, which the adapter never does. A person reads the proposal, and the check runs again with it.
+ * Proposes entries of the option `disposable`, for reads whose writes make nodes differ. This guesses by names, which
+ * the adapter never does. The option throws writes away, so where it would only save time, it gets a note and no proposal.
  */
 import { isNamedAsDatabaseLog } from '../../../../adapters/database-logs.js'
-import { ANY_LOG, DEFAULT_DISPOSABLE, TABLE } from '../../../../adapters/http/disposable.js'
+import { TABLE } from '../../../../adapters/http/disposable.js'
 import type { ReadMarks } from '../../../../adapters/http/read-verdict.js'
 import type { AdapterOptions } from '../../../../adapters/options.js'
 import { type Need, needOf, READER_TABLE } from './needs.js'
@@ -13,10 +13,8 @@ const WORD = /(^|[:._-])(logs?|caches?)($|[._-])|^te?mp$/i
 const LASTING = /sess|token/i
 
 /** True if a read's write to this path or table must be kept. @param kept entries that are known to hold data */
-function isData(name: string, { disposable }: Partial<AdapterOptions>, kept: readonly string[]): boolean {
-  // The adapter has seen more than the name if it asks for a ledger in spite of that entry.
-  const isStore = name.endsWith('.log') && (disposable ?? DEFAULT_DISPOSABLE).includes(ANY_LOG)
-  return isStore || LASTING.test(name) || isNamedAsDatabaseLog(name) || kept.some((entry) => name.startsWith(entry))
+function isData(name: string, kept: readonly string[]): boolean {
+  return LASTING.test(name) || isNamedAsDatabaseLog(name) || kept.some((entry) => name.startsWith(entry))
 }
 
 /** @param name a path that begins with `state/`, or a table */
@@ -28,8 +26,7 @@ function guessEntry(name: string): string | null {
 }
 
 /**
- * Proposes nothing unless that would spare the read its ledger. The default's entries are not taken over: as the project's
- * own, they would also cover the deletion of a user's file.
+ * Proposes nothing unless that would spare the read its ledger.
  *
  * @param stored what ledgers have written. A folder that holds sessions, tokens or a database's log is not proposed.
  */
@@ -40,7 +37,7 @@ export function proposeDisposable(
   stored: string[] = [],
   kept: readonly string[] = []
 ): Need[] {
-  if (written.some((name) => isData(name, options, kept))) return []
+  if (written.some((name) => isData(name, kept))) return []
   const lasting = [...kept, ...stored.filter((path) => LASTING.test(path) || isNamedAsDatabaseLog(path))]
   const holdsLasting = (entry: string) => lasting.some((path) => path.startsWith(entry))
   const guessed = written.map(guessEntry).map((entry) => (entry !== null && holdsLasting(entry) ? null : entry))
@@ -51,15 +48,10 @@ export function proposeDisposable(
   return [needOf('disposable', [...given, ...fresh], problem)]
 }
 
-export function describeWritten(
-  input: number,
-  written: string[],
-  options: Partial<AdapterOptions> = {},
-  kept: readonly string[] = []
-): string {
+export function describeWritten(input: number, written: string[], kept: readonly string[] = []): string {
   const fact = `input ${input + 1} takes a ledger, because it writes to ${written.slice(0, 3).join(', ')}`
   if (written.every((name) => READER_TABLE.test(name))) return `${fact}: add it to "local" in "adapteroptions"`
-  const isNeeded = written.some((name) => isData(name, options, kept))
+  const isNeeded = written.some((name) => isData(name, kept))
   return isNeeded ? fact : `${fact}: if nobody needs that, add it to "disposable" in "adapteroptions"`
 }
 
@@ -78,7 +70,7 @@ export function listWritten({ calls }: Visits, answers: Answer[]): Map<number, s
 }
 
 /** Looks at the reads that have written each time. A cache that is filled once costs one ledger, and is worth keeping. */
-export function judgeConstantWrites(visits: Visits, answers: Answer[]): { needs: Need[]; notes: string[] } {
+export function describeConstantWrites(visits: Visits, answers: Answer[]): string[] {
   const { kept = [] } = visits.lab.subject
   const calls = visits.calls.slice(0, visits.secondPassAt)
   const constant = [...listWritten(visits, answers)].filter(([input]) =>
@@ -96,16 +88,5 @@ export function judgeConstantWrites(visits: Visits, answers: Answer[]): { needs:
     const why = name ? `writes to ${name}` : cause === 'state' ? 'leaves the server busy' : 'sets a new cookie'
     return `input ${call.input + 1} took a ledger in ${asked.length} of ${all.length} visits, because it ${why}`
   })
-  const isGuessable = (name: string) => !isData(name, visits.options, kept) && guessEntry(name) !== null
-  const guessable = constant.flatMap(([, written]) => (written.every(isGuessable) ? written : []))
-  return {
-    needs: proposeDisposable(
-      guessable,
-      visits.options,
-      'a page takes a ledger at every visit',
-      listStored(answers),
-      kept
-    ),
-    notes: [...constant.map(([input, written]) => describeWritten(input, written, visits.options, kept)), ...frequent]
-  }
+  return [...constant.map(([input, written]) => describeWritten(input, written, kept)), ...frequent]
 }

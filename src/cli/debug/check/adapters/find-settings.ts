@@ -1,21 +1,24 @@
 /**
  * `hp-p2p check` for an adapted program: finds the settings that its contract.json lacks, and checks it with them.
  *
- * One missing setting hides the next. For example, a save by a timer shows only once its file is listed under `data`, and a
- * lost session only once the server starts at all. So each proposal is applied to a copy of the program, and the check goes
+ * One missing setting hides the next. For example, a
+ * lost session shows only once the server starts at all. So each proposal is applied to a copy of the program, and the check goes
  * on from there:
  *
  * 1. A profiling run finds where and when the program writes (profile.ts). If the program fails, likely
  *    settings are tried (guesses.ts). Profiling runs are repeated until one asks for no further setting.
  * 2. The check proper runs (check.ts). If it finds a setting, it runs again.
- * 3. If it loses data, the proposals that throw writes away are tried without (take-back.ts).
+ * 3. If it loses data, the proposals that throw writes away are tried without (take-back.ts). Then the server is
+ *    tried with `"shutdown": false`, as it may have lost only sessions.
+ * 4. For a web server that passes, quicker options are tried (speed-ups.ts). Step 2 must pass with them too.
  *
- * Invariant: the report describes the program with exactly the settings that are proposed.
+ * Invariant: the report describes the program with exactly the settings that it needs.
  */
 import { type AdaptedCommand, BUSY_START_FACTOR, budgetMsOf, DEFAULT_OPTIONS } from '../../../../adapters/options.js'
+import type { Profile } from '../../../../adapters/profile.js'
 import { CONFIG_RANGES } from '../../../../base/codec/limits.js'
 import { type CheckRun, checkContract, countSteps } from '../check.js'
-import { adaptedCommandOf, type Subject } from '../lab.js'
+import { adaptedCommandOf, Lab, type Subject, withOptions } from '../lab.js'
 import type { CheckReport } from '../report.js'
 import {
   describeInaction,
@@ -26,9 +29,9 @@ import {
   takesArguments
 } from './commands.js'
 import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.js'
-import { judgeLateWrites } from './late-writes.js'
-import { type Need, type Settings, settingsFor } from './needs.js'
+import { NEEDS_MEMORY, type Need, type Settings, settingsFor } from './needs.js'
 import { judgeProfile, type Profiled, profileProgram } from './profile.js'
+import { findSpeedUps, type SpeedUp } from './speed-ups.js'
 import { isWhole, listRetreats, showsLoss, withoutKept } from './take-back.js'
 
 /** Bounds the search for a program that asks for something new in every run. */
@@ -55,6 +58,8 @@ export interface SettingsReport extends CheckReport {
   settings: Settings
   /** True if the program has passed with `settings`. `ok` says whether it passes as it is. */
   okWithSettings: boolean
+  /** The options that only save time. */
+  speedUps: SpeedUp[]
   /** The limit that a network for this program needs, if the default is too short. It is no key of contract.json. */
   exectimeout?: number
   /** How often the check has started a web server. */
@@ -105,8 +110,15 @@ export class SettingsSearch {
     return { ...this.#current.subject, kept: [...this.#kept, ...this.#databaseLogs] }
   }
 
+  /** The options that the project or a need names, also with their default values. */
+  get #named(): object {
+    const { given } = this.project
+    return { ...given.adapteroptions, ...settingsFor(this.#current.needs, given).adapteroptions }
+  }
+
   async find(): Promise<SettingsReport> {
     let profiled = await this.#settle()
+    let forgetful: { candidate: Candidate; report: CheckReport } | undefined
     for (;;) {
       // Further rounds would show nothing new of a program that cannot keep its data.
       const rounds = this.#unmet.length > 0 ? 1 : this.run.rounds
@@ -115,10 +127,17 @@ export class SettingsSearch {
         profiled = await this.#settle()
         continue
       }
-      const needs = report.needs ?? this.#explain(report, profiled)
-      if (!(await this.#adopt(needs))) return this.#conclude(report, profiled)
-      // A temporary file that a request writes can pass for its data, and so hide a late write.
-      if (needs.some(({ key }) => key === 'local')) profiled = await this.#settle()
+      const forgets = report.leaks.some(({ cause }) => cause === 'memory')
+      if (forgets && forgetful !== undefined) {
+        // To keep this server running would only make its loss rarer.
+        this.#current = forgetful.candidate
+        return await this.#conclude(forgetful.report, profiled)
+      }
+      if (forgets && !('shutdown' in this.#named)) forgetful = { candidate: this.#current, report }
+      const needs = report.needs ?? (forgets && forgetful ? [NEEDS_MEMORY] : this.#explain(report))
+      if (!(await this.#adopt(needs))) return await this.#conclude(report, profiled)
+      // Late writes matter once the server stays. A temporary file can pass for a request's data, and so hide one.
+      if (needs.some(({ key }) => key === 'local' || key === 'shutdown')) profiled = await this.#settle()
     }
   }
 
@@ -149,11 +168,11 @@ export class SettingsSearch {
     }
   }
 
-  #survey({ subject, command }: Candidate, inputs = this.inputs): Promise<Profiled> {
+  #survey({ subject }: Candidate, inputs = this.inputs): Promise<Profiled> {
     const { progress, rounds } = this.run
     progress.enter(1, countSteps(subject, rounds))
     progress.begin('watching where and when the program writes')
-    return profileProgram(subject, command, inputs, this.run)
+    return profileProgram(subject, inputs, this.run)
   }
 
   /** Adopts `"input": "arguments"` if the program reacts to its inputs only that way, and returns that run. */
@@ -204,7 +223,7 @@ export class SettingsSearch {
   }
 
   /** Looks for a setting behind a failure of the check proper. */
-  #explain({ ledgers, leaks }: CheckReport, { survey }: Profiled): Need[] {
+  #explain({ ledgers }: CheckReport): Need[] {
     const { command } = this.#current
     const timedOut = ledgers.map(({ failure }) => TIMED_OUT.exec(failure?.reason ?? '')?.[0]).find(Boolean)
     // The surveys have tried longer timeouts for a request that always fails.
@@ -212,10 +231,7 @@ export class SettingsSearch {
     const crashes = ledgers.some(
       ({ failure }) => failure !== null && isCrashing(`${failure.reason}\n${failure.printed}`)
     )
-    if (timedOut !== undefined) return wasTried || crashes ? [] : proposeTimeout(command, timedOut)
-    if (command.name !== 'http' || !leaks.some(({ cause }) => cause === 'memory')) return []
-    // What a restart loses may only have waited for a long timer. Such a wait is too dear to propose without that loss.
-    return survey === null ? [] : withoutKept(judgeLateWrites(survey, command.options, true).needs, this.#kept)
+    return timedOut === undefined || wasTried || crashes ? [] : proposeTimeout(command, timedOut)
   }
 
   /** Returns false if there is nothing to apply, or if it cannot be applied. */
@@ -245,23 +261,42 @@ export class SettingsSearch {
     this.#changes++
   }
 
-  #conclude({ needs: _, ...report }: CheckReport, profiled: Profiled): SettingsReport {
+  async #speedUp(survey: Profile): Promise<SpeedUp[]> {
+    const { workDir, signal, progress } = this.run
+    const lab = new Lab(this.subject, workDir, 0, signal, progress)
+    const { speedUps, notes } = await findSpeedUps(lab, this.inputs, survey, this.#named)
+    for (const note of notes) this.#notes.add(note)
+    const options = Object.assign({}, ...speedUps.map(({ options }) => options))
+    // Only `shutdown` changes how ledgers run, and so whether nodes agree.
+    if (options.shutdown === undefined) return speedUps
+    const report = await checkContract(withOptions(this.subject, options), this.inputs, {
+      ...this.run,
+      isHotPocket: false
+    })
+    if (report.ok) return speedUps
+    this.#notes.add(`${JSON.stringify(options)} is not proposed, because the check fails with it`)
+    return []
+  }
+
+  async #conclude({ needs: _, ...report }: CheckReport, profiled: Profiled): Promise<SettingsReport> {
     const { survey } = profiled
     const { command, needs: applied } = this.#current
     const needs = mergeNeeds([...applied, ...this.#unmet])
+    const okWithSettings = report.ok && this.#unmet.length === 0
+    const speedUps = okWithSettings && command.name === 'http' && survey !== null ? await this.#speedUp(survey) : []
     const notes = [...report.notes, ...this.#notes, ...(report.ok ? describeInaction(command, profiled) : [])]
     if (survey === null)
       notes.push('late writes and writes beside the code were not checked, because that run has failed')
     else notes.push(...judgeProfile(survey, command.options).notes)
-    const okWithSettings = report.ok && this.#unmet.every(({ isOptional }) => isOptional)
     const exectimeout = findExecTimeout(command, survey)
     return {
       ...report,
-      ok: okWithSettings && [...applied, ...this.#unmet].every(({ isOptional }) => isOptional),
+      ok: okWithSettings && applied.length === 0,
       notes,
       ...(needs.length > 0 && { needs }),
       settings: settingsFor(applied, this.project.given),
       okWithSettings,
+      speedUps,
       ...(exectimeout !== null && { exectimeout }),
       ...(command.name === 'http' && { starts: this.run.progress.starts })
     }

@@ -15,8 +15,6 @@ export interface Need {
   /** A key of contract.json, or of its "adapteroptions". */
   key: string
   value: SettingValue
-  /** The program works without it, so the check passes. */
-  isOptional?: true
 }
 
 /** Keys of contract.json, each with its whole value. */
@@ -35,8 +33,14 @@ export function needOf(key: string, value: SettingValue, problem: string): Need 
   return { problem, remedy, key, value }
 }
 
+export const NEEDS_MEMORY = needOf(
+  'shutdown',
+  false,
+  'the server keeps sessions or a key only in memory, and by default it is stopped after each ledger'
+)
+
 /** Returns the keys that the needs change. "adapteroptions" keeps the options that the project has given. */
-export function settingsFor(needs: readonly Need[], given: Settings): Settings {
+export function settingsFor(needs: readonly Pick<Need, 'key' | 'value'>[], given: Settings): Settings {
   const settings: Settings = {}
   for (const { key, value } of needs) {
     if (!OPTION_NAMES.includes(key)) settings[key] = value
@@ -88,24 +92,18 @@ export function findDisposable(
   return DISPOSABLE_FILE.test(path) || (differ && READER_TABLE.test(path)) || path.endsWith('/LOG') ? path : null
 }
 
-/**
- * Proposes the option `local` for the disposable ones among some paths of the state.
- *
- * @param paths begin with `state/`
- * @param trouble what is wrong with them, as the end of a sentence
- */
+/** Proposes the option `local` for the disposable ones among the paths that differ between nodes. They begin with `state/`. */
 export function proposeLocal(
   paths: readonly string[],
   { local = [], data = [] }: PathOptions,
-  trouble: string,
-  evidence: Evidence = {}
+  kept?: readonly string[]
 ): Need[] {
   const stored = data.map((path) => path.replace(/^bin/, 'state'))
   const fresh = paths
-    .flatMap((path) => findDisposable(path, paths, evidence) ?? [])
+    .flatMap((path) => findDisposable(path, paths, { differ: true, kept }) ?? [])
     // What the project itself calls data stays data.
     .filter((path) => isLocalPath(path) && !isAmong(local, path) && !stored.some((each) => isAmong([path], each)))
   if (fresh.length === 0) return []
-  const problem = `the server's logs, temporary files or indexes ${trouble}: ${withoutCovered(fresh).join(', ')}`
+  const problem = `the server's logs, temporary files or indexes differ between nodes: ${withoutCovered(fresh).join(', ')}`
   return [needOf('local', withoutCovered([...local, ...fresh]), problem)]
 }

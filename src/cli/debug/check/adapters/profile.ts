@@ -7,8 +7,7 @@
 import { copyFile, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as v from 'valibot'
-import { toArguments } from '../../../../adapters/arguments.js'
-import { ADAPTER_FILE, type AdaptedCommand, type AdapterOptions } from '../../../../adapters/options.js'
+import { ADAPTER_FILE, type AdapterOptions } from '../../../../adapters/options.js'
 import { PROFILE_FILE, type Profile, VISITOR_FILE } from '../../../../adapters/profile.js'
 import { encodeFrame, isFrame, splitFrames } from '../../../../base/codec/frames.js'
 import { TIMES_FILE } from '../../../../base/model/times-file.js'
@@ -16,7 +15,7 @@ import { ifThere } from '../../../../base/util/files.js'
 import { PACKAGE_DIR } from '../../../../base/util/package.js'
 import { ITEMS } from '../../../../storage/compare/index.js'
 import type { ScratchRun } from '../../scratch-node.js'
-import { Lab, type Subject } from '../lab.js'
+import { Lab, type Subject, withOptions } from '../lab.js'
 import type { Progress } from '../progress.js'
 import { planScenario } from '../scenario.js'
 import { FIRST_WORLD } from '../world.js'
@@ -80,18 +79,16 @@ export interface Profiled {
  */
 export async function profileProgram(
   subject: Subject,
-  command: AdaptedCommand,
   inputs: readonly Uint8Array[],
   { workDir, signal, progress }: { workDir: string; signal: AbortSignal; progress?: Progress }
 ): Promise<Profiled> {
-  const binargs = [ADAPTER_FILE, ...toArguments({ ...command, options: { ...command.options, survey: true } })]
   const frames = inputs.map((payload, index) => encodeFrame({ id: `${index}`, kind: 'request', payload }))
   const steps = planScenario([Buffer.concat(frames)], subject.senders).slice(0, 1)
   const install: Subject['install'] = async (dir, node) => {
     await subject.install(dir, node)
     await copyFile(VISITOR_SOURCE, join(dir, dirname(ADAPTER_FILE), VISITOR_FILE))
   }
-  const lab = new Lab({ ...subject, binargs, install }, workDir, 0, signal, progress)
+  const lab = new Lab({ ...withOptions(subject, { survey: true }), install }, workDir, 0, signal, progress)
   for await (const { node, runs, printed } of lab.run([FIRST_WORLD], steps)) {
     const { outcome, result } = runs[0] as ScratchRun
     const text = await ifThere(readFile(join(node.state.stateDir, PROFILE_FILE), 'utf8'))
@@ -125,8 +122,7 @@ export function judgeProfile(
   hasLocal = true
 ): { needs: Need[]; notes: string[] } {
   const places = proposePlaces(survey.beside, options, hasLocal, survey.databaseLogs)
-  const local = places.find(({ key }) => key === 'local')?.value as string[] | undefined
-  const { needs, notes } = judgeLateWrites(survey, { ...options, ...(local && { local }) })
+  const { needs, notes } = judgeLateWrites(survey, options)
   return { needs: [...places, ...needs], notes: places.length === 0 ? notes : [] }
 }
 

@@ -30,7 +30,7 @@ export async function findServerMemory(visits: Visits, given?: Answer[]): Promis
   const byFileTimes = showsFileTimes(reference, restarted, spanMs) ? found.filter(isReworded) : []
   for (const { call, missing } of byFileTimes) visits.disregard(call.input, missing)
   const gaps = found.filter((gap) => !byFileTimes.includes(gap))
-  const { stored, unstored } = sortWrites(visits, reference)
+  const { stored, unstored } = sortWrites(visits, restarted)
   const storesNothing = stored.size === 0 && unstored.size > 0
   const lost = gaps.find(({ isNumeric, call }) => !isNumeric || storesNothing || unstored.has(call.input))
   if (lost !== undefined) {
@@ -39,7 +39,7 @@ export async function findServerMemory(visits: Visits, given?: Answer[]): Promis
   }
   const notes = [...new Set(gaps.map(({ call }) => call.input))].map(
     (input) =>
-      `a number in the answer to input ${input + 1} resets when the server restarts, as it does at least once a day`
+      `a number in the answer to input ${input + 1} resets when the server restarts, as it does after each ledger, or daily with "shutdown": false`
   )
   for (const input of new Set(byFileTimes.map(({ call }) => call.input)))
     notes.push(

@@ -27,9 +27,15 @@ export class ServerPlan {
 
   /** The number of ledgers, if each round takes one. */
   get length(): number {
-    const { inputs, calls, firstLookAt } = this.visits
+    const { inputs, firstLookAt } = this.visits
     const inRound = Number(this.agreed.length > 0) + (this.#adding.length > 0 ? GROWTH.ledgersInRound : 0)
-    return inputs.length + calls.length - firstLookAt + 2 + inRound * (this.rounds - 1)
+    return inputs.length + this.#visitEndsAt - firstLookAt + 2 + inRound * (this.rounds - 1)
+  }
+
+  /** A server that stops after each ledger is no reference, so the rest of the visit would only cost starts. */
+  get #visitEndsAt(): number {
+    const { options, calls, firstLookAt } = this.visits
+    return options.shutdown === false ? calls.length : firstLookAt
   }
 
   /** The inputs that may add a record. */
@@ -53,7 +59,7 @@ export class ServerPlan {
     const steps = this.firstPass()
     yield* steps
     if (checked.some(({ failure }) => failure !== null)) return
-    for (let at = visits.firstLookAt; at < calls.length; at++) {
+    for (let at = visits.firstLookAt; at < this.#visitEndsAt; at++) {
       const isSecondUser = at >= visits.secondUserAt
       const content = this.#again(calls[at]?.input as number, isSecondUser ? 'from a second user' : 'again')
       steps.push({ ...content, isSecondUser, ...numberLedger(visits.seqOf(at)), timeMs: visits.timeOf(at) })

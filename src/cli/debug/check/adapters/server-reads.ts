@@ -7,14 +7,14 @@
  * A read may differ for harmless reasons, such as a measured duration. So a setting is proposed only if an experiment that
  * isolates its cause shows the same gap:
  *
- * | The gap                                              | The cause                        | The setting    |
- * | also opens if the server restarts before the request | sessions or a key in memory      | writes: ["/*"] |
- * | also opens if one GET's writes are rolled back       | a write that got no ledger       | writes: [path] |
- * | closes if each read gets a new server                | a read server caches the data    | restart        |
+ * | The gap                                              | The cause                        | The setting       |
+ * | also opens if the server restarts before the request | sessions or a key in memory      | writes: ["/*"]    |
+ * | also opens if one GET's writes are rolled back       | a write that got no ledger       | writes: [path]    |
+ * | closes if each change restarts the read server       | a read server caches the data    | keepreader: false |
  */
 import { headerOf } from '../../../../adapters/http/headers.js'
 import { isMeantToRead } from '../../../../adapters/http/writing-paths.js'
-import { type Need, needOf } from './needs.js'
+import { NEEDS_MEMORY, type Need, needOf } from './needs.js'
 import { findStaticFiles } from './static-files.js'
 import { type Answer, bagOf, type Gap, isSameGap, type Visits, type Way } from './visits.js'
 
@@ -103,7 +103,8 @@ async function findSharedMemory(visits: Visits, all: Gap[]): Promise<Need[]> {
   if (gap === undefined) return []
   // Any page may depend on that memory, and not only those among the inputs.
   const problem = `the answer to input ${gap.call.input + 1} depends on the server's memory, as with sessions or a key that it generates at startup. Reads do not share that memory, and a restart clears it`
-  return [needOf('writes', ['/*', ...(await findStaticFiles(visits))], problem)]
+  const writes = needOf('writes', ['/*', ...(await findStaticFiles(visits))], problem)
+  return visits.options.shutdown === false ? [writes] : [writes, NEEDS_MEMORY]
 }
 
 async function findWritingReads(visits: Visits, gaps: Gap[], answers: Answer[]): Promise<Need[]> {
@@ -164,47 +165,13 @@ async function findCache(visits: Visits, gaps: Gap[], answers: Answer[]): Promis
   const reference = await visits.reference()
   const stale = gaps.filter((gap) => gap.call.isRead && (!gap.isNumeric || isOutdated(visits, gap, answers, reference)))
   if (stale.length === 0 || !visits.options.keepreader) return []
-  const freshAt = stale.map(({ at }) => at)
   const about = 'checking whether the server for reads caches its data'
-  const fresh = await visits.play({ about, hasReader: true, freshAt, lastAt: Math.max(...freshAt) })
-  const left = await visits.findGaps(fresh, (all) => all.filter(({ at }) => freshAt.includes(at)))
+  const lastAt = stale.at(-1)?.at ?? 0
+  const left = await visits.findGaps(
+    await visits.play({ about, hasReader: true, options: { keepreader: false }, lastAt })
+  )
   const gap = stale.find(({ at }) => !left.some((other) => other.at === at))
   if (gap === undefined) return []
   const problem = `the answer to input ${gap.call.input + 1} is outdated as a read, because the server caches its data`
   return [needOf('keepreader', false, problem)]
-}
-
-/**
- * Tries the option `keepreader` on a server that has passed, and whose reads have needed restarts. It only saves time, so it
- * is advised in a note, and only if a page was seen to follow a change without a restart.
- */
-export async function adviseKeeping(visits: Visits): Promise<string[]> {
-  if (!visits.hasRestartedReader || visits.options.keepreader) return []
-  const about = 'checking whether pages stay up to date without a restart'
-  const answers = await visits.play({ about, hasReader: true, keepsReader: true })
-  if (visits.hasRestartedReader) return []
-  const reference = await visits.reference()
-  let isStale = false
-  // Any doubt is reason enough to keep the default, so no start is spent on learning which words vary.
-  await visits.findGaps(answers, (gaps) => {
-    isStale = gaps.some((gap) => !gap.isNumeric || isOutdated(visits, gap, answers, reference))
-    return []
-  })
-  const wordsOf = (answer: Answer) => String([...bagOf(answer)].filter(([word]) => !/\d/.test(word)).sort())
-  // The second user's pages may differ from the first one's without any change.
-  const reads = [...answers.entries()].filter(([, { written }]) => written === null)
-  const hasFollowed = reads.some(([at, answer]) =>
-    reads.some(
-      ([earlier, old]) =>
-        visits.calls[earlier] === visits.calls[at] &&
-        earlier < at &&
-        earlier < visits.secondUserAt === at < visits.secondUserAt &&
-        answers.slice(earlier, at).some(({ written }) => written?.length) &&
-        wordsOf(old) !== wordsOf(answer)
-    )
-  )
-  if (isStale || !hasFollowed) return []
-  return [
-    'each page after a write waits for a restart, but the pages among the inputs stay up to date without one: if the server keeps no other file in memory either, add "keepreader": true to "adapteroptions" in contract.json'
-  ]
 }

@@ -7,10 +7,6 @@ import { OPEN_READ } from '../../../../storage/state/index.js'
 import type { ScratchNode } from '../../scratch-node.js'
 import type { Progress } from '../progress.js'
 
-/** Adds the option to an adapter's arguments, which begin with its file and its name. */
-export const announcingStarts = (binargs: string | string[] | undefined): string[] =>
-  [binargs ?? []].flat().toSpliced(2, 0, 'announce=true')
-
 /** Returns what the contract has printed since the last call, and counts the announcements in place of showing them. */
 export async function takePrinted(node: ScratchNode, logDir: string, progress: Progress): Promise<string> {
   const log = await readFile(join(logDir, LOG_FILES.stderr), { flag: OPEN_READ }).catch(() => Buffer.alloc(0))

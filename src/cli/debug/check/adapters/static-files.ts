@@ -56,7 +56,7 @@ export async function findStaticFiles(visits: Visits): Promise<string[]> {
   const targets = [...new Set(linked)].slice(0, LINKS_MAX)
   if (targets.length === 0) return []
   const longer = new Visits(visits.lab, [...visits.inputs, ...targets.map((target) => Buffer.from(`GET ${target}`))])
-  const way = { about: 'checking which files are static', lastAt: longer.firstLookAt - 1 }
+  const way = { about: 'checking which files are static', options: { shutdown: false }, lastAt: longer.firstLookAt - 1 }
   const read = (await longer.play({ ...way, hasReader: true })).slice(visits.firstLookAt)
   const agreed = (await longer.play(way)).slice(visits.firstLookAt)
   const shown = targets.filter((_, at) => isStatic(agreed[at], read[at]))

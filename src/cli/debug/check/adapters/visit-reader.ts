@@ -1,5 +1,4 @@
 /** The reader of a visit (visits.ts) or a command (command-reads.ts): a node's runner for reads, on a replica of its state. */
-import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pino } from 'pino'
@@ -10,7 +9,7 @@ import { contractPaths } from '../../../../config/index.js'
 import { DEFAULT_READS } from '../../../../config/user-limits.js'
 import type { ContractRunner } from '../../../../contract/index.js'
 import { createRunner } from '../../../../engine/run/runner.js'
-import { OPEN_READ, Replica, roomOfReader } from '../../../../storage/state/index.js'
+import { Replica, roomOfReader } from '../../../../storage/state/index.js'
 import type { Bench, Lab } from '../lab.js'
 import type { Step } from '../scenario.js'
 import { failureOf, responseOf } from './browser.js'
@@ -20,73 +19,38 @@ import { takePrinted } from './server-starts.js'
 const READS_FOR_A_START = 64
 const START_PAUSE_MS = 100
 const PRINTED_MAX = 8192
-const SQLITE_HEADER = 'SQLite format 3\0'
 const log = pino({ level: 'silent' })
-
-/** An adapter's arguments begin with its file and its name. */
-const keepingReader = (args: string[]): string[] => args.toSpliced(2, 0, 'keepreader=true')
 
 export interface ReadAnswer extends HttpResponse {
   /** For a read that has failed: what its server has printed. */
   trouble?: { printed: string }
 }
 
-async function isDatabase(path: string): Promise<boolean> {
-  const file = await open(path.replace(/-(wal|shm|journal)$/, ''), OPEN_READ).catch(() => null)
-  const head = await file?.read(Buffer.alloc(SQLITE_HEADER.length)).catch(() => null)
-  await file?.close()
-  return head?.buffer.toString('latin1') === SQLITE_HEADER
-}
-
 export class VisitReader {
   readonly #replica: Replica
   readonly #runner: ContractRunner
   readonly #logDir: string
-  /** The paths of the state that ledgers have changed since the last read. */
-  readonly #changed = new Set<string>()
-  #starts = 0
   #printed = ''
 
   constructor(
     private readonly bench: Bench,
-    private readonly lab: Pick<Lab, 'signal' | 'progress'>,
-    isKept = false
+    private readonly lab: Pick<Lab, 'signal' | 'progress'>
   ) {
     const { state, runner, config, dir } = bench.node
     this.#replica = new Replica(state, { name: '1', isWritable: !runner.sandbox.active, log })
     this.#logDir = join(contractPaths(dir).readLogs, '1')
-    const contract = isKept ? { ...config.contract, args: keepingReader(config.contract.args) } : config.contract
-    this.#runner = createRunner({ ...config, contract }, log, {
+    this.#runner = createRunner(config, log, {
       logDir: this.#logDir,
       readOnly: { stateDir: this.#replica.stateDir, room: roomOfReader(state, '1') }
     })
   }
 
-  get hasRestarted(): boolean {
-    return this.#starts > 1
-  }
-
-  noteChanges(paths: readonly string[]): void {
-    for (const path of paths) this.#changed.add(path)
-  }
-
-  /** True if the server has been restarted before, and the next read would restart it again. */
-  async wouldRestartAgain(): Promise<boolean> {
-    if (!this.hasRestarted) return false
-    for (const path of this.#changed) if (!(await isDatabase(join(this.bench.node.state.stateDir, path)))) return true
-    return false
-  }
-
-  /** @param isFresh a new server answers */
-  async read(step: Step, isFresh: boolean): Promise<ReadAnswer> {
+  async read(step: Step): Promise<ReadAnswer> {
     const { node } = this.bench
     const { signal, progress } = this.lab
     await this.#replica.update(node.state.committedTree, signal)
-    this.#changed.clear()
-    const startsBefore = progress.starts
-    const response = await this.#ask(step, isFresh)
+    const response = await this.#ask(step)
     this.#printed = `${this.#printed}\n${await takePrinted(node, this.#logDir, progress)}`.trim().slice(-PRINTED_MAX)
-    this.#starts += progress.starts - startsBefore
     if (response.status < 500) return response
     return { ...response, trouble: { printed: this.#printed } }
   }
@@ -95,7 +59,7 @@ export class VisitReader {
   async run(step: Step): Promise<{ text: string; printed: string }> {
     const { node } = this.bench
     await this.#replica.update(node.state.committedTree, this.lab.signal)
-    const { outputs, reason } = await this.#execute(step, true)
+    const { outputs, reason } = await this.#execute(step)
     const { payload } = answerOfRead(Buffer.concat(outputs.map(({ content }) => content)))
     const printed = await node.takePrinted(this.#logDir)
     return { text: reason ?? Buffer.from(payload).toString(), printed }
@@ -105,9 +69,9 @@ export class VisitReader {
     return this.#runner.stop()
   }
 
-  async #execute(step: Step, continues: boolean) {
+  async #execute(step: Step) {
     const { secret: _, ...ledger } = this.bench.executionOf(step)
-    const execution = { ...ledger, isUntimed: true, stateRoot: this.bench.node.state.committedRoot, continues }
+    const execution = { ...ledger, isUntimed: true, stateRoot: this.bench.node.state.committedRoot, continues: true }
     const { signal } = this.lab
     const kill = () => this.#runner.kill('stopped')
     signal.throwIfAborted()
@@ -117,10 +81,10 @@ export class VisitReader {
     return outcome
   }
 
-  async #ask(step: Step, isFresh: boolean): Promise<HttpResponse> {
+  async #ask(step: Step): Promise<HttpResponse> {
     let wasSlow = false
     for (let count = 0; count < READS_FOR_A_START; count++) {
-      const { outputs, reason, durationMs } = await this.#execute(step, !isFresh || count > 0)
+      const { outputs, reason, durationMs } = await this.#execute(step)
       const { payload } = answerOfRead(Buffer.concat(outputs.map(({ content }) => content)))
       const response = responseOf(payload) ?? failureOf(reason ?? 'no response')
       if (headerOf(response.headers, STARTING[0]) === STARTING[1]) await delay(START_PAUSE_MS)

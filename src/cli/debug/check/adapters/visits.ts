@@ -18,7 +18,7 @@ import type { AdapterOptions } from '../../../../adapters/options.js'
 import { TIMES_FILE } from '../../../../base/model/times-file.js'
 import { ITEMS } from '../../../../storage/compare/index.js'
 import type { ScratchRun } from '../../scratch-node.js'
-import { adaptedCommandOf, type Lab } from '../lab.js'
+import { adaptedCommandOf, type Lab, withOptions } from '../lab.js'
 import { numberLedger, type Step, senderOf, toRequest } from '../scenario.js'
 import { FIRST_WORLD, SEEDS } from '../world.js'
 import { failureOf, requestOf, responsesOf } from './browser.js'
@@ -53,6 +53,10 @@ export interface Answer extends ReadAnswer {
   marks?: ReadMarks
   /** What a ledger has answered to the same request. See `Way.isCombined`. */
   probe?: Answer
+  /** The real time that the call took, and how often a server was started for it. */
+  cost?: { ms: number; starts: number }
+  /** The paths that the server has changed when it was stopped after this call. See `Way.endsWithStop`. */
+  savedAtStop?: string[] | null
 }
 
 /** How a visit differs from the reference. */
@@ -61,10 +65,8 @@ export interface Way {
   about: string
   /** Reads go to a server of their own, and on to a ledger if they ask for one. */
   hasReader?: boolean
-  /** That server has the option `keepreader`. */
-  keepsReader?: boolean
-  /** The server for reads restarts before these calls. */
-  freshAt?: number[]
+  /** These replace the project's options. */
+  options?: Partial<AdapterOptions>
   /** The server for ledgers restarts before these calls. */
   restartsAt?: number[]
   /** What the requests for this target write is rolled back. */
@@ -73,10 +75,11 @@ export interface Way {
   variant?: number
   /** The visit ends with this call. */
   lastAt?: number
+  /** After that call, the server is stopped gracefully in a ledger without requests. */
+  endsWithStop?: boolean
   /**
    * It stands for two visits, one with a restart between the users and one with a server for reads. So the second user's
-   * look goes to both servers. His later reads go to the ledgers if they would only restart the server for reads again,
-   * because a new server has no cache that could be outdated.
+   * look goes to both servers.
    */
   isCombined?: boolean
 }
@@ -92,6 +95,8 @@ export interface Gap {
   /** Only numbers differ, as with a counter or a duration. */
   isNumeric: boolean
 }
+
+const BARE = { shutdown: false }
 
 type Bag = Map<string, number>
 
@@ -126,8 +131,6 @@ export class Visits {
   readonly voided = new Set<number>()
   /** The first ledgers of the first visit, by number, as long as its server has got all that the reference's gets. */
   readonly firstRuns = new Map<number, ScratchRun>()
-  /** Whether the last visit that had a server for reads has had to restart it. */
-  hasRestartedReader = false
   #reference: Answer[] | undefined
   #variants = 0
   /** The time of each call in the first visit. */
@@ -169,7 +172,7 @@ export class Visits {
   }
 
   async reference(): Promise<Answer[]> {
-    this.#reference ??= await this.play({ about: 'visiting one server that never restarts' })
+    this.#reference ??= await this.play({ about: 'visiting one server that never restarts', options: BARE })
     return this.#reference
   }
 
@@ -183,6 +186,7 @@ export class Visits {
       if (gaps.length === 0 || this.#variants >= (mayVary ? SEEDS : VARIANTS_MIN)) return gaps
       const varied = await this.play({
         about: 'finding which parts of the answers are random',
+        options: BARE,
         variant: ++this.#variants
       })
       for (const [at, { input }] of this.calls.entries()) {
@@ -230,13 +234,12 @@ export class Visits {
   }
 
   #play(way: Way, isFirst: boolean): Promise<Answer[]> {
-    const { restartsAt = [], freshAt = [], discards, variant = 0, lastAt = this.calls.length - 1 } = way
-    const { lab } = this
+    const { restartsAt = [], options = {}, discards, variant = 0, lastAt = this.calls.length - 1 } = way
+    const lab = this.lab.for(withOptions(this.lab.subject, options))
     lab.progress.begin(way.about, lastAt + 1)
     const clock = variant > 0 ? variedClock(variant) : way.hasReader && !isFirst ? realClock() : this.timeOf.bind(this)
-    return lab.withNode(FIRST_WORLD, async (bench) => {
-      const reader =
-        way.hasReader && this.calls.some(({ isRead }) => isRead) ? new VisitReader(bench, lab, way.keepsReader) : null
+    return lab.withNode({ ...FIRST_WORLD, isPlain: way.endsWithStop === true }, async (bench) => {
+      const reader = way.hasReader && this.calls.some(({ isRead }) => isRead) ? new VisitReader(bench, lab) : null
       const answers: Answer[] = []
       let visitor = new Visitor()
       let restarts = false
@@ -260,12 +263,10 @@ export class Visits {
             const run = await bench.execute(stepOf(toRequest(message, call.input)), { restarts, isKept })
             if (isFirst && ++ledgers === ledger.seq && at < this.firstLookAt) this.firstRuns.set(ledger.seq, run)
             restarts = false
-            const answer = await answerOf(run)
-            reader?.noteChanges(answer.written ?? [])
-            return answer
+            return await answerOf(run)
           }
           const read = async (from: VisitReader): Promise<Answer> => {
-            const response = await from.read(stepOf(Buffer.concat([message, NEWLINE])), freshAt.includes(at))
+            const response = await from.read(stepOf(Buffer.concat([message, NEWLINE])))
             const answer = { ...response, written: null }
             const isProbed = way.isCombined && at >= this.secondUserAt && at < this.secondPassAt
             const marks = readMarks(response)
@@ -274,17 +275,20 @@ export class Visits {
             const sent = await send(!isVoid)
             return { ...(isVoid ? answer : sent), marks }
           }
-          const isSpared = way.isCombined && at >= this.secondPassAt && (await reader?.wouldRestartAgain())
-          const answer =
-            reader && call.isRead && !isSpared ? await read(reader) : await send(!call.isRead || target !== discards)
+          const [beganMs, startsBefore] = [performance.now(), lab.progress.starts]
+          const answer = reader && call.isRead ? await read(reader) : await send(!call.isRead || target !== discards)
           if (isFirst && at < this.firstLookAt && answer.written !== null && answer.status >= 500) break
+          answer.cost = { ms: performance.now() - beganMs, starts: lab.progress.starts - startsBefore }
+          if (way.endsWithStop && at === lastAt) {
+            const idle = { ...numberLedger(ledger.seq + 1), about: '', timeMs: timeMs + 1, users: [], renews: true }
+            answer.savedAtStop = (await answerOf(await bench.execute(idle, { restarts: false, isKept: true }))).written
+          }
           visitor.take(target, answer)
           answers.push(answer)
           lab.progress.advance()
         }
         return answers
       } finally {
-        if (reader !== null && freshAt.length === 0) this.hasRestartedReader = reader.hasRestarted
         await reader?.stop()
       }
     })
