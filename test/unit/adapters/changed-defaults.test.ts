@@ -12,20 +12,25 @@ const adapted = (line: string, release = TODAY): Adapted => ({
 
 const INHERITED = 'http writes=/#inherited= writes=/#inherited=*.log writes=/#inherited=table:hits'
 const [HOME, VERBATIM, ENTROPY, TIMES] = ['home', 'verbatim', 'entropy', 'times'].map((key) => `"${key}": false`)
+const [SHUTDOWN, READER, PROXY] = ['"shutdown": false', '"keepreader": "sqlite"', '"localproxy": true']
+const CHOSEN = 'http shutdown=false keepreader=true disposable= localproxy=false'
 const LINES = '"lines": true'
 const [HIDDEN_CACHE, CACHE, DELETES] = ['[".cache/",', '["cache/",', 'DELETES state/a, state/db/log on']
 const LOCAL = 'data=bin/db/ local=state/a local=bin/db/log local=bin/tmp/'
 
 const CASES: [release: number, old: string, now: string, named: (string | undefined)[]][] = [
-  [4, 'http', 'http', ['["__pycache__/","*.log"]', 'LMDB', '"port"', HOME, VERBATIM, ENTROPY]],
-  [6, 'http', 'http', ['THROWN AWAY', 'LMDB', VERBATIM, ENTROPY]],
-  [9, 'http', 'http', ['LMDB', ENTROPY]],
-  [11, 'http', 'http', [ENTROPY]],
-  [12, 'http', 'http', []],
-  [12, INHERITED, 'http', ['"disposable": ["*.log","table:hits"]']],
-  [12, 'http keeplocks=true portrule=first', 'http', ['LMDB', '"port"']],
-  [12, 'http home=false times=false verbatim=false', 'http', [HOME, VERBATIM, TIMES]],
-  [12, 'http home=false verbatim=false', 'http home=false verbatim=true', []],
+  [4, 'http', 'http', [SHUTDOWN, READER, '["__pycache__/","*.log"]', PROXY, 'LMDB', '"port"', HOME, VERBATIM, ENTROPY]],
+  [6, 'http', CHOSEN, ['LMDB', VERBATIM, ENTROPY]],
+  [9, 'http', CHOSEN, ['LMDB', ENTROPY]],
+  [11, 'http', CHOSEN, [ENTROPY]],
+  [12, 'http', 'http', [SHUTDOWN, READER, '["cache/",".cache/","__pycache__/","*.log"]', PROXY]],
+  [12, 'http', CHOSEN, []],
+  [12, 'http shutdown=true restart=true disposable=', 'http disposable=', [PROXY]],
+  [12, 'http shutdown=false', CHOSEN, ['LOST unless "linger"']],
+  [12, INHERITED, 'http', [SHUTDOWN, READER, '"disposable": ["*.log","table:hits"]', PROXY]],
+  [12, 'http keeplocks=true portrule=first', CHOSEN, ['LMDB', '"port"']],
+  [12, 'http home=false times=false verbatim=false', CHOSEN, [HOME, VERBATIM, TIMES]],
+  [12, 'http home=false verbatim=false', `${CHOSEN} home=false verbatim=true`, []],
   [5, 'stdio', 'http', [HOME, TIMES]],
   [10, `stdio ${LOCAL}`, `stdio ${LOCAL}`, [DELETES, LINES, CACHE, TIMES]],
   [11, 'stdio scratch=true stderr=true', 'stdio stderr=true', [LINES, CACHE, '"stdout": false', TIMES]],
@@ -46,7 +51,7 @@ it.each(CASES)('over release 0.%i with "%s", a deploy of "%s" names %j', (releas
 
   // Each option that it shows is valid, and settles its change.
   for (const change of changes) {
-    const [, key, json] = /set "(\w+)": (true|false|\[.*\])/.exec(change) ?? []
+    const [, key, json] = /set "(\w+)": (true|false|"sqlite"|\[.*\])/.exec(change) ?? []
     if (key === undefined || json === undefined) continue
     const kept = { ...adapted(now), options: { ...adapted(now).options, [key]: JSON.parse(json) } }
     expect(checkOption(key, JSON.parse(json))).toBeNull()

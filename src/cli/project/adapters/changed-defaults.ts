@@ -5,7 +5,6 @@
  *
  * To change a default, add a row to `CHANGES`. Where an option gives the former behaviour, use `ofSwitch`.
  */
-import { DEFAULT_DISPOSABLE } from '../../../adapters/http/disposable.js'
 import { placeLocalPaths } from '../../../adapters/local.js'
 import type { AdaptedCommand, AdapterName, AdapterOptions } from '../../../adapters/options.js'
 import { findAdapterRelease } from '../../../adapters/release.js'
@@ -39,6 +38,12 @@ const hasRetired = (program: AdaptedCommand, key: string): boolean => retiredVal
 const ofSwitch = (key: keyof AdapterOptions, release: number, words: string): Change => ({
   isFormer: (program) => (program.options[key] ?? program.release >= release) === false,
   describe: (options) => (options[key] === undefined ? `${words}. ${keepBy(key, false)}` : null)
+})
+
+const ofServersBefore13 = (describe: Change['describe']): Change => ({
+  adapter: 'http',
+  isFormer: (program) => program.release < 13,
+  describe
 })
 
 export const choosesFirstPort = (program: Adapted): boolean => program.release < 5 || hasRetired(program, 'portrule')
@@ -83,17 +88,32 @@ const CHANGES: Change[] = [
       return `A read that writes or touches any file of the state is refused, even if the command would ignore the error. To let its caches pass, set "disposable": ${JSON.stringify(list)}, unless such a folder holds data`
     }
   },
-  {
-    adapter: 'http',
-    isFormer: (program) => program.release < 7 || hasRetired(program, 'inherited'),
-    describe: ({ disposable }, old) => {
-      if (disposable) return null
-      const inherited = retiredValues(old, 'inherited').filter((entry) => entry !== '')
-      // The oldest adapters kept the sessions and images in such folders.
-      const list = old.release < 7 ? DEFAULT_DISPOSABLE.filter((entry) => !entry.endsWith('cache/')) : inherited
-      return `What a GET writes to ${DEFAULT_DISPOSABLE.join(', ')} is THROWN AWAY, even sessions or images. Any other write needs a ledger, or fails the read. To keep such data, set "disposable": ${JSON.stringify(list)}`
-    }
-  },
+  ofServersBefore13(({ shutdown, linger }, old) => {
+    const unawaited = 'No ledger then waits for a save by a timer, which can be LOST unless "linger" covers it'
+    if (shutdown === undefined && !old.options.shutdown)
+      return `The server is stopped after each ledger with requests, so writes take longer, and sessions in its memory end. To keep it running, set "shutdown": false. ${unawaited}`
+    // Any other project has set this option after the words above, or after `check`.
+    const isUnwarned = shutdown === false && old.options.shutdown === false && linger === undefined
+    return isUnwarned ? `The server keeps running, as "shutdown" is false. ${unawaited}` : null
+  }),
+  ofServersBefore13(({ keepreader }, old) =>
+    keepreader === undefined && !retiredValues(old, 'restart').includes('true')
+      ? `The first page after any write waits for a new server. If the server caches no rows of a database, set "keepreader": ${JSON.stringify(old.options.keepreader ?? 'sqlite')}`
+      : null
+  ),
+  ofServersBefore13(({ disposable }, old) => {
+    if (disposable) return null
+    const inherited = retiredValues(old, 'inherited').filter((entry) => entry !== '')
+    // The oldest adapters kept the sessions and images in folders named cache.
+    const usual = [...(old.release < 7 ? [] : ['cache/', '.cache/']), '__pycache__/', '*.log']
+    const list = old.options.disposable ?? (hasRetired(old, 'inherited') ? inherited : usual)
+    return `A GET that writes to a log or a cache takes a ledger. To throw such writes away, set "disposable": ${JSON.stringify(list)}, unless a file of that name can hold data`
+  }),
+  ofServersBefore13(({ localproxy }) =>
+    localproxy === undefined
+      ? `The server's callers come from a remote address, not from 127.0.0.1, so it may ignore X-Forwarded-For and X-Forwarded-Proto. ${keepBy('localproxy', true)}`
+      : null
+  ),
   {
     adapter: 'http',
     isFormer: (program) => program.release < 10 || hasRetired(program, 'keeplocks'),
