@@ -184,11 +184,11 @@ describe('the alarm about lost writes', NEEDS_WORLD, () => {
 
 describe('the survey', NEEDS_WORLD, () => {
   async function survey(files: Record<string, string>) {
-    const { binary, binargs, keys, install } = (await prepareAdapted(jsonOf({}), files)).contract
+    const { binary, binargs, keys, install } = (await prepareAdapted(jsonOf({ shutdown: false }), files)).contract
     const subject = { binary, binargs, extra: { ...keys, exectimeout: 300_000 }, install }
     const command = adaptedCommandOf(subject) as AdaptedCommand
     const run = { workDir: await makeTempDir(), signal: new AbortController().signal }
-    const found = (await profileProgram(subject, command, [Buffer.from('POST /a')], run)).survey ?? { beside: [] }
+    const found = (await profileProgram(subject, [Buffer.from('POST /a')], run)).survey ?? { beside: [] }
     const { needs } = judgeProfile(found, command.options)
     return { ...found, settings: Object.fromEntries(needs.map(({ key, value }) => [key, value])) }
   }

@@ -90,7 +90,9 @@ it(
     const isNewest = async () => wireOf((await adminRequest(nodes[0], '/v1/config')).agreed) === WIRE.newest
     await waitUntil('the newest wire version', isNewest)
     expect(await post(network, ...paths, '/later')).toEqual(oldAdapter)
-    expect(await callCli(['deploy', ...nodes, project, '--wait', '200'])).toMatchObject({ code: 0 })
+    expect(await callCli(['deploy', ...nodes, project, '--accept-defaults', '--wait', '200'])).toMatchObject({
+      code: 0
+    })
     const newAdapter = await post(network, ...paths, ...paths)
     expect(new Set([...oldAdapter, ...newAdapter]).size).toBe(2)
     await network.stop()

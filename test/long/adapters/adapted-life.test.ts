@@ -100,8 +100,8 @@ describe('data beside the code', () => {
     const [inputs, signal] = [sample.map((text) => Buffer.from(text)), new AbortController().signal]
     const subject = { binary, binargs, extra: { ...extra, exectimeout: 300_000 }, install }
     const command = adaptedCommandOf(subject) as AdaptedCommand
-    const { survey } = await profileProgram(subject, command, inputs, { workDir: await makeTempDir(), signal })
-    const { needs } = judgeProfile(survey ?? { beside: [] }, command.options)
+    const { survey } = await profileProgram(subject, inputs, { workDir: await makeTempDir(), signal })
+    const { needs } = judgeProfile(survey ?? { beside: [] }, { ...command.options, shutdown: false })
     expect(needs.map(({ remedy }) => remedy)).toEqual([PROPOSAL, expect.stringMatching(/^add "linger": \d+ to/)])
   })
 })

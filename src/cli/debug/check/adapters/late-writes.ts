@@ -18,9 +18,7 @@ export function judgeLateWrites(
 ): { needs: Need[]; notes: string[] } {
   const { shutdown = true, linger } = options
   if (shutdown && linger === undefined) return { needs: [], notes: [] }
-  const missed = late.filter(
-    ({ afterMs, isSavedAtEnd }) => afterMs > (linger ?? 0) && !(shutdown && isSavedAtEnd !== false)
-  )
+  const missed = late.filter(({ afterMs, isSavedAtEnd }) => afterMs > (linger ?? 0) && !(shutdown && isSavedAtEnd))
   const timed = missed.filter(({ isDoubtful }) => !isDoubtful)
   // What is saved beside the code reaches the state only once it is data.
   const ending = shutdown || beside.length > 0 ? [] : atShutdown

@@ -75,7 +75,7 @@ function visit(visits: Visits, options: Options): Promise<Answer[]> {
 }
 
 const medianOf = (times: number[]): number => Math.round(times.toSorted((a, b) => a - b)[times.length >> 1] ?? 0)
-const hasStarted = ({ cost }: Answer): boolean => Boolean(cost?.starts)
+const hasStarted = (answer: Answer | undefined): boolean => Boolean(answer?.cost?.starts)
 
 /** Each method returns a speed-up, or the reason against it. */
 class Trials {
@@ -124,7 +124,8 @@ class Trials {
       fewest = starts
       const gain = this.#measure('the first page after a write', answers, ({ written }) => written === null)
       best = typeof gain === 'string' ? gain : { options: { keepreader }, gain, reliesOn }
-      if (answers.filter((answer) => answer.written === null && hasStarted(answer)).length <= 1) break
+      // One more start early on, as for a new file, is not worth a further assumption.
+      if (!hasStarted(answers[this.#last.findLastIndex((each) => each.written === null && hasStarted(each))])) break
     }
     return best
   }
