@@ -207,11 +207,12 @@ export class Lab {
     const now = () => (this.hasTracer ? { ...this.#step, filesSinceS } : null)
     // All nodes had the same descriptors for a stored ledger, so those cannot be why their results differed.
     const shiftsDescriptors = world.shiftsDescriptors && !('site' in subject)
-    const intercept = startInWorld({ ...world, shiftsDescriptors, seed: world.seed + this.round * (SEEDS + 1) }, now)
+    const inWorld = startInWorld({ ...world, shiftsDescriptors, seed: world.seed + this.round * (SEEDS + 1) }, now)
     const browser = isWebServer(subject) && !('site' in subject) ? new Browser() : null
     // A node loses the program's private copy of bin/ (adapters/mirror.ts) only together with the adapter that has made it.
     const installed = [...listOwnFiles(dir), ...(isAdapter ? [MIRROR_FOLDER] : [])]
-    return { world, browser, installed, node: await ScratchNode.open(config, { dir, ...(!world.isPlain && { intercept }) }) }
+    const node = await ScratchNode.open(config, world.isPlain ? { dir } : { dir, intercept: inWorld })
+    return { world, browser, installed, node }
   }
 
   async #create({ senders: _, ...subject }: Subject, dir: string, node: 0 | 1): Promise<NodeConfig> {
