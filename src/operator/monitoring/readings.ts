@@ -123,7 +123,7 @@ function readProgress(node: NodeView, status: NodeStatus): Reading[] {
     ],
     [
       'lag_seconds',
-      'Age of the oldest ledger that this node has not executed, while it is behind; 0 while it is in step.',
+      'Age of the oldest ledger that this node has not executed, while it is behind; 0 while it is caught up.',
       toSeconds(status.lag?.ms ?? 0)
     ],
     [
