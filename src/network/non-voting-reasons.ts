@@ -17,7 +17,7 @@ const REASONS = [
   'unconfirmed',
   'awaits-observers',
   'observer-history',
-  'stalled'
+  'cannot-execute'
 ] as const
 
 /** `other` stands for the bits of a later release. */

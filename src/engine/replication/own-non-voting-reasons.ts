@@ -23,7 +23,7 @@ export function findNonVotingReasons(status: Facts, hasProgram: boolean, history
   if (!status.isValidator && history === OBSERVER_HISTORY) reasons.push('observer-history')
   if (status.diverged !== null) reasons.push('no-state')
   if (!hasProgram) reasons.push('no-program')
-  if (status.lag !== null) reasons.push(hasProgram && canExecute(status) ? 'backlog' : 'stalled')
+  if (status.lag !== null) reasons.push(hasProgram && canExecute(status) ? 'backlog' : 'cannot-execute')
   // An observer whose contract fails, perhaps for lack of an interpreter, would void the executions of a small network.
   if (!status.isValidator && !status.isInAgreement) reasons.push('unconfirmed')
   if (status.awaitedObservers.length > 0) reasons.push('awaits-observers')

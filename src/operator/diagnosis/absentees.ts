@@ -138,7 +138,7 @@ function describeNonVotingReason(reason: NonVotingReason): string {
     'no-state': 'lacks the agreed state',
     'no-program': 'lacks the deployed program',
     backlog: 'is behind with its executions',
-    stalled: 'is behind, and cannot execute',
+    'cannot-execute': 'is behind, and cannot execute',
     unconfirmed: 'has not shown that it computes the agreed results',
     'awaits-observers': 'waits for observers that may have a newer backup',
     'observer-history':
@@ -199,7 +199,7 @@ function adviseOnNonVoting(reason: NonVotingReason, outlook: Outlook): string {
   if (reason === 'backlog')
     return 'wait, and stop no other validator; `hp-p2p status` on that node says whether it gains'
   if (reason === 'observer-history') return 'it then fetches the ledgers that it lacks'
-  return reason === 'other' || reason === 'unconfirmed' || reason === 'stalled'
+  return reason === 'other' || reason === 'unconfirmed' || reason === 'cannot-execute'
     ? `run ${ASK_IT}`
     : `it fetches that from peers; if this persists, ${ASK_IT} says why`
 }

@@ -16,7 +16,7 @@ it('keeps the bits of protocols/network.md', () => {
   expect(decoded(1 + 4 + 8 + 16)).toEqual(['ledgers-lost', 'parent-replaced', 'history-incomplete'])
   expect(decoded(1 + 64 + 128)).toEqual(['no-state', 'no-program'])
   expect(decoded(1 + 512 + 1024 + 2048)).toEqual(['unconfirmed', 'awaits-observers', 'observer-history'])
-  expect(decoded(1 + 4096)).toEqual(['stalled'])
+  expect(decoded(1 + 4096)).toEqual(['cannot-execute'])
 })
 
 it('treats any unknown bit as a reason for not voting', () => {

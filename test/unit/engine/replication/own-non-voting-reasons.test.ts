@@ -31,11 +31,11 @@ it('a node reports a backlog, for which the others pause, only if it can work it
   const failedCopy = { ...HEALTHY.stateRepair, copyFailure: new Error('no peer has the state') }
   const nextCopy = { ...failedCopy, copy: { running: true } as Facts['stateRepair']['copy'] }
 
-  expect(lastOf({}, false)).toBe('stalled')
-  expect(lastOf({ stateRepair: { ...HEALTHY.stateRepair, isDisturbed: true } })).toBe('stalled')
-  expect(lastOf({ failureStreak })).toBe('stalled')
+  expect(lastOf({}, false)).toBe('cannot-execute')
+  expect(lastOf({ stateRepair: { ...HEALTHY.stateRepair, isDisturbed: true } })).toBe('cannot-execute')
+  expect(lastOf({ failureStreak })).toBe('cannot-execute')
   expect(lastOf({ failureStreak, isInAgreement: true })).toBe('backlog')
-  expect(lastOf({ diverged: 'words', stateRepair: failedCopy })).toBe('stalled')
+  expect(lastOf({ diverged: 'words', stateRepair: failedCopy })).toBe('cannot-execute')
   expect(lastOf({ diverged: 'words', stateRepair: nextCopy })).toBe('backlog')
   expect(lastOf({ stateRepair: failedCopy })).toBe('backlog')
 })

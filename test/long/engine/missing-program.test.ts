@@ -9,11 +9,11 @@ import { findFreePort, HOST } from '../../helpers/ports.js'
 
 it('nobody pauses for a validator that cannot install the deployed program', { timeout: 400_000 }, async () => {
   const cluster = await Cluster.create({ contract: 'echo.sh' })
-  const [first, stalled] = [cluster.node(0), cluster.node(3)]
+  const [first, broken] = [cluster.node(0), cluster.node(3)]
   const adminport = await findFreePort()
   await editConfig(first.dir, { adminport })
   await cluster.startAll()
-  const { programs } = contractPaths(stalled.dir)
+  const { programs } = contractPaths(broken.dir)
   await rm(programs, { recursive: true, force: true })
   await writeFile(programs, 'no folder')
   const project = join(cluster.dir, 'project')
@@ -31,7 +31,7 @@ it('nobody pauses for a validator that cannot install the deployed program', { t
   }
   await cluster.waitUntil('a lag without the program', async () => {
     await add()
-    const [own, peer] = await Promise.all([stalled, first].map((node) => node.waitFor('an answer', () => true)))
+    const [own, peer] = await Promise.all([broken, first].map((node) => node.waitFor('an answer', () => true)))
     return (own!.lag?.ms ?? 0) > 2000 && peer!.notVoting?.some(({ found }) => /lacks the deployed program/.test(found))
   })
   const before = await readPausedSeconds()
