@@ -50,9 +50,8 @@ const network = await startNetwork(NAMES.length, { contractid: 'ballot' }, proje
 try {
   const [dir, otherDir] = network.nodes.map((node) => node.dir) as [string, string]
   for (const [index, name] of NAMES.entries()) cli('peers', 'name', dir, (await network.status(index)).publicKey, name)
-  cli('backup', dir, join(folder, 'paris.hpb'))
   await using browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--no-proxy-server'] })
-  const page = await browser.newPage({ viewport: { width: 1200, height: 780 } })
+  const page = await browser.newPage({ viewport: { width: 1200, height: 740 } })
   await page.goto(JSON.parse(cli('console', dir, '--json')).url)
   const users = await Promise.all(network.urls.map((url) => HotPocketClient.connect(url, { sign: true })))
   for (const [user, vote] of VOTES) await users[user]?.request(vote).catch(() => {})

@@ -124,7 +124,7 @@ export const QUERY = v.strictObject({
   limit: v.optional(wholeNumber(Number.MAX_SAFE_INTEGER)),
   seconds: v.optional(wholeNumber(QUERY_SECONDS.most))
 })
-export const LEDGER_SEARCH = v.strictObject({
+const LEDGER_SEARCH = v.strictObject({
   user: v.pipe(
     v.string(),
     v.regex(/^[0-9a-fA-F]{8,64}$/, "must be a user's public key, or at least its first 8 hex digits"),
@@ -186,7 +186,7 @@ export function startQuery(source: Pick<AdminSource, 'query'>, request: QueryReq
   return source.query(request, signal)
 }
 
-export function searchLedgers(source: Pick<AdminSource, 'searchLedgers'>, search: LedgerSearch): unknown {
+function searchLedgers(source: Pick<AdminSource, 'searchLedgers'>, search: LedgerSearch): unknown {
   if (source.searchLedgers === undefined) throw new AdminError('not-found', 'this node does not search its ledgers')
   return source.searchLedgers(search)
 }

@@ -7,12 +7,10 @@ import { LOG_FILES, type LogSource } from '../../base/logs/index.js'
 import { AdminError } from '../admin-api/errors.js'
 import {
   FIELDS,
-  LEDGER_SEARCH,
   parseBody,
   QUERY,
   REQUEST_SEARCH,
   SETTING_APPROVAL,
-  searchLedgers,
   searchRequests,
   startQuery,
   VALIDATOR_APPROVALS
@@ -45,7 +43,6 @@ const PROGRAM = v.strictObject({ hash: FIELDS.hash })
 const REVIEW = v.strictObject({ hash: FIELDS.hash, again: v.optional(v.boolean(), false) })
 /** The node alone chooses the file, so that a session cannot put the node's key where it could fetch it. */
 const BACKUP = v.strictObject({})
-const SEARCH = v.pick(LEDGER_SEARCH, ['user', 'from'])
 const LOCAL_SEARCH = v.strictObject({
   ...REQUEST_SEARCH.entries,
   timeZone: v.optional(v.pipe(v.string(), v.check(isTimeZone, 'this node does not know that time zone')))
@@ -73,45 +70,31 @@ const READS = new Map<string, Read>([
   ])
 ])
 
+function change<S extends v.GenericSchema>(
+  schema: S,
+  run: (source: ConsoleSource, body: v.InferOutput<S>, signal: AbortSignal) => unknown
+): Change {
+  return (source, body, signal) => run(source, parseBody(schema, body), signal)
+}
+
+function approveDeploy({ deploys, backups }: ConsoleSource, { hash }: { hash: string }): unknown {
+  if (backups.progress().state === 'running') throw new AdminError('refused', 'a backup is being made: wait for it')
+  return deploys.approve(hash)
+}
+
 const CHANGES = new Map<string, Change>([
-  ['/v1/wishes', ({ admin }, body) => admin.approve({ wish: parseBody(APPROVAL, body).wish })],
-  ['/changes/preview', ({ changes }, body) => changes.preview(parseBody(APPROVAL, body).wish)],
-  ['/changes/withdraw', ({ changes }, body) => changes.withdraw(parseBody(CHANGE, body).wish)],
-  [
-    '/changes/follow',
-    ({ changes }, body) => {
-      const { wish, afterSeq } = parseBody(FOLLOWED, body)
-      return changes.follow(wish, afterSeq)
-    }
-  ],
-  ['/v1/ledgers/search', ({ admin }, body) => searchLedgers(admin, parseBody(SEARCH, body))],
-  ['/v1/ledgers/requests', ({ admin }, body) => searchRequests(admin, parseBody(LOCAL_SEARCH, body))],
-  [
-    '/deploys/review',
-    ({ deploys }, body) => {
-      const { hash, again } = parseBody(REVIEW, body)
-      return deploys.review(hash, again)
-    }
-  ],
-  [
-    '/deploys/approve',
-    ({ deploys, backups }, body) => {
-      const { hash } = parseBody(PROGRAM, body)
-      if (backups.progress().state === 'running') throw new AdminError('refused', 'a backup is being made: wait for it')
-      return deploys.approve(hash)
-    }
-  ],
-  [
-    '/backup',
-    ({ backups }, body) => {
-      parseBody(BACKUP, body)
-      return backups.start()
-    }
-  ],
-  ['/v1/state/query', ({ admin }, body, signal) => startQuery(admin, parseBody(SHORT_QUERY, body), signal)],
-  ['/v1/peers/connect', ({ admin }, body) => admin.connectPeer(parseBody(ADDRESS, body).address)],
-  ['/v1/peers/ban', ({ admin }, body) => admin.banPeer({ peer: parseBody(PEER, body).peer })],
-  ['/v1/peers/unban', ({ admin }, body) => admin.unbanPeer(parseBody(PEER, body).peer)]
+  ['/v1/wishes', change(APPROVAL, ({ admin }, { wish }) => admin.approve({ wish }))],
+  ['/changes/preview', change(APPROVAL, ({ changes }, { wish }) => changes.preview(wish))],
+  ['/changes/withdraw', change(CHANGE, ({ changes }, { wish }) => changes.withdraw(wish))],
+  ['/changes/follow', change(FOLLOWED, ({ changes }, { wish, afterSeq }) => changes.follow(wish, afterSeq))],
+  ['/v1/ledgers/requests', change(LOCAL_SEARCH, ({ admin }, search) => searchRequests(admin, search))],
+  ['/deploys/review', change(REVIEW, ({ deploys }, { hash, again }) => deploys.review(hash, again))],
+  ['/deploys/approve', change(PROGRAM, approveDeploy)],
+  ['/backup', change(BACKUP, ({ backups }) => backups.start())],
+  ['/v1/state/query', change(SHORT_QUERY, ({ admin }, request, signal) => startQuery(admin, request, signal))],
+  ['/v1/peers/connect', change(ADDRESS, ({ admin }, { address }) => admin.connectPeer(address))],
+  ['/v1/peers/ban', change(PEER, ({ admin }, { peer }) => admin.banPeer({ peer }))],
+  ['/v1/peers/unban', change(PEER, ({ admin }, { peer }) => admin.unbanPeer(peer))]
 ])
 
 /** Finds what a GET request asks for. */

@@ -171,15 +171,7 @@ export interface ConsoleBackups {
 export interface ConsoleSource {
   admin: Pick<
     AdminSource,
-    | 'integrations'
-    | 'ledger'
-    | 'searchLedgers'
-    | 'searchRequests'
-    | 'query'
-    | 'approve'
-    | 'connectPeer'
-    | 'banPeer'
-    | 'unbanPeer'
+    'integrations' | 'ledger' | 'searchRequests' | 'query' | 'approve' | 'connectPeer' | 'banPeer' | 'unbanPeer'
   >
   changes: ConsoleChanges
   deploys: DeployReviews

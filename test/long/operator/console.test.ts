@@ -1,9 +1,9 @@
 /** An operator in Paris uses the console of one of four validators, through Caddy with TLS. The tests build on each other. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { open as openFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import { describe, expect, it } from 'vitest'
 import { findInPath } from '../../../src/base/util/executable.js'
@@ -161,10 +161,12 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     await propose(CREATE, DELETE)
     await press('Review deploy')
     await see('make a backup first')
-    await page.route('**/api/backup', (route) => route.abort(), { times: 1 })
+    const { backups } = contractPaths(own.dir)
+    writeFileSync(backups, 'no folder')
     await press('Make a backup')
-    await see('the node does not answer')
+    await see('No backup was made')
     expect(await button('Approve deploy').isDisabled()).toBe(true)
+    rmSync(backups)
     const before = await backUp()
     await press('Approve deploy')
     await see(/Deploy program \w+: it is in force/)
@@ -172,7 +174,7 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     await open('Health')
     for (let count = 0; count < 4; count++) await backUp()
     await see(`${before} is kept, because it is the last from before the deploy`)
-    expect([existsSync(before), readdirSync(dirname(before)).length]).toEqual([true, 4])
+    expect([existsSync(before), readdirSync(backups).length]).toEqual([true, 4])
   })
 
   it('says why a deploy was undone', async () => {

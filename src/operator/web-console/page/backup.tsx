@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import { formatBytes } from '../../../base/util/format.js'
 import type { BackupProgress } from '../types.js'
 import { Loaded, POLL_MS, useData } from './loading.js'
-import { Button, Notice, useAction } from './parts.js'
+import { Button, Notice } from './parts.js'
 import { request } from './requests.js'
 
 function Outcome({ progress }: { progress: BackupProgress }) {
@@ -18,33 +18,18 @@ function Outcome({ progress }: { progress: BackupProgress }) {
 
 /** `isAwaited` holds from the click until a backup has succeeded. */
 export function useBackup(): { button: Children; outcome: Children; isAwaited: boolean } {
-  const [starting, run, isStarting] = useAction()
-  const [clicks, setClicks] = useState({ made: 0, started: 0 })
-  const isStarted = clicks.made > 0 && clicks.started === clicks.made
+  const [turn, setTurn] = useState(0)
   const data = useData<BackupProgress | null>({
-    key: ['backup', clicks],
-    load: async (signal) => (isStarted ? await request('backup', { signal }) : null),
+    key: ['backup', turn],
+    // The first call starts the backup. Repeating it is harmless.
+    load: async (signal, known) =>
+      turn === 0 ? null : await request('backup', { ...(!known && { body: {} }), signal }),
     refreshMs: (progress) => progress?.state === 'running' && POLL_MS
   })
-  const start = async (): Promise<void> => {
-    const made = clicks.made + 1
-    setClicks({ ...clicks, made })
-    await request('backup', { body: {} })
-    setClicks({ made, started: made })
-  }
+  const state = data.value?.state
   return {
-    button: (
-      <Button
-        label="Make a backup"
-        disabled={isStarting || data.value?.state === 'running'}
-        onClick={() => run(start)}
-      />
-    ),
-    outcome: isStarted ? (
-      <Loaded data={data}>{(progress) => progress && <Outcome progress={progress} />}</Loaded>
-    ) : (
-      starting
-    ),
-    isAwaited: clicks.made > 0 && data.value?.state !== 'done'
+    button: <Button label="Make a backup" disabled={state === 'running'} onClick={() => setTurn(turn + 1)} />,
+    outcome: turn > 0 && <Loaded data={data}>{(progress) => progress && <Outcome progress={progress} />}</Loaded>,
+    isAwaited: turn > 0 && state !== 'done'
   }
 }

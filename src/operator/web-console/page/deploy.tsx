@@ -12,14 +12,13 @@ import { request } from './requests.js'
 
 const LINE_TONES: Record<string, Tone> = { '+': 'good', '-': 'bad', '@': 'plain' }
 
-function Printed({ title, text, isDiff = false }: { title: string; text: string; isDiff?: boolean }) {
-  if (text === '') return null
+function Differences({ text }: { text: string }) {
   return (
-    <section aria-label={title}>
-      <h3>{title}</h3>
+    <section aria-label="What differs">
+      <h3>What differs</h3>
       <div class="log mono">
         {text.split('\n').map((line, index) => (
-          <div key={index} class={isDiff ? LINE_TONES[line.charAt(0)] : undefined}>
+          <div key={index} class={LINE_TONES[line.charAt(0)]}>
             {visible(line)}
           </div>
         ))}
@@ -84,8 +83,8 @@ function Findings({ differences, dryRun, notes, refusal, isDone, startMs }: Depl
       {isDone && differences !== null && <Notice {...verdictOf(dryRun)} />}
       {dryRun?.changes && <p class="empty">It used the data of {formatMoment(startMs)}.</p>}
       {dryRun?.changes && <DataChanges changes={dryRun.changes} />}
-      <Printed title="Notes" text={notes} />
-      <Printed title="What differs" text={differences ?? ''} isDiff />
+      {notes && <Notice tone="warn" text="Notes of the dry run:" lines={notes.split('\n')} />}
+      {differences && <Differences text={differences} />}
       {refusal !== null && <Notice tone="bad" text={`This cannot be approved here: ${refusal}.`} />}
     </>
   )

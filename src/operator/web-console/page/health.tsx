@@ -1,6 +1,7 @@
 /** The verdicts of the commands: that of `hp-p2p status` for the first screen, and that of `doctor` as the Health view. */
 
 import { useState } from 'preact/hooks'
+import { formatCount } from '../../../base/util/format.js'
 import { ALL_IS_WELL, judgeChecks, summarize } from '../../admin-api/conditions.js'
 import type { CheckState, DoctorCheck } from '../../admin-api/index.js'
 import { describeSurvival } from '../../admin-api/resilience-words.js'
@@ -52,11 +53,14 @@ export function Verdict({ overview, details }: Snapshot) {
         {survival && <Prose text={`The network survives ${survival.replace(' -> ', '. To change that, ')}.`} />}
       </header>
       {conditions.length > 0 && (
-        <ul class="checks">
-          {details?.causes.map(({ severity, title, cause, remedy }, index) => (
-            <Finding key={index} state={severity} name={title} found={cause} advice={remedy} />
-          )) ?? conditions.map(({ severity, code }, index) => <Finding key={index} state={severity} name={code} />)}
-        </ul>
+        <details open={tone !== 'good'}>
+          <summary hidden={tone !== 'good'}>{formatCount(conditions.length, 'note')}</summary>
+          <ul class="checks">
+            {details?.causes.map(({ severity, title, cause, remedy }, index) => (
+              <Finding key={index} state={severity} name={title} found={cause} advice={remedy} />
+            )) ?? conditions.map(({ severity, code }, index) => <Finding key={index} state={severity} name={code} />)}
+          </ul>
+        </details>
       )}
       {undone && <Notice tone="warn" text={`Last deploy: ${undone}.`} lines={printed} />}
     </section>

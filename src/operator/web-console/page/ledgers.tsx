@@ -1,7 +1,7 @@
 /** The console's Ledgers view: a table of recent ledgers, and a dialog with one ledger's inputs and outputs. */
 import { useState } from 'preact/hooks'
 import { formatBytes } from '../../../base/util/format.js'
-import type { ContentView, LedgersFound, LedgerView } from '../../admin-api/index.js'
+import type { ContentView, LedgerView } from '../../admin-api/index.js'
 import type { Details, LedgerRow, Overview, Snapshot } from '../types.js'
 import { Loaded, POLL_MS, useData } from './loading.js'
 import { namerOf } from './members.js'
@@ -23,8 +23,6 @@ import {
   visibleLines
 } from './parts.js'
 import { request } from './requests.js'
-
-const LEDGERS_PER_SEARCH = 20
 
 /** The other results, `ok` and `failed`, need no translation. */
 const RESULT_WORDS: Record<string, string> = { void: 'discarded (void)', 'state-only': 'outputs dropped' }
@@ -120,55 +118,16 @@ function LedgerContent({ ledger, details }: { ledger: LedgerView; details: Detai
   )
 }
 
-/** Searches backwards through the kept ledgers, a part at a time, until the wanted number is found. */
-function LedgersOfUser({ user, choose }: { user: string; choose: (name: string) => void }) {
-  const [wanted, setWanted] = useState(LEDGERS_PER_SEARCH)
-  const data = useData<LedgersFound>({
-    key: ['ledgers', user],
-    async load(signal, known) {
-      const part = await request<LedgersFound>('v1/ledgers/search', { body: { user, from: known?.next }, signal })
-      return { ledgers: [...(known?.ledgers ?? []), ...part.ledgers], next: part.next }
-    },
-    isPartial: ({ ledgers, next }) => next !== null && ledgers.length < wanted
-  })
-  const show = ({ ledgers, next }: LedgersFound) => (
-    <>
-      <Table
-        rows={ledgers}
-        keyOf={({ seq }) => seq}
-        empty={next === null ? 'No ledger that this node keeps has an input of this user.' : 'None so far.'}
-        columns={[
-          ['Ledger', ({ seq }) => <Button label={String(seq)} class="link" onClick={() => choose(String(seq))} />],
-          ['Time', ({ time }) => formatMoment(Date.parse(time))],
-          ['Inputs of all users', ({ inputs }) => formatNumber(inputs), 'number']
-        ]}
-      />
-      {next !== null && data.state === 'ready' && (
-        <footer>
-          <Button label="Search older ledgers" onClick={() => setWanted(ledgers.length + LEDGERS_PER_SEARCH)} />
-        </footer>
-      )}
-    </>
-  )
-  return (
-    <Loaded data={data} busy="Searching…">
-      {show}
-    </Loaded>
-  )
-}
-
 export function Ledgers({ overview, details }: Snapshot) {
   const [paused, setPaused] = useState<Overview | null>(null)
   const [hidesIdle, setHidesIdle] = useState(false)
   const [chosen, choose] = useState<string | null>(null)
-  const [user, setUser] = useState<string | null>(null)
   const { ledgers, eventful } = paused ?? overview
   const tools = (
     <>
       <Toggle label="Hide idle" isOn={hidesIdle} set={setHidesIdle} />
       <Toggle label="Pause" isOn={paused !== null} set={(isOn) => setPaused(isOn ? overview : null)} />
       {details !== null && <Prompt label="Ledger number or hash" button="Show" onSubmit={choose} />}
-      {details !== null && <Prompt label="User’s key" button="Find" onSubmit={setUser} />}
     </>
   )
   return (
@@ -188,11 +147,6 @@ export function Ledgers({ overview, details }: Snapshot) {
           ['Run time', ({ durationMs }) => formatDuration(durationMs), 'number wide']
         ]}
       />
-      {user !== null && details !== null && (
-        <Dialog title={`Ledgers of user ${user.slice(0, 16)}`} onClose={() => setUser(null)}>
-          <LedgersOfUser user={user} choose={choose} />
-        </Dialog>
-      )}
       {chosen !== null && (
         <Dialog title={`Ledger ${chosen.slice(0, 16)}`} onClose={() => choose(null)}>
           {details === null ? (

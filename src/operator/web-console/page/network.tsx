@@ -19,7 +19,6 @@ import {
   formatMoment,
   formatNumber,
   Prompt,
-  ShortKey,
   SignInHint,
   Table,
   useAction,
@@ -115,11 +114,7 @@ export function Network(snapshot: Snapshot) {
   const keyOf = ({ publicKey }: { publicKey: string | null }) => publicKey
   const node: Column<{ publicKey: string | null }> = [
     'Node',
-    ({ publicKey }) => (
-      <button type="button" class="link" onClick={() => choose(publicKey)}>
-        {details?.names[publicKey ?? ''] ?? <ShortKey of={publicKey ?? ''} />}
-      </button>
-    )
+    ({ publicKey }) => <Button label={nameOf(publicKey ?? '')} class="link" onClick={() => choose(publicKey)} />
   ]
   const state: Column<Member> = [
     'Status',

@@ -129,13 +129,7 @@ export function Table<Row>(props: {
           <tr>
             {columns.map(([title, , classes], column) => (
               <th key={title} class={classes} aria-sort={directionOf(column)}>
-                {sorting ? (
-                  <button type="button" class="link" onClick={() => sortBy(column)}>
-                    {title}
-                  </button>
-                ) : (
-                  title
-                )}
+                {sorting ? <Button label={title} class="link" onClick={() => sortBy(column)} /> : title}
               </th>
             ))}
           </tr>
