@@ -6,6 +6,7 @@ import { IS_SANDBOXED, isAlive, listGroup, listSandboxed } from '../machine.js'
 import type { AdapterOptions } from '../options.js'
 import { failLedger, NOT_FOUND, type Start, signalQuietly, startProgram, warnOperator } from '../program.js'
 import { awaitEnd, endProcesses, Quiet } from '../quiet.js'
+import { world } from '../world.js'
 import type { CommandLine } from './command-line.js'
 import { ErrorStream } from './printed.js'
 import { HAS_HELPERS, type RunFolders } from './run-folders.js'
@@ -13,8 +14,18 @@ import { openStreams } from './streams.js'
 
 /** The limit on CPU time, as a multiple of the timeout. It kills a run whose adapter has died. */
 const ORPHAN_FACTOR = 16
-/** Without the option `linger`, a request waits this long for the processes that its program has left behind. */
+/** Without the option `linger`, a run waits this long for the processes that its program has left behind. */
 const LEFTOVERS_MS = 1000
+/** Their timers of this further time then run at once. */
+const DRAIN_MS = 60_000
+const LEFT = 'the program has left a process behind'
+const SET_LINGER = 'set "linger" in "adapteroptions" of contract.json'
+const STILL_BUSY = { cut: 'time', failure: `${LEFT}, which was still busy at the timeout` } as const
+const READ_HAS_LEFTOVERS = {
+  cut: null,
+  failure: `${LEFT}, which may have more to save: send a request. If it never has, its operators can ${SET_LINGER} to 0`
+}
+const STOPPED = `${LEFT}, which was stopped. To say by when it has saved all, ${SET_LINGER}`
 
 export type Place = Pick<Start, 'stateDir' | 'guard'>
 
@@ -46,22 +57,35 @@ function describeExit(code: number | null, signal: string | null): string | null
  */
 const listLeftovers = (group: number): number[] => (IS_SANDBOXED ? listSandboxed().filter(isAlive) : listGroup(group))
 
-/** A program may leave its saving to a process in the background. */
-async function awaitLeftovers(group: number, endMs: number, linger: number | undefined): Promise<void> {
+/**
+ * A program may leave its saving to a process in the background. Returns why the run has failed, if such a process may have
+ * had more to save. With `linger`, the project has said when all is saved.
+ */
+async function endLeftovers(group: number, endMs: number, { linger }: AdapterOptions, isRead: boolean) {
   const pids = () => listLeftovers(group)
   const leftMs = () => Math.max(0, endMs - runningNow())
-  if (await awaitEnd(pids, Math.min(linger ?? LEFTOVERS_MS, leftMs()))) return
-  await new Quiet(pids).wait(leftMs())
+  const settle = () => new Quiet(pids, false).wait(leftMs())
+  if (await awaitEnd(pids, Math.min(linger ?? LEFTOVERS_MS, leftMs()))) return null
+  let isQuiet = await settle()
+  if (linger === undefined && isQuiet && world.isLogical && pids().length > 0) {
+    world.endRequest()
+    world.runAhead(DRAIN_MS, 'monotonic')
+    world.releaseTimers()
+    isQuiet = await settle()
+  }
+  const isLeft = pids().length > 0
   await endProcesses(pids, Math.min(LEFTOVERS_MS, leftMs()))
-  if (linger === 0) return
-  warnOperator(
-    'the program has left a process behind, which was stopped. If that saves by a timer, set the option `linger` in "adapteroptions" of contract.json'
-  )
+  if (linger !== undefined || !isLeft) return null
+  if (!isQuiet) return STILL_BUSY
+  // No timer of a read can be run ahead.
+  if (isRead) return READ_HAS_LEFTOVERS
+  warnOperator(STOPPED)
+  return null
 }
 
 /** Runs the program as the leader of a new process group, and leaves no process of that group behind. */
 export function runCommand({ words, input, folders, ...start }: Command, options: AdapterOptions): Promise<Run> {
-  const { timeout, home, linger } = options
+  const { timeout, home } = options
   const cpuSeconds = ORPHAN_FACTOR * timeout
   // Only a command line pays for these, which take a further process.
   const needsStreams = options.input === 'arguments' && process.platform === 'linux'
@@ -107,7 +131,7 @@ export function runCommand({ words, input, folders, ...start }: Command, options
       await Promise.all(endings)
       cancelTimeout()
       const group = child.pid as number
-      if (cut === null && code === 0) await awaitLeftovers(group, endMs, linger)
+      if (cut === null && code === 0) cut = await endLeftovers(group, endMs, options, 'HP_READONLY' in start.env)
       else await endProcesses(() => listLeftovers(group), 0)
       resolve({
         stdout: Buffer.concat(stdout),

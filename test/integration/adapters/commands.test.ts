@@ -81,6 +81,29 @@ describe('a command', skipFor(findTracingLack()), () => {
     expect([await read(JSON.stringify(args)), await read('fail')]).toEqual([shown, answers[2]])
   })
 
+  it('keeps what a process in the background saves by a timer, which a read must not promise', async () => {
+    const saving = (name: string) => `(sleep 30; date +%s > ${name}) >/dev/null 2>&1 & echo saved`
+    const scripts = [saving('late'), 'cat late; date +%s.%N', saving('later'), 'cat later']
+    const [one, other] = [await open(), await open()]
+    expect(await one.read(saving('late'))).toMatch(/may have more to save: send a request.*"linger"/)
+    const { answers, stateRoot } = await one.send(scripts)
+    expect(answers).toEqual([
+      'saved',
+      expect.stringMatching(/^\d+\n\d+\.\d+$/),
+      'saved',
+      expect.stringMatching(/^\d+$/)
+    ])
+    expect(await other.send(scripts)).toMatchObject({ answers, stateRoot })
+    expect(await (await open({ linger: 0 })).read('sleep 30 >/dev/null 2>&1 & echo found')).toBe('found')
+  })
+
+  it('fails if a process in the background is still at work at the timeout', async () => {
+    const { send, dir } = await open({ timeout: 2 })
+    const { answers } = await send(['echo > half; (while :; do :; done) >/dev/null 2>&1 & echo saved'])
+    expect(answers).toEqual([expect.stringMatching(/still busy at the timeout|took more than/)])
+    expect(existsSync(join(dir, 'state/half'))).toBe(false)
+  })
+
   it('finds its folders empty in each run, whatever the last one has left', async () => {
     const { send, read, dir } = await open({ local: ['state/var/', 'state/pid'] })
     const script = `set -e; test ! -e pid; echo > pid; for at in $TMPDIR $XDG_CACHE_HOME $XDG_RUNTIME_DIR var; do ls -A $at; echo > $at/f; done; odd=/tmp/$(printf '\\377'); mkdir $odd $odd/in; chmod 0 $odd; echo new`
