@@ -100,6 +100,8 @@ export interface Execution {
   /** Counts as one of a new network's first ledgers, whatever its number. Only `check` sets it. */
   isYoung?: true
   undone?: UndoneRequest[]
+  /** How the calls of `collect` and `median` ended on the network, in base64. Only a replay sets it. */
+  partyRecord?: string | undefined
   /** Requests may exceed their budget, because the network has already kept this execution. */
   isUntimed?: boolean
   program?: DeployedProgram

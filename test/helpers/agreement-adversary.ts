@@ -23,6 +23,8 @@ export interface Plan {
   fixedDelayMs?: number
   /** The faulty validators were silent in the call before. */
   isKnownAbsent?: boolean
+  /** So many honest validators have no usable value. */
+  unusable?: number
 }
 
 /** All that one honest node took in and gave out. The last one of a run is an observer. */
@@ -47,6 +49,7 @@ interface Scene<Value> {
 /** A call of the party line, and the lies that are peculiar to it. */
 interface Call<Value, Result> {
   drawValue(random: Random, node: string): Value
+  unusable: Value
   start(value: Value, options: AgreementOptions): Pick<Agreement<never, Result>, 'take' | 'step' | 'result'>
   /** Tells a node the liar's value and report. */
   open(scene: Scene<Value>, tell: (vote: Vote) => void): void
@@ -55,7 +58,8 @@ interface Call<Value, Result> {
   propose(scene: Scene<Value>, round: number, shared: Random, tell: (vote: Vote) => void): void
 }
 
-const MEDIAN: Call<number, number> = {
+const MEDIAN: Call<number | null, number> = {
+  unusable: null,
   drawValue: (random) => random.between(0, 9),
   start: (value, options) => new Median(value, options),
   open(scene, tell) {
@@ -77,6 +81,7 @@ export const LIARS_VALUES = [...USABLE_LIES, '1']
 export const hashOf = (json: string): string => createHash('sha256').update(json).digest('hex')
 
 const COLLECT: Call<string, Record<string, string>> = {
+  unusable: '"rejected"',
   drawValue: (_, node) => `"of ${node}"`,
   start: (value, options) => new Collect(value, options, (json) => json !== '"rejected"'),
   open({ random }, tell) {
@@ -105,7 +110,7 @@ export const runMedian = (plan: Plan) => run(MEDIAN, plan)
 export const runCollect = (plan: Plan) => run(COLLECT, plan)
 
 function run<Value, Result>(call: Call<Value, Result>, plan: Plan): Trace<Value, Result>[] {
-  const { seed, validators, fault, isTimely, fixedDelayMs, isKnownAbsent } = plan
+  const { seed, validators, fault, isTimely, fixedDelayMs, isKnownAbsent, unusable = 0 } = plan
   const random = new Random(seed)
   const unl = Array.from({ length: validators }, (_, index) => `v${index}`)
   const faulty = random.shuffle(unl).slice(0, fault === 'none' ? 0 : Math.floor((validators - 1) / 3))
@@ -123,12 +128,12 @@ function run<Value, Result>(call: Call<Value, Result>, plan: Plan): Trace<Value,
     if (!slowness.has(kind + to)) slowness.set(kind + to, random.pick([20, 20, 20, 300, 3000]))
     return random.between(1, slowness.get(kind + to) as number)
   }
-  const traces = honest.map((self): Trace<Value, Result> => {
+  const traces = honest.map((self, index): Trace<Value, Result> => {
     return {
       unl,
       self,
       absent,
-      value: call.drawValue(random, self),
+      value: index < unusable ? call.unusable : call.drawValue(random, self),
       steps: [],
       said: [],
       result: null,
@@ -157,7 +162,9 @@ function run<Value, Result>(call: Call<Value, Result>, plan: Plan): Trace<Value,
         send(liar, to, random.chance(0.02) ? random.pick(JUNK) : vote, random.pick([0, 0, random.between(0, 1500)]))
       }
       if (kind === 'value' && to === speaker) {
+        if (unusable > 0 && random.chance(0.5)) tell(['value', 0, call.unusable])
         call.open(scene, tell)
+        if (unusable > 0 && random.chance(0.5)) tell(['echo', 0, 'none'])
         if (random.chance(0.1))
           for (const forged of ['ready', 'commit', 'done']) tell([forged, 0, call.drawChoice(scene)])
       } else if (kind === 'leave') {

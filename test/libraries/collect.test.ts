@@ -69,6 +69,23 @@ describe('party.collect', () => {
     expect(await ada.request('go')).toEqual([`${2n ** 70n + 1n}`, [null, null, null, null]])
   })
 
+  it('leaves the same record on all nodes of a call that a failed request has left behind, and shows no event', async () => {
+    const network = await startNetwork(
+      join(
+        await writeGuideMultisig(`serve(async (_, { party, node, unl }) => {
+          const left = party.collect(1)
+          await (node === unl[0] ? left : party.receive(0))
+          throw new Error()
+        })`),
+        'bin/contract.mjs'
+      )
+    )
+    const log = vi.spyOn(console, 'error').mockImplementation(() => {})
+    onTestFinished(() => log.mockRestore())
+    await expect(network.user('ada').request('go')).rejects.toThrow('the contract failed')
+    expect(network.events).toEqual([])
+  })
+
   it.each([
     ['a median', 'party.median(1)'],
     ['a refused call', 'party.collect(1, { accept: () => false }).catch(() => {})']

@@ -4,9 +4,11 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { CLOCK_KEY, JOB_INDEXES } from '../../src/base/model/jobs.js'
+import { usersOutputsOf } from '../../src/base/model/reserved-keys.js'
 import { STOP_REASONS } from '../../src/base/model/stop.js'
 import { WIRE } from '../../src/base/model/wire.js'
 import { PACKAGE_DIR } from '../../src/base/util/package.js'
+import { findPartyRecord } from '../../src/cli/debug/replay/party-record.js'
 import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contract/index.js'
 import { numberOf } from '../../src/sdk/node/marks.js'
 import { makeTempDir } from '../helpers/cluster.js'
@@ -16,9 +18,12 @@ import { makeConfig } from '../unit/consensus/helpers.js'
 
 const UNL = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(64))
 const [SELF, B, C, D] = UNL as [string, string, string, string]
+/** The seconds that an execution may wait. They pass after the ledger's time, from which a pause counts. */
+const WAIT = 15
 const USER = '1'.repeat(64)
 
-/** A message is a call and its timeout in ms, `wait` and the ledger's limit in ms, `job` and a name, or the jobs' `timeout`. */
+/** A message is a call and its timeout in ms, `wait` and the ledger's limit in ms, `job` and a name, or the jobs' `timeout`.
+ * `room` limits the bytes of events, `large` collects a text of that length, and `emit` imitates a record for that key. */
 const SOURCES = {
   node: `import { limits, serve } from './hp-contract.mjs'
 const call = (party, name, timeoutMs) =>
@@ -26,6 +31,9 @@ const call = (party, name, timeoutMs) =>
 serve(async ({ text }, ledger) => {
   const [name, word] = text.split(' ')
   if (name === 'wait') limits.partyWaitMs = Number(word)
+  else if (name === 'room') limits.allEventBytes = Number(word)
+  else if (name === 'large') await ledger.party.collect('é'.repeat(Number(word)))
+  else if (name === 'emit') ledger.emitTo([word, word], 'party', 'e30=')
   else if (name === 'job') ledger.schedule(word, { at: ledger.time })
   else if (name === 'timeout') ledger.state.set('timeout', Number(word))
   else await call(ledger.party, name, Number(word))
@@ -37,6 +45,9 @@ def call(party, name, ms):
 def handle(request, ledger):
     name, word = request.text.split(" ")
     if name == "wait": Limits.party_wait_seconds = int(word) / 1000
+    elif name == "room": Limits.all_event_bytes = int(word)
+    elif name == "large": ledger.party.collect("é" * int(word))
+    elif name == "emit": ledger.emit_to([word, word], "party", "e30=")
     elif name == "spin":
         while True: pass
     elif name == "job": ledger.schedule(word, at=ledger.time)
@@ -81,14 +92,88 @@ async function start(language: keyof typeof SOURCES, budgetMs = 20_000) {
     const execution = { seq: ++seq, lcl: SELF, timeMs: time * 1000, unl: UNL.toReversed(), users, config }
     const outcome = await runner.execute({ ...execution, continues: true, ...more })
     expect(outcome.reason).toBeNull()
-    const answers = Buffer.concat(outcome.outputs.map(({ content }) => content)).toString()
+    const answers = Buffer.concat(usersOutputsOf(outcome.outputs).map(({ content }) => content)).toString()
+    const partyRecord = findPartyRecord(outcome.outputs)
     const pause = outcome.jobs?.nextMs === undefined ? null : outcome.jobs.nextMs / 1000 - time
-    return { ...outcome, sent, answers, pause, verdicts: Object.fromEntries(outcome.party?.verdicts ?? []) }
+    return {
+      ...outcome,
+      sent,
+      answers,
+      pause,
+      partyRecord,
+      verdicts: Object.fromEntries(outcome.party?.verdicts ?? [])
+    }
   }
   return { run, log: () => readFile(join(dir, 'log/contract.stderr.log'), 'utf8') }
 }
 
+const decode = (record = 'e30='): unknown => JSON.parse(Buffer.from(record, 'base64').toString())
+const encode = (entries: unknown) => ({ partyRecord: Buffer.from(JSON.stringify(entries)).toString('base64') })
+const NO_SET = 'the validators agreed on no set of values'
+
 for (const language of ['node', 'python'] as const) {
+  describe(`the record of the party line in ${language}`, needsLanguage(language), () => {
+    it('has each value and refusal, and gives the same outputs again without a message', async () => {
+      const { run } = await start(language)
+      const lines = ['collect 10000', 'median 10000', 'collect 0', 'large 30000']
+      const live = await run(lines, { ...ALL, [C]: 'wrong' })
+      const large = Array(4).fill(`"${'é'.repeat(30_000)}"`)
+      expect(decode(live.partyRecord)).toEqual({ '1.1': ['1', '1', null, '1'], '2.1': 1, '3.1': NO_SET, '4.1': large })
+      const replayed = await run(lines, {}, 1000, { partyRecord: live.partyRecord })
+      expect(replayed.sent).toEqual([])
+      expect(replayed.outputs.map(({ content }) => `${content}`)).toEqual(
+        live.outputs.map(({ content }) => `${content}`)
+      )
+    })
+
+    it('is the same for a request that is refused at once and for one that times out', async () => {
+      const { run } = await start(language)
+      const refused = await run(['collect 10000'], { ...ALL, [C]: 'wrong', [D]: 'wrong' })
+      const late = await run(['collect 20'])
+      expect([refused.party?.hasTimedOut, late.party?.hasTimedOut]).toEqual([false, true])
+      expect(late.outputs).toEqual(refused.outputs)
+    })
+
+    it.each([
+      ['timeout', 20, {}, WAIT + 2],
+      ['refused', 10_000, { ...ALL, [C]: 'wrong', [D]: 'wrong' }, 2]
+    ] as const)('gives a job the same pause again after the outcome %s', async (outcome, ms, peers, pause) => {
+      const [node, auditor] = [await start(language), await start(language)]
+      for (const { run } of [node, auditor]) await run([`timeout ${ms}`, 'job sign'])
+      const { partyRecord, ...live } = await node.run([], peers)
+      expect([decode(partyRecord), live.pause]).toEqual([{ '1.0': outcome, '1.1': NO_SET }, pause])
+      expect(await auditor.run([], {}, 1000, { partyRecord })).toMatchObject({ sent: [], pause, partyRecord })
+    })
+
+    it('is checked again in a replay', async () => {
+      const { run } = await start(language)
+      for (const [call, entry, reason] of [
+        ['collect', ['1', '1', '2', '1'], new RegExp(`accept returned false for the recorded value of ${C}`, 'i')],
+        ['collect', ['1', '1', null, null], /lacks the values of a quorum/],
+        ['collect', ['1', '1', '1'], /lacks the values of a quorum/],
+        ['collect', ['1', '1', '1', 1], /lacks the values of a quorum/],
+        ['collect', null, /lacks the values of a quorum/],
+        ['median', ['1'], /has no number/]
+      ] as const) {
+        const { answers, sent } = await run([`${call} 10000`], {}, 1000, encode({ '1.1': entry }))
+        expect([answers, sent]).toEqual([expect.stringMatching(reason), []])
+      }
+    })
+
+    it('is left out if it does not fit, and costs no request anything', async () => {
+      const { run } = await start(language)
+      const { answers, partyRecord } = await run(['room 100000', 'large 10000'], ALL)
+      expect([answers, partyRecord]).toEqual(['ok\nok\n', undefined])
+      expect((await run(['large 9000'], ALL)).partyRecord).toBeDefined()
+    })
+
+    it('cannot be imitated with an event, and lacks the other calls', async () => {
+      const { run } = await start(language)
+      const { answers, partyRecord } = await run([`emit ${'0'.repeat(64)}`, 'everybody 10000', 'quorum 10000'], ALL)
+      expect([answers, partyRecord]).toEqual(['ok\nok\nok\n', undefined])
+    })
+  })
+
   describe(`the party line in ${language}`, needsLanguage(language), () => {
     it('broadcasts nothing once the time is spent', async () => {
       const { run, log } = await start(language)
@@ -127,11 +212,11 @@ for (const language of ['node', 'python'] as const) {
       expect(await log()).toContain('party.everybody timed out; silent: cccccccc, dddddddd\n')
     })
 
-    it('tries a refused job again within seconds, however often it is refused', async () => {
+    it('tries a job again within seconds after its wait, however often it times out', async () => {
       const { run } = await start(language)
       await run(['timeout 20', 'job sign'])
       let time = 1000
-      for (const expected of [2, 4, 8, 16, 16, 16]) {
+      for (const expected of [2, 4, 8, 16, 16, 16].map((pause) => WAIT + pause)) {
         const { pause, faults } = await run([], {}, time)
         expect(pause).toBe(expected)
         expect(faults?.[0]?.found).toContain('every few seconds (it got no agreement on the party line)')
@@ -142,10 +227,10 @@ for (const language of ['node', 'python'] as const) {
       expect([jobs?.ran, jobs?.nextMs, faults]).toEqual([1, undefined, undefined])
     })
 
-    it('does so too if the call is refused at once', async () => {
+    it('refuses at once if two of four values are wrong, and tries the job again within seconds', async () => {
       const { run } = await start(language)
       await run(['timeout 10000', 'job sign'])
-      const { pause, party } = await run([], { [B]: 'wrong', [C]: 'wrong', [D]: 'wrong' })
+      const { pause, party } = await run([], { ...ALL, [C]: 'wrong', [D]: 'wrong' })
       expect([pause, party?.hasTimedOut]).toEqual([2, false])
     })
 
@@ -153,8 +238,8 @@ for (const language of ['node', 'python'] as const) {
       const { run } = await start(language)
       await run(['timeout 20', ...Array.from({ length: 50 }, (_, at) => `job sign/${at}`)])
       const { jobs, answers, pause } = await run(['timeout 10000'])
-      expect([jobs?.ran, answers, pause]).toEqual([1, 'ok\n', 2])
-      expect(await run([], ALL, 1002)).toMatchObject({ jobs: { ran: 50 }, pause: null })
+      expect([jobs?.ran, answers, pause]).toEqual([1, 'ok\n', WAIT + 2])
+      expect(await run([], ALL, 1002 + WAIT)).toMatchObject({ jobs: { ran: 50 }, pause: null })
     })
 
     it('leaves ledgers without a wait between the jobs of a function that keep timing out', async () => {
@@ -163,7 +248,7 @@ for (const language of ['node', 'python'] as const) {
       const pauses: number[] = []
       for (let time = 1000; pauses.length < 16; time += pauses.at(-1) ?? 0)
         pauses.push((await run([], {}, time)).pause ?? 0)
-      expect(pauses.slice(-4)).toEqual([16, 16, 16, 16])
+      expect(pauses.slice(-4)).toEqual(Array(4).fill(WAIT + 16))
     })
 
     it('serves requests while the results of many jobs of a function differ', async () => {

@@ -30,7 +30,9 @@ const FAULTS: Record<string, [string, string, string][]> = {
     ['f + 1 echoes are enough', "('echo', round, quorum)", "('echo', round, faulty + 1)"],
     ['a commit takes no lock', 'this.#lock = this.#round', 'this.#lock = -1'],
     ['the leader forgets what it has accepted', 'this.#accepted.findLast((choice) => choice !== undefined) ?? ', ''],
-    ['one rejected value ends the call', 'this.values.size >= quorum)', 'this.values.size > 0)']
+    ['one rejected value ends the call', 'this.values.size > this.faulty)', 'this.values.size > 0)'],
+    ['a node gives up alone', "this.#offer('echo', 0, NONE)", 'this.result = null'],
+    ['a settled call waits', "this.#offer('echo', 0, NONE)", 'this.silent']
   ]
 }
 

@@ -34,6 +34,7 @@ export function encodeFdList(
     mver: 1,
     npl,
     order: execution.order,
+    partyRecord: execution.partyRecord,
     // A number, because Python contracts may read this text with `eval`, which does not know `true`.
     privateEvents: takesPrivateEvents(execution, isReadOnly) ? 1 : undefined,
     pubkey: publicKey,

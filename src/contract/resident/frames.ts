@@ -44,6 +44,7 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
     idleFailed: execution.idleFailed && 1,
     lcl,
     order: execution.order,
+    partyRecord: execution.partyRecord,
     privateEvents: takesPrivateEvents(execution, isRead) ? 1 : undefined,
     pubkey,
     time: String(Math.floor(timeMs / 1000)),

@@ -8,8 +8,11 @@
  * `ready` are Bracha's reliable broadcast, `commit` takes a lock as in Tendermint, `leave` changes the round, and a
  * quorum of `done` decides.
  *
- * Whatever a subclass does, all honest nodes that decide make the same choice, and it is one that an honest validator
- * got from `ownChoice` or passed with `isBacked`.
+ * A node with too many unusable values can have no choice of its own, and echoes `NONE`. It must not just give up: a
+ * faulty validator may have told the others a usable value, and they need this node's votes.
+ *
+ * Whatever a subclass does, all honest nodes that decide make the same choice. It is `NONE`, or one that an honest
+ * validator got from `ownChoice` or passed with `isBacked`.
  *
  * The class is a pure state machine: party.ts gives it the messages and the time. protocols/messages.md has the rules
  * and the proof, and the libraries for Python and Go follow this file.
@@ -30,11 +33,14 @@ export interface AgreementOptions {
 }
 
 const KINDS_WITH_CHOICE = ['propose', 'echo', 'ready', 'commit', 'done']
+/** The choice that the call has no result. */
+const NONE = 'none'
+type OrNone<Choice> = Choice | typeof NONE
 /** A round lasts this many of its pauses. */
 const PAUSES = 4
 
 export abstract class Agreement<Choice extends number | string, Result> {
-  /** Undefined until the agreement ends, and null if too few validators have a usable value. */
+  /** Undefined until the agreement ends, and null if the validators agree that too few values are usable. */
   result: Result | null | undefined
   protected readonly options: AgreementOptions
   /** How many validators may be faulty. */
@@ -45,13 +51,13 @@ export abstract class Agreement<Choice extends number | string, Result> {
   /** The validators whose value has come, usable or not. */
   readonly #heard = new Set<string>()
   /** Each validator's choice, by kind and round. A `leave` has none. */
-  readonly #votes = new Map<string, Map<string, Choice | undefined>>()
+  readonly #votes = new Map<string, Map<string, OrNone<Choice> | undefined>>()
   readonly #said = new Map<string, unknown>()
   #round = 0
   /** When this round began. Round 0 begins with a quorum of values. */
   #startMs = Number.POSITIVE_INFINITY
   /** The choice that each round has accepted, if any. */
-  readonly #accepted: (Choice | undefined)[] = []
+  readonly #accepted: (OrNone<Choice> | undefined)[] = []
   /** The last round in which this node has committed. */
   #lock = -1
 
@@ -97,7 +103,7 @@ export abstract class Agreement<Choice extends number | string, Result> {
     const [kind, round, content] = message
     if (KINDS_WITH_CHOICE.includes(kind)) {
       const votes = this.#votesOf(kind, round)
-      const choice = this.parseChoice(content)
+      const choice = content === NONE ? NONE : this.parseChoice(content)
       if (choice !== undefined && !votes.has(node)) votes.set(node, choice)
     } else if (kind === 'leave' && content === 0) this.#votesOf(kind, round).set(node, undefined)
     else if (kind === 'value' && round === 0) this.#takeValue(node, content)
@@ -112,6 +118,7 @@ export abstract class Agreement<Choice extends number | string, Result> {
     const pauseMs = (round === 0 ? this.firstPause : round + 1) * this.options.unitMs
     const pausedMs = this.#startMs + pauseMs
     const endMs = this.#startMs + PAUSES * pauseMs
+    if (this.#heard.size - this.values.size > this.faulty) this.#offer('echo', 0, NONE)
     if (round === 0) this.#echoOwnChoice(nowMs >= pausedMs)
     else this.#followLeader(nowMs >= pausedMs)
     if (nowMs >= endMs) this.#offer('leave', round, 0)
@@ -153,8 +160,7 @@ export abstract class Agreement<Choice extends number | string, Result> {
     if (this.#offer('commit', this.#round, this.#accepted[this.#round])) this.#lock = this.#round
     this.#offer('done', 0, this.#find('done', 0, faulty + 1))
     const decided = this.#find('done', 0, quorum)
-    if (decided !== undefined) this.result = this.conclude(decided)
-    else if (this.#heard.size - this.values.size >= quorum) this.result = null
+    if (decided !== undefined) this.result = decided === NONE ? null : this.conclude(decided)
   }
 
   #echoOwnChoice(isPauseOver: boolean): void {
@@ -173,18 +179,19 @@ export abstract class Agreement<Choice extends number | string, Result> {
     const proposal = this.#votesOf('propose', round).get(leader)
     if (proposal === undefined) return
     const isAccepted = this.#accepted.includes(proposal, Math.max(this.#lock, 0))
-    if (isAccepted || (this.#lock < 0 && this.isBacked(proposal, this.faulty + 1))) this.#offer('echo', round, proposal)
+    const isOpen = this.#lock < 0 && proposal !== NONE
+    if (isAccepted || (isOpen && this.isBacked(proposal, this.faulty + 1))) this.#offer('echo', round, proposal)
   }
 
-  #votesOf(kind: string, round: number): Map<string, Choice | undefined> {
+  #votesOf(kind: string, round: number): Map<string, OrNone<Choice> | undefined> {
     const votes = this.#votes.get(`${kind} ${round}`) ?? new Map()
     this.#votes.set(`${kind} ${round}`, votes)
     return votes
   }
 
   /** The choice for which at least `least` validators have voted. */
-  #find(kind: string, round: number, least: number): Choice | undefined {
-    const counts = new Map<Choice | undefined, number>()
+  #find(kind: string, round: number, least: number): OrNone<Choice> | undefined {
+    const counts = new Map<unknown, number>()
     for (const choice of this.#votesOf(kind, round).values()) {
       counts.set(choice, (counts.get(choice) ?? 0) + 1)
       if (counts.get(choice) === least) return choice
@@ -193,7 +200,7 @@ export abstract class Agreement<Choice extends number | string, Result> {
   }
 
   /** Sends a vote, unless it has no content or this node has already voted in this kind and round. */
-  #offer(kind: string, round: number, content: Choice | 0 | undefined): boolean {
+  #offer(kind: string, round: number, content: OrNone<Choice> | 0 | undefined): boolean {
     if (content === undefined || this.#said.has(`${kind} ${round}`)) return false
     this.say(kind, round, content)
     return true

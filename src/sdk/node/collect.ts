@@ -33,6 +33,24 @@ function findValueFlaw(json: string): string | null {
   return hasHugeNumber(json) ? 'has a number that is too large' : null
 }
 
+const isValue = (json: unknown): json is string => isText(json) && findValueFlaw(json) === null
+
+/** Checks a recorded set as the validators had to. `findObjection` says why the contract rejects a value, or returns null. */
+export function checkRecordedSet(
+  set: unknown,
+  unl: readonly string[],
+  findObjection: (json: string, node: string) => string | null
+): (string | null)[] {
+  const isSet = Array.isArray(set) && set.length === unl.length && set.every((json) => json === null || isValue(json))
+  if (!isSet || 3 * set.filter((json) => json !== null).length <= 2 * unl.length)
+    throw new Refusal('party.collect: the record lacks the values of a quorum')
+  for (const [at, node] of unl.entries()) {
+    const objection = set[at] === null ? null : findObjection(set[at], node)
+    if (objection !== null) throw new Refusal(`party.collect: accept ${objection} for the recorded value of ${node}`)
+  }
+  return set
+}
+
 /** The result has each value's JSON text, by validator. */
 export class Collect extends Agreement<string, Record<string, string>> {
   /** Longer than a median's, because a value that misses this pause is missing from the result. */
@@ -53,8 +71,7 @@ export class Collect extends Agreement<string, Record<string, string>> {
   }
 
   protected parseValue(json: unknown, node: string): string | null {
-    const isUsable = isText(json) && findValueFlaw(json) === null && this.#accept(json, node)
-    return isUsable ? this.#keep(json) : null
+    return isValue(json) && this.#accept(json, node) ? this.#keep(json) : null
   }
 
   protected parseChoice(set: unknown): string | undefined {

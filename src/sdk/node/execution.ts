@@ -53,6 +53,8 @@ export interface Facts extends BudgetFacts {
   events?: number | true
   /** True if the node also takes events for named users. */
   privateEvents?: 1
+  /** Present in a replay: how the calls of `collect` and `median` ended on the network. */
+  partyRecord?: string
 }
 
 export interface Job {
@@ -134,7 +136,7 @@ export class Execution {
     this.#readOnly = facts.readonly === true
     this.#isRaw = contract.raw === true
     this.#state = new Store(contract.tree, this.#readOnly, checkInTime, job.cache)
-    this.#party = new Party(facts.unl, facts.pubkey, job.line)
+    this.#party = new Party(facts.unl, facts.pubkey, job.line, facts.partyRecord)
     const transaction = new Transaction(this.#readOnly, Number(facts.time), checkInTime, job.cache)
     this.#transaction = transaction
     this.#fileDisk = new FileDisk(this.#readOnly)
@@ -231,10 +233,11 @@ export class Execution {
       for (const warning of warnings) console.error(`ledger ${facts.lcl.slice(0, 16)}: ${warning}`)
       if (this.#contract.mayUpload !== undefined) this.#uploads.dropAbandoned()
       this.#announcements.finish()
+      const record = await this.#party.finish()
+      if (facts.privateEvents === 1) this.#outputs.addLastEvents(record)
       this.#fileDisk.save()
       this.#state.save(Number(facts.time))
       this.#jobs.save()
-      this.#party.report()
       this.#job.onJobs?.(this.#jobs.ran, this.#jobs.isBehind)
     }
     this.#transaction.commit(this.#job.leaveToNode)
@@ -274,7 +277,7 @@ export class Execution {
       hasRequests,
       hasOnLedger: Boolean(this.#contract.onLedger),
       transact: (name, work) => this.#transact(`job ${name}`, () => work(this.#ledger)),
-      partyOutcome: () => this.#party.outcome,
+      partyOutcome: (hasFailed) => this.#party.outcomeOfJob(hasFailed),
       // Jobs that wait keep requests out, which is worse than a signal in place of rows.
       hasRoom: () => !this.#outputs.isHalfFull && (hasRequests || this.#announcements.hasRoom),
       onFailure: (name, refusal) => {

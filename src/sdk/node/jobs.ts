@@ -82,7 +82,7 @@ export interface JobHost {
   /** False once the outputs are so full that a healthy job might fail for lack of room. */
   hasRoom(): boolean
   /** How the last run's calls on the party line have ended. */
-  partyOutcome(): CallOutcome
+  partyOutcome(hasFailed: boolean): CallOutcome
   onFailure(name: string, refusal: Refusal): void
 }
 
@@ -307,7 +307,7 @@ export class Jobs {
       if (result instanceof Error) throw result
     })
     this.#running = undefined
-    const outcome = host.partyOutcome()
+    const outcome = host.partyOutcome(refusal !== null)
     if (outcome !== 'none' && !this.#store.get(`party/${kind}`, false)) {
       this.#store.set(`party/${kind}`, true)
       this.endRequest(true)
@@ -315,8 +315,10 @@ export class Jobs {
     if (refusal === null) return
     const last = this.#store.get(`failed/${name}`, MINUTE)
     const partyPause = last < MINUTE ? Math.min(2 * last, PARTY_PAUSE.most) : PARTY_PAUSE.first
+    // The pause begins after the wait. Its true length differs between nodes, so the longest one counts.
+    const wait = outcome === 'timeout' ? Math.ceil(Math.min(limits.partyWaitMs / 1000, MINUTE)) : 0
     // Waiting for other validators is no fault of the function. But its other jobs would wait too, and keep users out.
-    if (outcome === 'timeout') pauseUntil(this.#store, kind, this.#now + partyPause)
+    if (outcome === 'timeout') pauseUntil(this.#store, kind, this.#now + wait + partyPause)
     else {
       marks.jobError()
       const { errorMs } = pace.estimateOf(kind)
@@ -324,12 +326,12 @@ export class Jobs {
       if (errorMs === 0) pace.fill()
       countFault(this.#store, kind, this.#now, 'error', errorMs)
     }
-    this.#fail(job, STATUS.error, outcome === 'timeout' || outcome === 'refused' ? partyPause : MINUTE)
+    this.#fail(job, STATUS.error, outcome === 'timeout' || outcome === 'refused' ? partyPause : MINUTE, wait)
     host.onFailure(name, refusal)
   }
 
-  #fail(job: ScheduledJob, status: number, pause: number): void {
-    this.#put({ ...job, due: this.#now + pause, status })
+  #fail(job: ScheduledJob, status: number, pause: number, wait = 0): void {
+    this.#put({ ...job, due: this.#now + wait + pause, status })
     this.#store.set(`failed/${job.name}`, status === STATUS.error ? pause : STOPPED_PAUSE)
     this.endRequest(true)
   }

@@ -5,8 +5,14 @@
  * faulty validators. So an honest range lies between honest numbers, and backs any number within it.
  */
 import { Agreement } from './agreement.js'
+import { Refusal } from './api.js'
 
 const middleOf = (sorted: number[]): number | undefined => sorted[(sorted.length - 1) >> 1]
+
+export function checkRecordedNumber(entry: unknown): number {
+  if (!Number.isFinite(entry)) throw new Refusal('party.median: the record has no number')
+  return entry as number
+}
 
 export class Median extends Agreement<number, number> {
   protected readonly firstPause = 1

@@ -59,6 +59,19 @@ export class Outputs {
     this.#parts[place] = { user: EVENTS, data: lines.join('') }
   }
 
+  /** Adds all of the lines or none, in the room that is left at the end of a ledger. */
+  addLastEvents(lines: string[]): void {
+    if (lines.length === 0) return
+    // The tallies lack the lines of `replaceEvents`.
+    const events = this.#parts
+      .flatMap(({ user, data }) => (user === EVENTS ? data : []))
+      .concat(lines)
+      .join('')
+    const others = this.#total - (this.#sizes.get(EVENTS) ?? 0)
+    const fits = events.length <= Math.min(limits.allEventBytes, limits.outputBytes - others)
+    if (fits && events.split('\n').length - 1 <= limits.events) this.replaceEvents(this.holdEvents(), lines)
+  }
+
   withdraw(from: number): void {
     for (const { user, data } of this.#parts.splice(from)) this.#tally(user, -data.length)
   }

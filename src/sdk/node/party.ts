@@ -6,14 +6,18 @@
  * other as long as all nodes make them in the same order. Messages from other nodes are untrusted.
  *
  * A call that has no time left sends nothing. Its value may be a signature, which a refusal cannot take back.
+ *
+ * `collect` and `median` end alike on all nodes, so they are recorded (party-record.ts). In a replay, a call that is in
+ * the record sends nothing, and ignores this node's value.
  */
 import type { Agreement, AgreementOptions } from './agreement.js'
 import { type CollectOptions, limits, type PartyLine, Refusal } from './api.js'
-import { Collect } from './collect.js'
+import { Collect, checkRecordedSet } from './collect.js'
 import { parseExact, toJson } from './exact-json.js'
 import { parseJson } from './json.js'
 import { marks } from './marks.js'
-import { Median } from './median.js'
+import { checkRecordedNumber, Median } from './median.js'
+import { decodeRecord, type Entry, encodeRecord } from './party-record.js'
 import { runningNow, setRunningTimeout } from './running-clock.js'
 
 export type Listener = (node: string, message: Buffer) => void
@@ -38,9 +42,19 @@ const MACHINE_CLOCK: Clock = { now: runningNow, after: (ms, then) => setRunningT
 /** An agreement's unit of time is its timeout divided by this number. */
 const AGREEMENT_UNITS = 50
 const NO_LINE = 'a read has no party line'
+const NO_RESULT = { median: 'the validators agreed on no number', collect: 'the validators agreed on no set of values' }
 
 /** The worst end of a request's calls, other than `send` and `receive`. */
-export type CallOutcome = 'none' | 'agreed' | 'refused' | 'timeout'
+export type CallOutcome = 'none' | (typeof FAILED_JOB_OUTCOMES)[number]
+const FAILED_JOB_OUTCOMES = ['agreed', 'refused', 'timeout'] as const
+
+/** A call that all nodes make together. */
+interface Call {
+  topic: string
+  timeoutMs: number
+  endMs: number
+  hasTime: boolean
+}
 
 const nameAll = (nodes: string[]): string => nodes.map((node) => node.slice(0, 8)).join(', ') || 'none'
 
@@ -59,7 +73,11 @@ function findObjection(accept: () => unknown): string | null {
 }
 
 export class Party implements PartyLine {
-  outcome: CallOutcome = 'none'
+  #outcome: CallOutcome = 'none'
+  /** How this execution's calls have ended, and in a replay how they ended on the network, by topic. */
+  readonly #record = new Map<string, Entry>()
+  readonly #replayed: ReadonlyMap<string, unknown> | undefined
+  readonly #agreements: Promise<unknown>[] = []
   /** Unread messages by topic. A topic is the number of a request and of a round within it. */
   readonly #inbox = new Map<string, { node: string; json: string }[]>()
   readonly #wakers = new Set<() => void>()
@@ -79,7 +97,8 @@ export class Party implements PartyLine {
   #request = 0
   #round = 0
 
-  constructor(unl: readonly string[], self: string, line: Line | null) {
+  constructor(unl: readonly string[], self: string, line: Line | null, replayed?: string) {
+    this.#replayed = replayed === undefined ? undefined : decodeRecord(replayed)
     this.#unl = [...unl].sort()
     this.#self = self
     this.#line = line
@@ -89,13 +108,25 @@ export class Party implements PartyLine {
   nextRequest(): void {
     this.#request++
     this.#round = 0
-    this.outcome = 'none'
+    this.#outcome = 'none'
   }
 
-  /** Tells the node what its status should show, at the end of an execution. */
-  report(): void {
+  /** A job's next try depends on how its calls have failed. Nothing else does, so only a failed job records that. */
+  outcomeOfJob(hasFailed: boolean): CallOutcome {
+    if (!hasFailed || this.#outcome === 'none') return this.#outcome
+    const topic = `${this.#request}.0`
+    const outcome = FAILED_JOB_OUTCOMES.find((each) => each === this.#replayed?.get(topic)) ?? this.#outcome
+    this.#record.set(topic, outcome)
+    return outcome
+  }
+
+  /** Ends an execution: tells the node what its status should show, and returns the lines of the record. */
+  async finish(): Promise<string[]> {
+    // `Promise.all` leaves calls behind when one fails. Each node would record those that happen to have ended.
+    await Promise.allSettled(this.#agreements)
     for (const [node, verdict] of this.#verdicts) marks.party(verdict, this.#unl.indexOf(node))
     if (this.#hasTimedOut) marks.party('timeout')
+    return encodeRecord(this.#record)
   }
 
   send(value: unknown): void {
@@ -127,38 +158,66 @@ export class Party implements PartyLine {
   async median(value: number | null, timeoutMs = 5000): Promise<number> {
     if (typeof (value ?? 0) !== 'number') throw new TypeError(`a median needs a number or null, not a ${typeof value}`)
     const own = Number.isFinite(value) ? value : null
-    const median = await this.#agree('median', timeoutMs, (options) => new Median(own, options))
-    if (median === null) throw new Refusal('the validators agreed on no number')
-    return median
+    return await this.#recorded(timeoutMs, checkRecordedNumber, (call) =>
+      this.#agree('median', call, (options) => new Median(own, options))
+    )
   }
 
   async collect<Value>(value: Value, options: CollectOptions<Value> = {}): Promise<Record<string, Value>> {
     if (typeof options !== 'object') throw new TypeError('collect takes its options as { accept, timeoutMs }')
     const { accept = () => true, timeoutMs = 10_000 } = options
+    const objectTo = (json: string, node: string) => findObjection(() => accept(parseExact(json) as Value, node))
     const isAccepted = (json: string, node: string): boolean => {
-      const objection = findObjection(() => accept(parseExact(json) as Value, node))
+      const objection = objectTo(json, node)
       if (objection !== null && node === this.#self)
         console.error(`party.collect leaves out this node's own value: accept ${objection}`)
       return objection === null
     }
     const start = (setup: AgreementOptions) => new Collect(toJson(value), setup, isAccepted)
-    const texts = await this.#agree('collect', timeoutMs, start, options.accept !== undefined)
-    if (texts === null) throw new Refusal('the validators agreed on no set of values')
-    return Object.fromEntries(Object.entries(texts).map(([node, json]) => [node, parseExact(json) as Value]))
+    const agree = async (call: Call) => {
+      const texts = await this.#agree('collect', call, start, options.accept !== undefined)
+      return this.#unl.map((node) => texts[node] ?? null)
+    }
+    const set = await this.#recorded(timeoutMs, (entry) => checkRecordedSet(entry, this.#unl, objectTo), agree)
+    return Object.fromEntries(set.flatMap((json, at) => (json === null ? [] : [[this.#unl[at], parseExact(json)]])))
+  }
+
+  /** Makes a call under the next topic, or takes it from the replayed record, and records its result or its refusal. */
+  #recorded<Result extends Entry>(
+    timeoutMs: number,
+    check: (entry: unknown) => Result,
+    agree: (call: Call) => Promise<Result>
+  ): Promise<Result> {
+    const call = this.#begin(timeoutMs)
+    const entry = this.#replayed?.get(call.topic)
+    const run = async (): Promise<Result> => {
+      try {
+        if (typeof entry === 'string') throw new Refusal(entry)
+        // As on a network, `accept` runs only once the caller waits.
+        const result = entry === undefined ? await agree(call) : check(await entry)
+        this.#record.set(call.topic, result)
+        return result
+      } catch (error) {
+        if (error instanceof Refusal) this.#record.set(call.topic, error.message)
+        throw error
+      }
+    }
+    const ending = run()
+    this.#agreements.push(ending)
+    return ending
   }
 
   /**
-   * Runs an agreement under the next topic. Returns null if it has no result in time.
+   * Runs an agreement. Throws a refusal if it has no result, whose text is the same for every cause.
    *
    * @param isChecked the contract checks the values, so the verdicts say something about their senders
    */
   async #agree<Choice extends number | string, Result>(
     kind: 'median' | 'collect',
-    timeoutMs: number,
+    { topic, timeoutMs, endMs, hasTime }: Call,
     start: (options: AgreementOptions) => Agreement<Choice, Result>,
     isChecked = false
-  ): Promise<Result | null> {
-    const { topic, endMs, hasTime } = this.#begin(timeoutMs)
+  ): Promise<Result> {
     // Even a call without time checks its value, so that all nodes refuse a bad one in the same words.
     const agreement = start({
       unl: this.#unl,
@@ -169,7 +228,7 @@ export class Party implements PartyLine {
     })
     if (!hasTime) {
       this.#refuseUnsent(kind)
-      return null
+      throw new Refusal(NO_RESULT[kind])
     }
     for (let wakeMs = endMs; agreement.result === undefined; wakeMs = agreement.step(this.#clock.now())) {
       if (!(this.#clock.now() < endMs) || this.#used.waitMs >= limits.partyWaitMs) break
@@ -186,14 +245,14 @@ export class Party implements PartyLine {
     if (result !== undefined && result !== null) return result
     const unusable = `${kind === 'median' ? 'without a number' : 'rejected'}: ${nameAll(rejected)}`
     this.#refuse(kind, result === null ? 'refused' : 'timeout', `${unusable}; silent: ${nameAll(silent)}`)
-    return null
+    throw new Refusal(NO_RESULT[kind])
   }
 
-  #begin(timeoutMs: number): { topic: string; endMs: number; hasTime: boolean } {
+  #begin(timeoutMs: number): Call {
     if (this.#line === null) throw new Refusal(NO_LINE)
-    if (this.outcome === 'none') this.outcome = 'agreed'
+    if (this.#outcome === 'none') this.#outcome = 'agreed'
     const hasTime = timeoutMs > 0 && this.#used.waitMs < limits.partyWaitMs
-    return { topic: `${this.#request}.${++this.#round}`, endMs: this.#clock.now() + timeoutMs, hasTime }
+    return { topic: `${this.#request}.${++this.#round}`, timeoutMs, endMs: this.#clock.now() + timeoutMs, hasTime }
   }
 
   #judge(rejected: string[], silent: string[], hasResult: boolean): void {
@@ -210,7 +269,7 @@ export class Party implements PartyLine {
 
   /** The names go only to the log, because they may differ between nodes. */
   #refuse(call: string, outcome: 'refused' | 'timeout', detail: string | null): void {
-    if (this.outcome !== 'timeout') this.outcome = outcome
+    if (this.#outcome !== 'timeout') this.#outcome = outcome
     this.#hasTimedOut ||= outcome === 'timeout'
     if (detail !== null) console.error(`party.${call} ${outcome === 'timeout' ? 'timed out' : 'failed'}; ${detail}`)
   }

@@ -32,6 +32,7 @@ class _Agreement(ABC):
     FIRST_PAUSE: float  # How many units round 0 waits for the remaining values, once it has a quorum.
     PAUSES = 4  # A round lasts this many of its pauses.
     NEVER = float("inf")
+    NONE = "none"  # The choice that the call has no result.
 
     def __init__(self, value: object, unl: list[str], own: str, absent: set[str], unit: float, say: Callable) -> None:
         self.is_over = False
@@ -92,7 +93,7 @@ class _Agreement(ABC):
             return
         kind, round_, content = message
         if kind in self.KINDS_WITH_CHOICE:
-            if (choice := self._parse_choice(content)) is not None:
+            if (choice := content if content == self.NONE else self._parse_choice(content)) is not None:
                 self._votes[kind, round_].setdefault(node, choice)
         elif kind == "leave" and _finite_of(content) == 0:
             self._votes[kind, round_][node] = None
@@ -107,6 +108,8 @@ class _Agreement(ABC):
         self._count_votes()
         pause = (self._round + 1 if self._round else self.FIRST_PAUSE) * self._unit
         paused, end = self._start + pause, self._start + self.PAUSES * pause
+        if len(self._heard) - len(self._values) > self._faulty:
+            self._offer("echo", 0, self.NONE)
         if self._round > 0:
             self._follow_leader(now >= paused)
         elif len(self._values) >= self._quorum and (now >= paused or self.silent() <= self._absent):
@@ -145,10 +148,8 @@ class _Agreement(ABC):
             self._lock = self._round
         self._offer("done", 0, self._find("done", 0, few))
         if (decided := self._find("done", 0, quorum)) is not None:
-            self.result = self._conclude(decided)
-            self.is_over = self.result is not None
-        else:
-            self.is_over = len(self._heard) - len(self._values) >= quorum
+            self.result = None if decided == self.NONE else self._conclude(decided)
+            self.is_over = decided == self.NONE or self.result is not None
 
     def _follow_leader(self, is_pause_over: bool) -> None:
         if len(self._values) >= self._quorum:
@@ -160,7 +161,8 @@ class _Agreement(ABC):
         proposal = self._votes["propose", self._round].get(leader)
         if proposal is None:
             return
-        if proposal in self._accepted[max(self._lock, 0) :] or (self._lock < 0 and self._is_backed(proposal, self._faulty + 1)):
+        is_open = self._lock < 0 and proposal != self.NONE
+        if proposal in self._accepted[max(self._lock, 0) :] or (is_open and self._is_backed(proposal, self._faulty + 1)):
             self._offer("echo", self._round, proposal)
 
     def _find(self, kind: str, round_: int, least: int) -> object:

@@ -30,6 +30,24 @@ def _find_value_flaw(data: bytes) -> str | None:
     return None
 
 
+def _is_value(text: object) -> bool:
+    return isinstance(text, str) and _is_well_formed(text) and not _find_value_flaw(text.encode())
+
+
+def _check_recorded_set(texts: object, unl: list[str], find_objection: Callable[[str, str], str | None]) -> list:
+    """Checks a recorded set as the validators had to. `find_objection` says why the contract rejects a value."""
+    if not (
+        isinstance(texts, list)
+        and len(texts) == len(unl) > 3 * texts.count(None)
+        and all(text is None or _is_value(text) for text in texts)
+    ):
+        raise Refusal("party.collect: the record lacks the values of a quorum")
+    for node, text in zip(unl, texts):
+        if text is not None and (objection := find_objection(text, node)):
+            raise Refusal(f"party.collect: accept {objection} for the recorded value of {node}")
+    return texts
+
+
 class _Collect(_Agreement):
     """Agreement on a set that has the values of at least a quorum of validators. The result has their JSON texts.
 
@@ -48,10 +66,8 @@ class _Collect(_Agreement):
         self._copy_counts: Counter[str] = Counter()
         self._has_forwarded = False
 
-    def _parse_value(self, content: object, node: str) -> str | None:
-        if not isinstance(content, str) or not _is_well_formed(content) or _find_value_flaw(content.encode()):
-            return None
-        return self._keep(content) if self._accept(content, node) else None
+    def _parse_value(self, content: Any, node: str) -> str | None:
+        return self._keep(content) if _is_value(content) and self._accept(content, node) else None
 
     def _parse_choice(self, content: object) -> str | None:
         if not isinstance(content, str) or content.count(",") != len(self._unl) - 1:

@@ -5,6 +5,7 @@ This module must write the same bytes as ../node/jobs.ts, which explains the des
 
 from __future__ import annotations
 
+import math
 import re
 import sys
 from collections.abc import Callable
@@ -241,15 +242,17 @@ class _Jobs:
             return
         last = self._number_at(f"failed/{job.name}")
         party_pause = min(2 * last, self.PARTY_PAUSE_MAX) if 0 < last < self.MINUTE else self.PARTY_PAUSE
+        # The pause begins after the wait. Its true length differs between nodes, so the longest one counts.
+        wait = math.ceil(min(Limits.party_wait_seconds, self.MINUTE)) if outcome == "timeout" else 0
         if outcome == "timeout":
             # Waiting for other validators is no fault of the function. But its other jobs would wait too, and keep users out.
-            self._store().set(f"paused/{job.kind}", self._now + party_pause)
+            self._store().set(f"paused/{job.kind}", self._now + wait + party_pause)
         else:
             marks.job_error()
             if not error_ms:
                 pace.fill()  # The next tick will say what this error has cost.
             self._count_fault(job, False, marks.job_budget_ms, error_ms)
-        self._fail(job, self.ERROR, party_pause if outcome in ("timeout", "refused") else self.MINUTE)
+        self._fail(job, self.ERROR, party_pause if outcome in ("timeout", "refused") else self.MINUTE, wait)
         print(f"job {job.name} is undone: {refusal}", file=sys.stderr, flush=True)
 
     def _count_fault(self, job: _Scheduled, is_stop: bool, budget_ms: int, error_ms: int) -> None:
@@ -273,8 +276,8 @@ class _Jobs:
             self.unschedule(job.name)
         return self._function_of(job.name)
 
-    def _fail(self, job: _Scheduled, status: int, pause: int) -> None:
-        self._put(_Scheduled(job.name, job.time, job.every, self._now + pause, status, job.skip_missed))
+    def _fail(self, job: _Scheduled, status: int, pause: int, wait: int = 0) -> None:
+        self._put(_Scheduled(job.name, job.time, job.every, self._now + wait + pause, status, job.skip_missed))
         self._store().set(f"failed/{job.name}", pause if status == self.ERROR else self.STOPPED_PAUSE)
         self.end_request(True)
         self.has_failed = True

@@ -19,6 +19,7 @@ from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
 from .migration_sums import _find_moved_migration
 from .party import PartyLine
+from .party_record import _encode_record
 from .cache import _Cache
 from .request import _request_of
 from .state import State
@@ -49,7 +50,8 @@ class Ledger:
         self._read_only = facts.get("readonly") is True
         self.state: State = State(tree, self._read_only, self._check_in_time, self._cache)  # JSON values by key.
         self._marks = _Marks(facts)
-        self.party: PartyLine = PartyLine(line, facts["unl"], facts["pubkey"], self._marks)  # Talks to the other nodes, but not in a read.
+        party = PartyLine(line, facts["unl"], facts["pubkey"], self._marks, facts.get("partyRecord"))
+        self.party: PartyLine = party  # Talks to the other nodes, but not in a read.
         self.time: int = int(facts["time"])  # The ledger's time in seconds since 1970. Use it in place of the clock.
         self.hash: str = facts["lcl"]  # The ledger's hash, in hex.
         self.unl: list[str] = facts["unl"]  # The validators' public keys: the validator list (UNL).
@@ -154,7 +156,8 @@ class Ledger:
                 raise result
 
         def run(begin: Callable, job: _Scheduled) -> tuple[Refusal | None, str]:
-            return self._transact(f"job {job.name}", lambda: call(begin, job)), self.party._outcome
+            refusal = self._transact(f"job {job.name}", lambda: call(begin, job))
+            return refusal, self.party._outcome_of_job(refusal is not None)
 
         def has_room() -> bool:
             """False once the outputs are so full that a healthy job might fail for lack of room."""
@@ -163,11 +166,19 @@ class Ledger:
 
         return self._jobs.run_due(self._marks, sender, ticks, has_requests, has_on_ledger, run, has_room)
 
+    def _fits_events(self, lines: list[bytes], share: float) -> bool:
+        room = min(Limits.all_event_bytes - len(self._events), share * Limits.output_bytes - self._output_bytes)
+        return sum(map(len, lines)) <= room and self._event_count + len(lines) <= Limits.events
+
+    def _add_party_record(self) -> None:
+        """Adds all of it or nothing, in the room that is left at the end of a ledger."""
+        if self._may_emit_to and self._fits_events(lines := _encode_record(self.party._record), 1):
+            self._events += b"".join(lines)
+
     def _add_events(self, lines: list[bytes]) -> None:
-        data = b"".join(lines)
-        room = min(Limits.all_event_bytes - len(self._events), _SEND_SHARE * Limits.output_bytes - self._output_bytes)
-        if len(data) > room or self._event_count + len(lines) > Limits.events:
+        if not self._fits_events(lines, _SEND_SHARE):
             raise Refusal("too many events in one ledger")
+        data = b"".join(lines)
         self._events += data
         self._event_count += len(lines)
         self._output_bytes += len(data)

@@ -4,6 +4,8 @@ A contract uses it to agree on data that differs between nodes, such as a fetche
 <JSON>`. The topic numbers the request and the call within it, so that matching calls find each other.
 
 A call that has no time left sends nothing. Its value may be a signature, which a refusal cannot take back.
+
+`collect` and `median` are recorded. In a replay, a call that is in the record sends nothing, and ignores this node's value.
 """
 
 from __future__ import annotations
@@ -13,11 +15,12 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterable
 
 from .agreement import _Agreement, _finite_of
-from .collect import _Collect
+from .collect import _check_recorded_set, _Collect
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
 from .median import _Median
+from .party_record import _decode_record
 from .running_clock import _running_clock
 from .values import _parse_json, _refuse_coroutine, _to_json
 
@@ -39,7 +42,12 @@ class PartyLine:
     # An agreement's unit of time is its timeout divided by this number.
     _AGREEMENT_UNITS = 50
 
-    def __init__(self, line: _DescriptorLine | _Channel | None, unl: list[str], own: str, marks: _Marks | None = None) -> None:
+    def __init__(
+        self, line: _DescriptorLine | _Channel | None, unl: list[str], own: str, marks: _Marks | None = None, replayed: str | None = None
+    ) -> None:
+        # How this execution's calls have ended, and in a replay how they ended on the network, by topic.
+        self._record: dict[str, object] = {}
+        self._replayed = _decode_record(replayed)
         self._line, self._unl, self._own, self._marks = line, set(unl), own, marks or _Marks({})
         # A test's line has a clock of its own, so that timeouts take no time.
         self._now: Callable[[], float] = getattr(line, "now", _running_clock.now)
@@ -94,10 +102,13 @@ class PartyLine:
         if value is not None and not hasattr(value, "__float__"):
             raise TypeError(f"a median needs a number or None, not a {type(value).__name__}")
         own = None if value is None else _finite_of(float(value))
-        median = self._agree("median", timeout, lambda *options: _Median(own, *options))
-        if median is None:
-            raise Refusal("the validators agreed on no number")
-        return int(median) if median.is_integer() else median
+
+        def check(entry: object) -> float:
+            if (median := _finite_of(entry)) is None:
+                raise Refusal("party.median: the record has no number")
+            return int(median) if median.is_integer() else median
+
+        return self._recorded(timeout, check, lambda call: check(self._agree("median", call, lambda *options: _Median(own, *options))))
 
     def collect(self, value: object, *, accept: Callable[[Any, str], bool] | None = None, timeout: float = 10) -> dict[str, Any]:
         """Sends a value that differs between nodes, such as a signature, and returns the same values on all of them, by validator.
@@ -108,20 +119,49 @@ class PartyLine:
         Raises a `Refusal` if the value has more than 64,000 bytes of JSON, or if the validators do not agree in time.
         """
 
-        def is_accepted(text: str, node: str) -> bool:
+        def find_objection(text: str, node: str) -> str | None:
             try:
                 verdict = accept is None or accept(_parse_json(text.encode()), node)
                 objection = None if verdict else f"returned {verdict}"
             except Exception as error:  # A faulty validator's value may well cause one.
-                verdict, objection = False, f"raised {error!r}"
-            if objection and node == self._own:
-                print(f"party.collect leaves out this node's own value: accept {objection}", file=sys.stderr)
-            return bool(_refuse_coroutine(verdict))
+                return f"raised {error!r}"
+            _refuse_coroutine(verdict)
+            return objection
 
-        texts = self._agree("collect", timeout, lambda *options: _Collect(_to_json(value).decode(), *options, accept=is_accepted), accept is not None)
-        if texts is None:
-            raise Refusal("the validators agreed on no set of values")
-        return {node: _parse_json(text.encode()) for node, text in texts.items()}
+        def is_accepted(text: str, node: str) -> bool:
+            if (objection := find_objection(text, node)) and node == self._own:
+                print(f"party.collect leaves out this node's own value: accept {objection}", file=sys.stderr)
+            return objection is None
+
+        def agree(call: tuple) -> list:
+            texts = self._agree("collect", call, lambda *options: _Collect(_to_json(value).decode(), *options, accept=is_accepted), accept is not None)
+            return [texts.get(node) for node in unl]
+
+        unl = sorted(self._unl)
+        texts = self._recorded(timeout, lambda entry: _check_recorded_set(entry, unl, find_objection), agree)
+        return {node: _parse_json(text.encode()) for node, text in zip(unl, texts) if text is not None}
+
+    def _recorded(self, timeout: float, check: Callable[[object], Any], agree: Callable[[tuple], Any]) -> Any:
+        """Makes a call under the next topic, or takes it from the replayed record, and records its result or its refusal."""
+        call = (*self._begin(timeout), timeout)
+        topic = call[0].decode()
+        try:
+            if isinstance(entry := self._replayed.get(topic), str):
+                raise Refusal(entry)
+            self._record[topic] = check(entry) if topic in self._replayed else agree(call)
+        except Refusal as refusal:
+            self._record[topic] = str(refusal)
+            raise
+        return self._record[topic]
+
+    def _outcome_of_job(self, has_failed: bool) -> str:
+        """A job's next try depends on how its calls have failed. Nothing else does, so only a failed job records that."""
+        if has_failed and self._outcome != "none":
+            topic = f"{self._request}.0"
+            if (replayed := self._replayed.get(topic)) in ("agreed", "refused", "timeout"):
+                self._outcome = str(replayed)
+            self._record[topic] = self._outcome
+        return self._outcome
 
     def _next_request(self) -> None:
         self._request, self._round, self._outcome = self._request + 1, 0, "none"
@@ -133,12 +173,13 @@ class PartyLine:
         if self._has_timed_out:
             self._marks.party("timeout")
 
-    def _agree(self, kind: str, timeout: float, start: Callable[..., _Agreement], is_checked: bool = False) -> Any:
-        """Runs an agreement under the next topic. Returns None if it has no result in time.
+    def _agree(self, kind: str, call: tuple, start: Callable[..., _Agreement], is_checked: bool = False) -> Any:
+        """Runs an agreement. Raises a refusal if it has no result, whose text is the same for every cause.
 
         With `is_checked`, the contract checks the values, so the verdicts say something about their senders.
         """
-        topic, end, has_time = self._begin(timeout)
+        topic, end, has_time, timeout = call
+        no_result = f"the validators agreed on no {'number' if kind == 'median' else 'set of values'}"
 
         def say(vote: object) -> None:
             if has_time:
@@ -148,7 +189,7 @@ class PartyLine:
         agreement, wake = start(sorted(self._unl), self._own, self._absent[kind], timeout / self._AGREEMENT_UNITS, say), end
         if not has_time:
             self._refuse_unsent(kind)
-            return None
+            raise Refusal(no_result)
         while not agreement.is_over and self._now() < end and self._waited < Limits.party_wait_seconds:
             message = self._next(topic, min(wake, end))
             while message:
@@ -165,6 +206,7 @@ class PartyLine:
         if agreement.result is None:
             unusable = f"{'without a number' if kind == 'median' else 'rejected'}: {_name_all(rejected)}"
             self._refuse(kind, "refused" if agreement.is_over else "timeout", f"{unusable}; silent: {_name_all(silent)}")
+            raise Refusal(no_result)
         return agreement.result
 
     def _begin(self, timeout: float) -> tuple[bytes, float, bool]:

@@ -68,6 +68,7 @@ def _execute(
         ledger.state._save(ledger.time)
         ledger._jobs.save(ledger._marks)
         ledger.party._report()
+        ledger._add_party_record()
     ledger._file_writes = ledger._transaction.commit(ledger._node_writes)
 
 

@@ -316,6 +316,8 @@ class Network:
     def _note_events(self, lines: bytes) -> None:
         for line in lines.splitlines():
             head, _, data = line.partition(b" ")
+            if line.startswith(b"~%s,%s " % (b"0" * 64, b"0" * 64)):  # The record of the party line, which no user gets.
+                continue
             if head.startswith(b"~"):
                 topic, _, data = data.partition(b" ")
                 self.events.append((topic.decode(), json.loads(data), head[1:].decode().split(",")))

@@ -1,5 +1,6 @@
 /** A user's side of the framing (protocols/messages.md). Bytes are held in latin1 strings, as in the library. */
 import { parseExact, toJson } from '../node/exact-json.js'
+import { RECORD_HEAD } from '../node/party-record.js'
 
 export interface Answer {
   id: string
@@ -36,12 +37,14 @@ export function valueOrRefusal(answer: Answer | undefined): unknown {
 
 export function parseEvents(output: string): { topic: string; value: unknown; users?: string[] }[] {
   const lines = Buffer.from(output, 'latin1').toString().split('\n').slice(0, -1)
-  return lines.map((line) => {
-    const [head = '', users, topic = ''] = /^(?:~(\S+) )?(\S+) /.exec(line) ?? []
-    return {
-      topic,
-      value: parseExact(line.slice(head.length)),
-      ...(users !== undefined && { users: users.split(',') })
-    }
-  })
+  return lines
+    .filter((line) => !line.startsWith(RECORD_HEAD))
+    .map((line) => {
+      const [head = '', users, topic = ''] = /^(?:~(\S+) )?(\S+) /.exec(line) ?? []
+      return {
+        topic,
+        value: parseExact(line.slice(head.length)),
+        ...(users !== undefined && { users: users.split(',') })
+      }
+    })
 }

@@ -112,11 +112,38 @@ describe('collect on the party line', { timeout: IS_LONG ? 900_000 : 60_000 }, (
     expect(saidAs('echo')).toEqual([set])
   })
 
-  it('checks one value of each validator, and gives up once it has rejected a quorum', () => {
-    const { hear, accept } = startNode()
-    expect(hear('bbbc', ['value', 0, 'null'])).toBeUndefined()
-    expect(accept).toHaveBeenCalledTimes(2)
-    expect(hear('d', ['value', 0, 'null'])).toBeNull()
+  it('checks one value of each validator, and votes for no set once it cannot have a quorum of them', () => {
+    const { hear, accept, saidAs } = startNode()
+    hear('bbb', ['value', 0, 'null'])
+    expect([accept.mock.calls.length, saidAs('echo')]).toEqual([1, []])
+    expect(hear('c', ['value', 0, 'null'])).toBeUndefined()
+    expect(saidAs('echo')).toEqual(['none'])
+    expect(hear('abc', ['done', 0, 'none'])).toBeNull()
+  })
+
+  it('ends without a pause when the rejected values leave no quorum', () => {
+    for (const [validators, unusable, fault] of [
+      [4, 2, 'none'],
+      [4, 2, 'dead'],
+      [4, 4, 'none'],
+      [7, 3, 'dead']
+    ] as const) {
+      const traces = runCollect({ seed: 1, validators, unusable, fault, isTimely: true, fixedDelayMs: 10 })
+      for (const trace of traces) expect(trace).toMatchObject({ result: null, endMs: 50 })
+    }
+  })
+
+  it('ends alike on all nodes when a Byzantine validator shows a bad value to only some', () => {
+    const ends = new Set<string>()
+    for (let seed = 0; seed < 4 * SEEDS; seed++) {
+      const plan = { seed, validators: 4, unusable: 1 + (seed % 3), fault: 'lying', isTimely: seed % 2 === 0 } as const
+      const seen = runCollect(plan).map(({ result, endMs }) => (Number.isNaN(endMs) ? 'waits' : JSON.stringify(result)))
+      // With two faults, the liar can keep nodes waiting. But none may give up while another has a set.
+      expect(new Set(seen.filter((end) => end !== 'waits')).size, `seed ${seed}`).toBeLessThan(2)
+      if (plan.unusable > 1) expect(new Set(seen), `seed ${seed}`).toEqual(new Set(['null']))
+      for (const end of seen) ends.add(end.startsWith('{') ? 'set' : end)
+    }
+    expect(ends).toEqual(new Set(['set', 'null', 'waits']))
   })
 
   it('takes no value that it could not forward, and forwards large ones one by one', () => {

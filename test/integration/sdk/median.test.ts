@@ -66,14 +66,14 @@ describe('the median of the party line', { timeout: IS_LONG ? 900_000 : 60_000 }
     expect(lastSaid.map(String)).toEqual(['value,0,1', 'ready,0,2'])
   })
 
-  it('gives up immediately only when a quorum has no number', () => {
-    const unl = ['a', 'b', 'c', 'd']
-    const median = new Median(null, { unl, self: 'a', absent: new Set(), unitMs: 100, say: () => {} })
-    const results = unl.slice(1).map((node) => {
-      median.take(node, ['value', 0, null])
-      median.step(0)
-      return median.result
-    })
-    expect(results).toEqual([undefined, undefined, null])
+  it('agrees on no number, without a pause, when over a third of the validators have none', () => {
+    for (const [validators, unusable] of [
+      [4, 2],
+      [4, 4],
+      [7, 3]
+    ] as const) {
+      const plan = { seed: 1, validators, unusable, fault: 'none', isTimely: true, fixedDelayMs: 10 } as const
+      for (const trace of runMedian(plan)) expect(trace).toMatchObject({ result: null, endMs: 50 })
+    }
   })
 })

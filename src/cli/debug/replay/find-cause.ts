@@ -18,6 +18,7 @@ import { AuditError } from '../errors.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { DirectoryCopy } from './copy.js'
 import type { AgreedLedger } from './ledgers.js'
+import { findPartyRecord } from './party-record.js'
 
 const NOT_VARIED =
   'not checked: the versions of interpreters and libraries, limits, and what a resident program remembers of earlier ledgers'
@@ -48,7 +49,7 @@ export async function findCause(
     site
   }
   const lab = new Lab(subject, dir, 0, copy.signal)
-  const steps = [{ ...executionOf(ledger, config), about: '' }]
+  const steps = [{ ...executionOf(ledger, config), partyRecord: findPartyRecord(entry.outputs), about: '' }]
   await makeDirs(dir)
   try {
     let runs: ScratchRun[] = []

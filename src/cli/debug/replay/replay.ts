@@ -27,6 +27,7 @@ import { DirectoryCopy } from './copy.js'
 import { findCause } from './find-cause.js'
 import { KeptStates } from './kept-states.js'
 import { type AgreedLedger, type LedgerSource, readAgreed } from './ledgers.js'
+import { describeRefusedValue, findPartyRecord } from './party-record.js'
 import { ServerStarts } from './server-starts.js'
 
 /** What a replay can say about a ledger, and whether the audit passes with it. */
@@ -38,7 +39,7 @@ export const VERDICTS = {
   void: { passes: true, words: 'had no agreed result to compare: the execution was discarded (void)' },
   repeated: { passes: true, words: 'had no effect, and a later ledger ran its requests again' },
   differs: { passes: false, words: 'gave another result than the agreed one' },
-  partyLine: { passes: false, words: 'cannot be confirmed without the party line messages, which are not kept' },
+  partyLine: { passes: false, words: 'cannot be confirmed, because it used party line messages that are not recorded' },
   noStart: {
     passes: false,
     words: 'cannot be confirmed, because its server was started before any state that is kept'
@@ -251,7 +252,8 @@ class Replay {
     if (isSingle) await node.takePrinted()
     const limits = debug === undefined ? {} : { execTimeoutMs: DEBUGGER_TIMEOUT_MS }
     const isUntimed = debug !== undefined || agreed.status === 'ok'
-    const execution = { ...executionOf(ledger, config), ...this.#starts.run(node), isUntimed, ledger }
+    const partyRecord = findPartyRecord(entry.outputs)
+    const execution = { ...executionOf(ledger, config), ...this.#starts.run(node), isUntimed, partyRecord, ledger }
     let run = await node.execute(execution, this.#options.signal, limits)
     /** What the first run gave, if a later one has overwritten its files without confirming the ledger. */
     let firstLines: string[] | undefined
@@ -362,7 +364,7 @@ class Replay {
   }
 
   async #findCause(node: ScratchNode, run: ScratchRun, entry: AgreedLedger): Promise<string[]> {
-    if (run.outcome.nplMessages > 0) return ['the cause is not checked: the party line messages are not kept']
+    if (run.outcome.nplMessages > 0) return ['the cause is not checked: its party line messages are not recorded']
     const program = await findProgram(this.#options.config, entry.config.program)
     if (program === null) return []
     return await findCause(this.#copy, node.state, program, entry)
@@ -375,7 +377,11 @@ class Replay {
     return verdict
   }
 
-  async #describe({ result, stateRoot }: ScratchRun, verdict: ReplayOutcome, entry: AgreedLedger): Promise<string[]> {
+  async #describe(
+    { result, stateRoot, outcome }: ScratchRun,
+    verdict: ReplayOutcome,
+    entry: AgreedLedger
+  ): Promise<string[]> {
     const { ledger, config, agreed, outputs } = entry
     const { failure } = result.parts
     if (VERDICTS[verdict].passes) {
@@ -383,14 +389,24 @@ class Replay {
         failure === null ? `${SIDE} wrote ${await listChanges(result)}` : `${SIDE} failed: ${escapeText(failure)}`
       ]
     }
+    if (verdict === 'partyLine') return [whyUnrecorded(entry)]
+    const refused = describeRefusedValue(outcome.outputs, outputs)
+    if (refused.length > 0) return refused
     const isReplaceable = config.program === undefined && config.interface !== 'hotpocket'
-    if (isReplaceable && verdict !== 'partyLine' && this.#options.debug === undefined) {
+    if (isReplaceable && this.#options.debug === undefined) {
       this.note('a program that was replaced without `hp-p2p deploy` is not kept, and the later one ran in its place')
     }
     const state =
       stateRoot === agreed.stateRoot ? null : await this.#states.read(ledger.header.seq + 1, agreed.stateRoot)
     return await describeAgainstAgreed(result, SIDE, agreed, { outputs, state })
   }
+}
+
+function whyUnrecorded({ agreed, outputs }: AgreedLedger): string {
+  if (agreed.status !== 'ok') return 'the network has kept no outputs of it, and the record is among those'
+  if (outputs === null)
+    return 'this node lacks its outputs, and the record is among those: import an export that has them'
+  return 'only `collect` and `median` of the current libraries for Node.js and Python are recorded, as long as they fit among the events'
 }
 
 function outcomeOf(

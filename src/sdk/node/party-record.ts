@@ -1,0 +1,31 @@
+/**
+ * The record of how each call of `collect` and `median` has ended in one execution, with which `hp-p2p replay` repeats
+ * the execution alone. It is written as private events for a key that nobody can have. So every release of the node
+ * agrees on it, stores it and keeps it from users, without knowing what it is. protocols/messages.md has the format.
+ *
+ * The record is part of the result. It must therefore hold nothing in which nodes with equal states and answers differ,
+ * such as who was silent, and it must never cost a request its room in the outputs.
+ */
+import { parseJson } from './json.js'
+
+/** A median, each validator's JSON text or null, or the text of a refusal. */
+export type Entry = number | (string | null)[] | string
+
+const NOBODY = '0'.repeat(64)
+/** `emitTo` names each key once, so no user's input can make it write this. */
+export const RECORD_HEAD = `~${NOBODY},${NOBODY} party `
+const PART = /.{1,60000}/g
+
+/** Returns the lines of the events. */
+export function encodeRecord(entries: ReadonlyMap<string, Entry>): string[] {
+  if (entries.size === 0) return []
+  // Calls that overlap end in any order.
+  const sorted = [...entries].sort(([a], [b]) => (a < b ? -1 : 1))
+  const base64 = Buffer.from(JSON.stringify(Object.fromEntries(sorted))).toString('base64')
+  return Array.from(base64.matchAll(PART), ([part]) => `${RECORD_HEAD}"${part}"\n`)
+}
+
+/** Returns the entries by their topics. Validators have agreed on them, but an audit does not trust those. */
+export function decodeRecord(base64: string): Map<string, unknown> {
+  return new Map(Object.entries(Object(parseJson(Buffer.from(base64, 'base64').toString()))))
+}
