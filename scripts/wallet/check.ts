@@ -5,6 +5,8 @@ export interface Share {
   /** Names what is signed, without its signatures. */
   transaction: string
   signer: string
+  /** As it is written in the collected value, in hex. */
+  signature: string
   /** The order that it pays, or null if it is no payment. */
   payment: string | null
   /** What it uses up: a sequence number, or the coins that it spends. */

@@ -1,4 +1,4 @@
-/** `npm run wallet` checks that a wallet on the party line cannot pay twice. See docs/development/faults.md. */
+/** `npm run wallet` checks that a wallet on the party line cannot pay twice, and can be audited. See docs/development/faults.md. */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -21,8 +21,8 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => ending.ab
 
 try {
   const result = await runScene({ wallet, payments, dir, signal: ending.signal, log: console.error })
-  const { unsigned, unrecorded, paymentsTwice, numbersTwice, differed, ...counts } = result
-  const faults = Object.entries({ unsigned, unrecorded, paymentsTwice, numbersTwice })
+  const { unsigned, unrecorded, paymentsTwice, numbersTwice, unconfirmed, unnoticed, differed, ...counts } = result
+  const faults = Object.entries({ unsigned, unrecorded, paymentsTwice, numbersTwice, unconfirmed, unnoticed })
   for (const report of differed) console.error(report)
   const sizes = Object.fromEntries(faults.map(([name, { length }]) => [name, length]))
   console.log(JSON.stringify({ ...counts, ...sizes, differed: differed.length }))

@@ -1,7 +1,7 @@
 /**
  * Orders payments from a wallet on four validators, 25 ms apart, while an observer records the party line. The fourth
  * validator is down, the third stalls, and the first two restart. The long stalls and the restarts begin while the
- * validators are signing, and the stalls outlast the timeout of `collect`.
+ * validators are signing, and the stalls outlast the timeout of `collect`. An auditor then replays it all.
  */
 import { fork } from 'node:child_process'
 import { once, setMaxListeners } from 'node:events'
@@ -14,6 +14,7 @@ import { HotPocketClient } from '../../dist/client/node.js'
 import { loadConfig } from '../../dist/config/index.js'
 import { adminRequest } from '../../dist/operator/admin-api/index.js'
 import { createDevnet } from '../bench/rival/hp.js'
+import { audit, BACKUP, EXPORT, runCommand } from './audit.js'
 import { type Heard, judge, valuesIn } from './check.js'
 import type { Wallet } from './wallet.js'
 
@@ -30,7 +31,7 @@ const packageDir = fileURLToPath(new URL('../..', import.meta.url))
 export interface SceneOptions {
   wallet: Wallet
   payments: number
-  /** An empty folder. It gets the project, the nodes, and the recording party-line.jsonl. */
+  /** An empty folder. It gets the project, the nodes, the recording party-line.jsonl, and the auditor's files. */
   dir: string
   signal: AbortSignal
   log(line: string): void
@@ -89,6 +90,7 @@ export async function runScene({ wallet, payments, dir, signal, log }: SceneOpti
     const urls = [0, 1].map(network.urlOf)
     const client = await retry(() => HotPocketClient.connect(urls, { keyPair, sign: true }))
     cleanups.push(() => client.close())
+    await retry(() => runCommand(dir, 'backup', dirOf(0), BACKUP, '--no-keys'))
     await retry(() => wallet.open(client, payments))
     const subscription = await client.subscribe(wallet.topic)
     void (async () => {
@@ -164,6 +166,13 @@ export async function runScene({ wallet, payments, dir, signal, log }: SceneOpti
     const statusOf = (node: number) => retry(() => adminRequest(dirOf(node), '/v1/status'))
     const statuses = await Promise.all([0, 1, STALLING, VALIDATORS].map(statusOf))
     const differed = statuses.flatMap(({ lastDifference }) => lastDifference?.lines.join('\n') ?? [])
+    // Only a later ledger records the result of the last signing. This node may also be fetching outputs after a restart.
+    const lastSeq = Math.max(...statuses.map(({ seq }) => seq))
+    await retry(async () => {
+      const { seq, outputsAwaited } = await statusOf(0)
+      if (seq <= lastSeq || outputsAwaited > 0) throw new Error('the first node lacks the last result')
+      await runCommand(dir, 'ledger', 'export', dirOf(0), EXPORT)
+    })
     return { accepted, signed, seconds, differed }
   }
 
@@ -180,6 +189,7 @@ export async function runScene({ wallet, payments, dir, signal, log }: SceneOpti
   return {
     ...counts,
     ...twice,
+    ...(await audit(dir, wallet, [0, 1, STALLING].map(dirOf))),
     seconds,
     messages: heard.length,
     accepted: accepted.length,

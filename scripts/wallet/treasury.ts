@@ -50,6 +50,7 @@ export function createTreasury(edits: [from: string, to: string][] = []): Wallet
       return {
         transaction: xrpl.encode(tx),
         signer: Account,
+        signature: TxnSignature,
         payment: tx.InvoiceID ?? null,
         numbers: [`${tx.Sequence}`]
       }

@@ -14,9 +14,9 @@ async function check(signal: AbortSignal, ...options: string[]) {
   return { code, stderr, ...JSON.parse(stdout) }
 }
 
-it('the treasury signs 1,000 payments under faults, and none twice', SLOW, async ({ signal }) => {
+it('the treasury signs 1,000 payments under faults, none twice, and passes an audit', SLOW, async ({ signal }) => {
   const result = await check(signal)
-  const faults = { unsigned: 0, unrecorded: 0, paymentsTwice: 0, numbersTwice: 0 }
+  const faults = { unsigned: 0, unrecorded: 0, paymentsTwice: 0, numbersTwice: 0, unconfirmed: 0, unnoticed: 0 }
   expect(result, result.stderr).toMatchObject({ code: 0, accepted: 1000, ...faults })
   expect(result.restarts).toBeGreaterThan(1)
 })
