@@ -41,7 +41,7 @@ export const isNamedBy = (start: string, name: string): boolean =>
 
 const INSTALLS = 'installed-package step:newest-node step:oldest-node'
 const UPGRADES = 'all-releases releases.test rolling-update rollback'
-const CHECK = 'cli/check cli/replay cli/debug/ advice'
+const CHECK = 'cli/audit cli/check cli/replay cli/debug/ advice'
 const ADAPTER = `adapters adapted- old-adapters writing-reads differential oracle spinning-thread cli/debug/
   advice new-programs long-budget failed-deploy step:differential step:drawn-servers step:histories-web`
 const ADAPTED = `${ADAPTER} ${CHECK}`
@@ -120,7 +120,7 @@ export const AREAS: Area[] = [
   area(
     'src/sdk/',
     'sdk/ libraries/ guides/ users/ client templates resident program-faults erasure query dry-run old-librar',
-    'netns/multisig alone/wallet',
+    'netns/multisig alone/wallet cli/audit',
     ADAPTED,
     INSTALLS,
     'step:verdicts step:histories',

@@ -100,7 +100,7 @@ test('a payment keeps its number through a refused collect and a retry', async (
   assert.equal((await pay('a')).sequence, 7)
   await assert.rejects(pay('a', { drops: '2' }), /belongs to another order/)
   validator(1).isDown = false
-  await network.advance(2)
+  await network.advance(17)
   assert.deepEqual(
     signed().map((each) => check(each, wallets.slice(1)).Sequence),
     [7]

@@ -272,8 +272,8 @@ export interface PartyLine {
   /**
    * Sends a value that differs between nodes, such as a signature, and returns the same values on all of them, by validator
    * and sorted by key. They come from over two thirds of the validators, and from all on a healthy network. None is forged,
-   * even if under a third of the validators lie. Throws a `Refusal` if the value has more than 64,000 bytes of JSON, or if
-   * the validators do not agree in time.
+   * even if under a third of the validators lie. Throws a `Refusal` if the value has more than 64,000 bytes of JSON, if
+   * too many values are rejected, or if the validators do not agree in time.
    */
   collect<Value>(value: Value, options?: CollectOptions<Value>): Promise<Record<string, Value>>
 }

@@ -116,7 +116,7 @@ class PartyLine:
         They come from over two thirds of the validators, and from all on a healthy network. None is forged, even if under a
         third of the validators lie. A value, which may be any JSON, is left out unless `accept(value, node)` returns True.
         That function may raise an error. It must change nothing, and give the same verdict on every node.
-        Raises a `Refusal` if the value has more than 64,000 bytes of JSON, or if the validators do not agree in time.
+        Raises a `Refusal` if the value has more than 64,000 bytes of JSON, if too many values are rejected, or if the validators do not agree in time.
         """
 
         def find_objection(text: str, node: str) -> str | None:

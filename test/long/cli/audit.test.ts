@@ -72,9 +72,10 @@ async function startAudit(source: NodeProcess) {
     string
   ]
   await succeed('backup', source.dir, backup, '--no-keys')
-  await succeed('restore', backup, dir)
+  const from = /^state of ledger +(\d+)$/m.exec((await succeed('restore', backup, dir)).stdout)?.[1]
   await expect(readFile(join(dir, 'stamp'))).rejects.toThrow('ENOENT')
   return {
+    fromBackup: ['--state', join(dir, 'state'), '--from', `${from}`],
     async import(): Promise<void> {
       await succeed('ledger', 'export', source.dir, ledgers)
       await succeed('ledger', 'import', dir, ledgers)
@@ -98,6 +99,8 @@ it('an auditor replays a Python program, also while a validator was down', {
   const cluster = await create('python')
   await cluster.startAll()
   const first = cluster.node(0)
+  expect(await ask(first, 'before the period')).toBe('true')
+  await cluster.waitUntilSettled()
   const audit = await startAudit(first)
   for (let count = 0; count < 20; count++) {
     if (count === 10) await cluster.node(3).kill()
@@ -109,7 +112,7 @@ it('an auditor replays a Python program, also while a validator was down', {
   await cluster.waitUntilSettled()
   await audit.import()
   await cluster.stopAll()
-  expectConfirmed(await audit.replay(), 21)
+  expectConfirmed(await audit.replay(...audit.fromBackup), 21)
 })
 
 it('two wrong keys hold up no ledger, and a replay says which messages it lacks', SLOW, async () => {
