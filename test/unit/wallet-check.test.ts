@@ -3,7 +3,7 @@ import { judge } from '../../scripts/wallet/check.js'
 
 function toShare(text: string) {
   const [payment, number, signer] = text.split(' ') as [string, string, string]
-  return { transaction: `${payment} ${number}`, payment, numbers: [number], signer }
+  return { transaction: `${payment} ${number}`, payment, numbers: [number], signer, signature: signer }
 }
 
 it('the check of a recording counts each signer once, and finds payments and numbers that are signed twice', () => {

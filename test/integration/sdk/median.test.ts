@@ -12,7 +12,7 @@ const RARE_SEEDS = [820, 1087, 3365]
 function expectAgreement(plan: Plan): number {
   const traces = runMedian(plan)
   const validators = traces.slice(0, -1)
-  const values = validators.map(({ value }) => value)
+  const values = validators.map(({ value }) => value as number)
   const votesOf = (wanted: string) => validators.flatMap(({ said }) => said.filter(([kind]) => kind === wanted))
   // A second value among these could become a result in a run that goes on differently.
   const results = new Set([...traces.map(({ result }) => result), ...votesOf('done').map((vote) => vote[2])])
