@@ -4,8 +4,10 @@
  *
  * - The node is asked first for every page, and any answer wins, except a server error or a 404. Traefik, for one,
  *   answers 404 while its container is down.
+ * - The worker answers only for the page and its files. Firefox ends a worker after a minute, and with it every download
+ *   that it has answered. Navigation preload is off, because the browser would then send all other navigations twice.
  * - A login proxy redirects only what looks like a navigation, and a worker's `fetch` changes the `Sec-Fetch-*` headers.
- *   So the browser sends navigations itself, by navigation preload.
+ *   So after a refusal, the browser repeats the navigation without the worker.
  * - File names need not change with a deploy, so versions must not mix. Each version has its own worker and cache, and
  *   replaces the one before only once it has all its files. HTML of another version gets no kept file.
  * - A browser holds on to a worker whose script is gone, so the worker removes itself once another page answers.
@@ -34,7 +36,6 @@ interface WorkerEvent {
   request: Request
   clientId: string
   resultingClientId: string
-  preloadResponse?: Promise<Response | undefined>
   waitUntil(work: Promise<unknown>): void
   respondWith(response: Promise<Response>): void
 }
@@ -70,6 +71,8 @@ export function runPageWorker({ version, files }: KeptPage): void {
   const home = urlOf('/')
   /** Where a tab's HTML came from. This is forgotten when the worker idles, by which time the tab has loaded. */
   const tabs = new Map<string, 'kept' | 'same version' | 'other version'>()
+  /** The addresses whose next navigation is left to the browser. */
+  const refused = new Set<string>()
   const findKept = (url: string) => caches.match(url, { cacheName, ignoreVary: true }).catch(() => undefined)
   const hasVersion = async (html: Response) => html.ok && (await html.clone().text()).includes(version)
 
@@ -99,7 +102,11 @@ export function runPageWorker({ version, files }: KeptPage): void {
 
   async function serveHtml(event: WorkerEvent): Promise<Response> {
     const kept = await findKept(home)
-    const response = await askNode(event, kept)
+    const response = await askNode(event.request, kept)
+    if (event.request.mode === 'navigate' && response.status >= 400 && !isOutage(response)) {
+      refused.add(withoutHash(event.request.url))
+      return Response.redirect(event.request.url, 307)
+    }
     const source = response === kept ? 'kept' : (await hasVersion(response)) ? 'same version' : 'other version'
     if (event.resultingClientId) tabs.set(event.resultingClientId, source)
     if (source === 'other version') event.waitUntil(removeIfGone().catch(() => {}))
@@ -108,41 +115,31 @@ export function runPageWorker({ version, files }: KeptPage): void {
 
   async function serveFile(event: WorkerEvent, url: string): Promise<Response> {
     const kept = await findKept(url)
-    return kept && tabs.get(event.clientId) === 'kept' ? kept : await askNode(event, kept)
+    return kept && tabs.get(event.clientId) === 'kept' ? kept : await askNode(event.request, kept)
   }
 
-  const preload = (isOn: boolean) =>
-    scope.registration.navigationPreload?.[isOn ? 'enable' : 'disable']().catch(() => {})
-
-  // The setting outlives this worker. After a rollback, a worker that ignores it would send each navigation twice.
-  scope.registration.addEventListener('updatefound', () => {
-    const next = scope.registration.installing
-    if (next === null) return
-    void preload(false)
-    // If the installation fails, this worker stays.
-    next.addEventListener('statechange', () => next.state === 'redundant' && preload(true), { once: true })
-  })
   scope.addEventListener('install', (event) => event.waitUntil(fillCache().then(() => scope.skipWaiting())))
   scope.addEventListener('message', (event) => {
-    if (event.data === UPDATE.unchanged) event.waitUntil(Promise.allSettled([preload(true), fillCache()]))
+    if (event.data === UPDATE.unchanged) event.waitUntil(fillCache().catch(() => {}))
     if (event.data === UPDATE.failed) event.waitUntil(removeIfGone().catch(() => {}))
   })
   scope.addEventListener('activate', (event) => {
     // The next version may be filling its cache already.
     const older = (names: string[]) => (scope.registration.installing ? [] : names.filter((name) => name !== cacheName))
-    event.waitUntil(Promise.all([preload(true), deleteCaches(older), scope.clients.claim()]))
+    // This setting outlives the worker that has made it.
+    const preload = scope.registration.navigationPreload?.disable()
+    event.waitUntil(Promise.all([preload, deleteCaches(older), scope.clients.claim()]))
   })
   scope.addEventListener('fetch', (event) => {
     const { request, clientId } = event
-    if (request.method !== 'GET') return
+    if (request.method !== 'GET' || (request.mode === 'navigate' && refused.delete(withoutHash(request.url)))) return
     const url = request.headers.has('range') ? '' : request.url.replace(/[?#].*/, '')
     if (url === home || url === `${home}index.html`) event.respondWith(serveHtml(event))
     else if (hashes.has(url) && tabs.get(clientId) !== 'other version') event.respondWith(serveFile(event, url))
-    // The browser would otherwise repeat the preloaded request, and a login's callback works only once.
-    else if (request.mode === 'navigate') event.respondWith(send(event))
   })
 }
 
+const withoutHash = (url: string): string => url.replace(/#.*/, '')
 const urlOf = (path: string): string => new URL(path.replace(/[%?#]/g, encodeURIComponent), location.origin).href
 
 async function hashOf(response: Response): Promise<string> {
@@ -161,18 +158,10 @@ const isOutage = ({ status }: Response): boolean => status === 404 || status >= 
 const isPasswordChallenge = ({ status, headers }: Response): boolean =>
   status === 401 && /\b(basic|digest|ntlm|negotiate)\b/i.test(headers.get('www-authenticate') ?? '')
 
-async function send({ request, preloadResponse }: WorkerEvent, signal?: AbortSignal): Promise<Response> {
-  if (request.mode !== 'navigate') return await fetch(request, { signal: signal ?? null })
-  const preloaded = await preloadResponse?.catch(() => undefined)
-  if (preloaded !== undefined && !isPasswordChallenge(preloaded)) return preloaded
-  signal?.throwIfAborted()
-  // A preload opens no dialog for a password or a client certificate. Any option here would change `Sec-Fetch-Mode` too.
-  return await fetch(request)
-}
-
 /** Resolves once the whole body has arrived, because a node may also fall silent in the middle of a file. */
-async function receive(event: WorkerEvent, signal: AbortSignal): Promise<Response> {
-  const response = await send(event, signal)
+async function receive(request: Request, signal: AbortSignal): Promise<Response> {
+  // Any option would make a navigation an ordinary request, for which the browser asks for no password or certificate.
+  const response = await (request.mode === 'navigate' ? fetch(request) : fetch(request, { signal }))
   const copy = response.clone()
   // The connection closes only once both copies are cancelled.
   signal.addEventListener('abort', () => response.body?.cancel().catch(() => {}))
@@ -189,17 +178,17 @@ async function asksForPassword(url: string, signal: AbortSignal): Promise<boolea
 }
 
 /** Returns the node's answer, or `kept` in place of a failure. */
-async function askNode(event: WorkerEvent, kept: Response | undefined): Promise<Response> {
-  if (kept === undefined) return await send(event)
+async function askNode(request: Request, kept: Response | undefined): Promise<Response> {
+  if (kept === undefined) return await fetch(request)
   const silence = new AbortController()
   const timer = setTimeout(() => silence.abort(), SILENCE_MS)
   const probe = setTimeout(async () => {
-    if (await asksForPassword(event.request.url, silence.signal)) clearTimeout(timer)
+    if (await asksForPassword(request.url, silence.signal)) clearTimeout(timer)
   }, SILENCE_MS / 2)
   // No signal can end a navigation.
   const isSilent = new Promise<Response>((done) => silence.signal.addEventListener('abort', () => done(kept)))
   try {
-    const response = await Promise.race([receive(event, silence.signal), isSilent])
+    const response = await Promise.race([receive(request, silence.signal), isSilent])
     return isOutage(response) ? kept : response
   } catch {
     return kept

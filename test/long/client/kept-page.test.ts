@@ -1,12 +1,15 @@
-// The service worker of `hp-p2p/page` in Chromium, before a plain server. guides/web-firms.test.ts has real nodes.
+// The service worker of `hp-p2p/page` in Chromium and Firefox, before a plain server. guides/web-firms.test.ts has real nodes.
 import { hash } from 'node:crypto'
 import { once } from 'node:events'
+import { statSync } from 'node:fs'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import { join } from 'node:path'
 import { buildSync } from 'esbuild'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/util/package.js'
 import { HAS_BROWSER, openPage } from '../../helpers/browser.js'
-import { onCleanup } from '../../helpers/cluster.js'
+import { makeTempDir, onCleanup } from '../../helpers/cluster.js'
+import { type Browser, NEEDS_FIREFOX, openFirefox } from '../../helpers/firefox.js'
 import { needs } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { PATIENCE_MS } from '../../helpers/wait.js'
@@ -26,38 +29,83 @@ function siteOf(version: string): Record<string, string> {
   }
 }
 
-it('a kept page is whole, and gives way to its node', {
-  timeout: 300_000,
-  ...needs('Chromium', HAS_BROWSER)
-}, async () => {
-  let site = siteOf('v1')
-  const serve = ({ url = '' }: IncomingMessage, response: ServerResponse): unknown => {
-    const body = site[decodeURI(url)]
-    const headers = { 'Content-Type': url === '/' ? 'text/html' : 'text/javascript', 'Cache-Control': 'no-cache' }
-    return response.writeHead(body ? 200 : 404, headers).end(body)
+function answer(site: Record<string, string>, url: string, response: ServerResponse): unknown {
+  const body = site[decodeURI(url)]
+  const headers = { 'Content-Type': url === '/' ? 'text/html' : 'text/javascript', 'Cache-Control': 'no-cache' }
+  return response.writeHead(body ? 200 : 404, headers).end(body)
+}
+
+type Conduct = (request: IncomingMessage, response: ServerResponse) => unknown
+
+async function listen(conduct: Conduct) {
+  const port = await findFreePort()
+  const server = createServer(conduct).listen(port, '127.0.0.1')
+  onCleanup(async () => server.close().closeAllConnections())
+  await once(server, 'listening')
+  return { server, port }
+}
+
+/** Firefox ends an idle worker after the sum of these, which is a minute by default. */
+const IDLE_MS = 4000
+const IDLING = { 'dom.serviceWorkers.idle_timeout': IDLE_MS, 'dom.serviceWorkers.idle_extended_timeout': IDLE_MS }
+
+async function openChromium(downloads: string): Promise<Browser> {
+  const context = (await openPage()).page.context()
+  return {
+    newTab: async () =>
+      (await context.newPage()).on('download', (file) => file.saveAs(join(downloads, file.suggestedFilename()))),
+    setPassword: (credentials) => context.setHTTPCredentials(credentials)
   }
+}
+
+describe.for([
+  { name: 'Chromium', needed: needs('Chromium', HAS_BROWSER), start: openChromium },
+  { name: 'Firefox', needed: NEEDS_FIREFOX, start: openFirefox }
+])('in $name', ({ needed, start }) => {
+  const options = { timeout: 400_000, ...needed }
+  it('a kept page is whole, and gives way to its node', options, async () =>
+    tryOutages(await start(await makeTempDir(), {}))
+  )
+
+  it('a download outlasts the worker', options, async () => {
+    const downloads = await makeTempDir()
+    const page = await (await start(downloads, IDLING)).newTab()
+    const half = Buffer.alloc(50_000)
+    const { port } = await listen(({ url = '' }, response) => {
+      if (url !== '/report') return answer(siteOf('v1'), url, response)
+      response.writeHead(200, { 'Content-Disposition': 'attachment; filename=report.bin' }).write(half)
+      return setTimeout(() => response.end(half), 3 * IDLE_MS)
+    })
+    await page.goto(`http://localhost:${port}/`)
+    const KEEP = `${LIBRARY}; hp.keepPage('/worker.js').then(() => navigator.serviceWorker.controller?.state)`
+    await expect.poll(() => page.evaluate(KEEP), WAIT).toBe('activated')
+    await page.evaluate("void (location.href = '/report')")
+    await expect.poll(() => statSync(join(downloads, 'report.bin')).size, WAIT).toBe(2 * half.length)
+  })
+})
+
+async function tryOutages(browser: Browser): Promise<void> {
+  const page = await browser.newTab()
+  let site = siteOf('v1')
+  const serve: Conduct = ({ url = '' }, response) => answer(site, url, response)
   const failing =
-    (status: number): typeof serve =>
+    (status: number): Conduct =>
     (_, response) =>
       response.writeHead(status).end(`<title>${status}</title>`)
-  const slow: typeof serve = (...exchange) => setTimeout(serve, 5000, ...exchange)
+  const slow: Conduct = (...exchange) => setTimeout(serve, 5000, ...exchange)
   let conduct = serve
-  const port = await findFreePort()
   /** The path and the mode of each request since the last `open`. */
   const requests: string[] = []
   const waitForRequest = (...words: string[]) => expect.poll(() => requests, WAIT).toContain(words.join(' '))
-  const server = createServer((request, response) => {
+  const { server, port } = await listen((request, response) => {
     requests.push(`${request.url} ${request.headers['sec-fetch-mode']}`)
     conduct(request, response)
-  }).listen(port, '127.0.0.1')
-  onCleanup(async () => server.close().closeAllConnections())
-  await once(server, 'listening')
-  const { page } = await openPage()
-  async function open(next: typeof serve): Promise<string> {
+  })
+  async function open(next: Conduct): Promise<unknown> {
     conduct = next
     requests.length = 0
     await page.goto(`http://localhost:${port}/`)
-    return await page.title()
+    return await page.evaluate('document.title')
   }
   const IS_SETTLED = `navigator.serviceWorker.ready.then((it) => !it.installing && !it.waiting && it.active.state === 'activated')`
   async function keep(): Promise<void> {
@@ -76,6 +124,10 @@ it('a kept page is whole, and gives way to its node', {
   await keep()
   expect(await open(failing(504))).toBe('v1 v1')
   expect(await open((_, response) => response.write('<title>half'))).toBe('v1 v1')
+  server.close().closeAllConnections()
+  expect(await open(serve)).toBe('v1 v1')
+  await once(server.listen(port, '127.0.0.1'), 'listening')
+
   expect(await open(failing(403))).toBe('403')
   expect(
     await open((request, response) =>
@@ -105,7 +157,7 @@ it('a kept page is whole, and gives way to its node', {
   expect(await open(failing(502))).toBe('v3 v3')
 
   // A login proxy redirects only a navigation. Its callback works once.
-  const login: typeof serve = (request, response) => {
+  const login: Conduct = (request, response) => {
     const { url, headers } = request
     if (url !== '/' && url !== '/worker.js') return response.end(`<title>${url}</title>`)
     const kind = ['mode', 'dest', 'site'].map((name) => headers[`sec-fetch-${name}`]).join()
@@ -120,18 +172,24 @@ it('a kept page is whole, and gives way to its node', {
   expect([await open(login), await countCallbacks()]).toEqual(['/login', 1])
   // Its 401 opens no dialog, so a silent node behind it is still an outage.
   expect(await open((request, response) => request.method === 'HEAD' && failing(401)(request, response))).toBe('v3 v3')
+  // Firefox's own check for a new worker would wait on, and hold up the next.
+  server.closeAllConnections()
 
-  // A rollback brings a worker that leaves other navigations to the browser.
-  site = { ...siteOf('v3'), '/worker.js': `skipWaiting(); onfetch = (event) => event.request.url` }
+  // The worker of release 0.12 leaves navigation preload on.
+  site = {
+    ...siteOf('v3'),
+    '/worker.js': `skipWaiting(); onactivate = (event) => event.waitUntil(registration.navigationPreload.enable())`
+  }
   await open(serve)
   await keep()
-  expect([await open(login), await countCallbacks()]).toEqual(['/login', 1])
   site = siteOf('v3')
   await visitUntilWhole()
+  expect([await open(login), await countCallbacks()]).toEqual(['/login', 1])
+  await open(serve)
 
   // The worker is removed while a tab holds on to it. The same version then returns.
-  const other = await page.context().newPage()
-  await other.goto(page.url())
+  const other = await browser.newTab()
+  await other.goto(`http://localhost:${port}/`)
   site = { '/': '<title>plain</title>' }
   expect(await open(serve)).toBe('plain')
   await waitUntilRemoved()
@@ -163,7 +221,7 @@ it('a kept page is whole, and gives way to its node', {
 
   // The user takes a while to type a proxy's password. The page behind it has no worker any more.
   site = { '/': '<title>plain</title>' }
-  const askForPassword: typeof serve = (_, response) =>
+  const askForPassword: Conduct = (_, response) =>
     response.writeHead(401, { 'WWW-Authenticate': 'Basic realm="a"' }).end('401')
   expect(
     await open((request, response) => (request.method === 'HEAD' ? askForPassword : slow)(request, response))
@@ -171,11 +229,11 @@ it('a kept page is whole, and gives way to its node', {
   await waitUntilRemoved()
   expect(await open(failing(502))).toBe('502')
 
-  // The browser asks for the password, although a preloaded navigation cannot.
+  // The browser asks for the password.
   site = siteOf('v5')
   await visitUntilWhole()
-  await page.context().setHTTPCredentials({ username: 'nora', password: 'secret' })
+  await browser.setPassword({ username: 'nora', password: 'secret' })
   expect(await open((...exchange) => (exchange[0].headers.authorization ? serve : askForPassword)(...exchange))).toBe(
     'v5 v5'
   )
-})
+}
