@@ -27,7 +27,7 @@ const GROUPS = {
     'KeyPair'
   ],
   Files: ['UploadOptions', 'DownloadOptions', 'LinkOptions'],
-  'Seal data': ['seal', 'unseal', 'SealError', 'SealErrorCode'],
+  'Seal data': ['seal', 'unseal', 'share', 'SealOptions', 'UnsealOptions', 'SealError', 'SealErrorCode'],
   'Web pages': ['findHome', 'Home', 'keepPage', 'runPageWorker', 'KeptPage'],
   Events: ['Subscription', 'ContractEvent', 'SubscribeOptions', 'Gap'],
   'Live lists and values': [

@@ -6,27 +6,31 @@
  * encryption. A user needs no second key: the X25519 key is the user's ed25519 key in its Montgomery form, converted as
  * libsodium and ssh-to-age convert it. See protocols/sealing.md.
  *
+ * age encrypts data with a random file key, and its header holds that key for each reader. A share holds it for further
+ * readers, so only a reader can make one, and the data stays as it is.
+ *
  * This is a separate entry point with a bundle of its own, so that a page that never seals does not load it. It must
  * share no class with the client's bundle, because `instanceof` would fail between the two copies.
  */
 import { ed25519 } from '@noble/curves/ed25519.js'
+import { sha256 } from '@noble/hashes/sha2.js'
 import { base64, bech32 } from '@scure/base'
-import { armor, Decrypter, Encrypter } from 'age-encryption'
+import { armor, Decrypter, Encrypter, Stanza } from 'age-encryption'
 import { fitsJsonBounds, tryParseJson } from '../base/util/json.js'
 import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.js'
 import { parseExact, toJson } from '../sdk/node/exact-json.js'
 import type { KeyPair } from './keys.js'
 
-/** Why `seal` or `unseal` has failed. */
+/** Why `seal`, `share` or `unseal` has failed. */
 export type SealErrorCode =
   /** A user's public key or a key pair is not usable, or the list of them is empty or too long. */
   | 'bad_key'
   /** The data is sealed for other keys. */
   | 'not_for_you'
-  /** The data is not sealed data, or it was altered or cut short. */
+  /** The data is not sealed data, was altered or cut short, or has another subject. */
   | 'bad_data'
 
-/** The error with which `seal` and `unseal` fail. */
+/** The error with which `seal`, `share` and `unseal` fail. */
 export class SealError extends Error {
   override readonly name = 'SealError'
   /** Why the call has failed. */
@@ -38,6 +42,23 @@ export class SealError extends Error {
   }
 }
 
+/** The options of `seal`. */
+export interface SealOptions {
+  /** What the data belongs to, such as `order/7`. `share` must name the same. It is not secret. */
+  subject?: string
+}
+
+/** The options of `unseal`. */
+export interface UnsealOptions {
+  /** What `share` has returned for this data. Those for other keys or other data are ignored. */
+  shares?: readonly string[]
+}
+
+type Users = string | readonly string[]
+type KeyPairs = KeyPair | readonly KeyPair[]
+type Sealed = Blob | Uint8Array | ArrayBuffer | string
+
+const SUBJECT = 'hp-p2p/subject'
 const USERS_MAX = 256
 /**
  * Opening costs one key exchange for each recipient in the header, and another user has written that header. This much
@@ -52,19 +73,21 @@ const ARMOR_END = '-----ENDAGEENCRYPTEDFILE-----'
 const VALUE_BOUNDS = { structure: 16 * 1024 * 1024, depth: 1000 }
 
 /** Seals a `File` or `Blob`. The result has no name and no type, and is ready for `upload`. */
-export function seal(file: Blob, users: string | readonly string[]): Promise<Blob>
+export function seal(file: Blob, users: string | readonly string[], options?: SealOptions): Promise<Blob>
 /** Seals bytes. */
-export function seal(bytes: Uint8Array | ArrayBuffer, users: string | readonly string[]): Promise<Uint8Array>
+export function seal(
+  bytes: Uint8Array | ArrayBuffer,
+  users: string | readonly string[],
+  options?: SealOptions
+): Promise<Uint8Array>
 /**
  * Seals text or a JSON value, and returns text that fits into any message. `users` are the public keys of 1 to 256
  * users or devices. Include your own key if you want to open the data again.
  */
-export function seal(value: unknown, users: string | readonly string[]): Promise<string>
-export async function seal(data: unknown, users: string | readonly string[]): Promise<Blob | Uint8Array | string> {
-  const keys = new Set([users].flat())
-  if (keys.size === 0 || keys.size > USERS_MAX) throw new SealError('bad_key', `name 1 to ${USERS_MAX} users`)
-  const encrypter = new Encrypter()
-  for (const key of keys) encrypter.addRecipient(recipientOf(key))
+export function seal(value: unknown, users: string | readonly string[], options?: SealOptions): Promise<string>
+export async function seal(data: unknown, users: Users, { subject }: SealOptions = {}): Promise<Sealed> {
+  const encrypter = encrypterFor(users)
+  if (subject !== undefined) encrypter.addRecipient({ wrapFileKey: () => [new Stanza([SUBJECT], hashOf(subject))] })
   if (data instanceof Blob) return blobOf(await encrypter.encrypt(new Uint8Array(await data.arrayBuffer())))
   // The library reads its input later, so it gets a copy that the caller cannot change meanwhile.
   if (data instanceof Uint8Array) return await encrypter.encrypt(new Uint8Array(data))
@@ -75,21 +98,58 @@ export async function seal(data: unknown, users: string | readonly string[]): Pr
 }
 
 /** Opens a sealed file, such as the `blob()` of a download. */
-export function unseal(file: Blob, keyPairs: KeyPair | readonly KeyPair[]): Promise<Blob>
+export function unseal(file: Blob, keyPairs: KeyPair | readonly KeyPair[], options?: UnsealOptions): Promise<Blob>
 /** Opens sealed bytes. */
-export function unseal(bytes: Uint8Array | ArrayBuffer, keyPairs: KeyPair | readonly KeyPair[]): Promise<Uint8Array>
+export function unseal(
+  bytes: Uint8Array | ArrayBuffer,
+  keyPairs: KeyPair | readonly KeyPair[],
+  options?: UnsealOptions
+): Promise<Uint8Array>
 /**
  * Opens a sealed value with a key pair, or with any of several. It returns nothing unless all the data is intact.
  * Anybody can seal for you, so check the value as you would any other user's input.
  */
-export function unseal<Value = unknown>(text: string, keyPairs: KeyPair | readonly KeyPair[]): Promise<Value>
-export async function unseal(sealed: unknown, keyPairs: KeyPair | readonly KeyPair[]): Promise<unknown> {
-  const identities = [keyPairs].flat().map(identityOf)
-  if (identities.length === 0) throw new SealError('bad_key', 'give at least one key pair')
-  if (typeof sealed === 'string') return parseValue(await decrypt(new TextEncoder().encode(sealed), identities))
-  if (sealed instanceof Blob) return blobOf(await decrypt(new Uint8Array(await sealed.arrayBuffer()), identities))
-  if (sealed instanceof Uint8Array || sealed instanceof ArrayBuffer) return decrypt(new Uint8Array(sealed), identities)
-  throw new SealError('bad_data', 'sealed data is text, bytes or a Blob: give what `seal` has returned')
+export function unseal<Value = unknown>(
+  text: string,
+  keyPairs: KeyPair | readonly KeyPair[],
+  options?: UnsealOptions
+): Promise<Value>
+export async function unseal(
+  sealed: Sealed,
+  keyPairs: KeyPairs,
+  { shares = [] }: UnsealOptions = {}
+): Promise<unknown> {
+  const { plain } = await open(sealed, keyPairs, shares)
+  if (typeof sealed === 'string') return parseValue(plain)
+  return sealed instanceof Blob ? blobOf(plain) : plain
+}
+
+/**
+ * Lets further users open sealed data that you can open. Returns a short text, which they give to `unseal` among its `shares`.
+ * `subject` must be the one that `seal` got, so that nobody can make you share a copy of other data.
+ */
+export async function share(
+  sealed: Blob | Uint8Array | ArrayBuffer | string,
+  keyPairs: KeyPair | readonly KeyPair[],
+  users: string | readonly string[],
+  options: SealOptions & UnsealOptions = {}
+): Promise<string> {
+  const encrypter = encrypterFor(users)
+  const { fileKey, stanzas } = await open(sealed, keyPairs, options.shares ?? [])
+  const subjects = stanzas.filter(({ args }) => args[0] === SUBJECT).map(({ body }) => body)
+  if (String(subjects) !== String(options.subject === undefined ? [] : hashOf(options.subject)))
+    throw new SealError('bad_data', 'this was sealed for another subject, and may be a copy of other data')
+  return armor.encode(await encrypter.encrypt(fileKey))
+}
+
+const hashOf = (subject: string): Uint8Array => sha256(new TextEncoder().encode(subject))
+
+function encrypterFor(users: Users): Encrypter {
+  const keys = new Set([users].flat())
+  if (keys.size === 0 || keys.size > USERS_MAX) throw new SealError('bad_key', `name 1 to ${USERS_MAX} users`)
+  const encrypter = new Encrypter()
+  for (const key of keys) encrypter.addRecipient(recipientOf(key))
+  return encrypter
 }
 
 /** The tags of the objects whose content JSON holds. */
@@ -151,23 +211,55 @@ function removeArmor(saved: Uint8Array): Uint8Array {
   return base64.decode(bare.slice(ARMOR_BEGIN.length, end))
 }
 
-/** Takes the binary form of age, and the armored one. */
-async function decrypt(sealed: Uint8Array, identities: string[]): Promise<Uint8Array> {
-  const decoder = new TextDecoder()
-  const startOf = (bytes: Uint8Array): string => decoder.decode(bytes.subarray(0, HEADER_BYTES_MAX))
-  const decrypter = new Decrypter()
-  for (const identity of identities) decrypter.addIdentity(identity)
+async function bytesOf(sealed: Sealed): Promise<Uint8Array> {
+  if (typeof sealed === 'string') return new TextEncoder().encode(sealed)
+  if (sealed instanceof Blob) return new Uint8Array(await sealed.arrayBuffer())
+  if (sealed instanceof Uint8Array || sealed instanceof ArrayBuffer) return new Uint8Array(sealed)
+  throw new SealError('bad_data', 'sealed data is text, bytes or a Blob: give what `seal` has returned')
+}
+
+/** Takes the binary form of age, and the armored one. All that it returns is authenticated. */
+async function open(sealed: Sealed, keyPairs: KeyPairs, shares: readonly string[]) {
+  const identities = [keyPairs].flat().map(identityOf)
+  if (identities.length === 0) throw new SealError('bad_key', 'give at least one key pair')
+  const own = new Decrypter()
+  for (const identity of identities) own.addIdentity(identity)
+  const startOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes.subarray(0, HEADER_BYTES_MAX))
   try {
-    const file = startOf(sealed).startsWith(BINARY_BEGIN) ? sealed : removeArmor(sealed)
+    const bytes = await bytesOf(sealed)
+    const file = startOf(bytes).startsWith(BINARY_BEGIN) ? bytes : removeArmor(bytes)
     if (!startOf(file).includes(HEADER_END)) throw new Error('the header is missing or too long')
-    return await decrypter.decrypt(file)
+    const fileKey = await own.decryptHeader(file).catch(async (error: unknown) => {
+      for (const text of shares) {
+        // Another user has written each share, and a false one must not hide a true one. The header's MAC tells.
+        const key = await open(text, keyPairs, [])
+          .then(({ plain }) => withKey(plain).decryptHeader(file))
+          .catch(() => null)
+        if (key !== null) return key
+      }
+      throw error
+    })
+    const stanzas: Stanza[] = []
+    return { plain: await withKey(fileKey, stanzas).decrypt(file), fileKey, stanzas }
   } catch (cause) {
     if (cause instanceof SealError) throw cause
     // The library's errors have no codes. A test notices if an update changes these words.
     if (cause instanceof Error && cause.message.startsWith('no identity matched'))
-      throw new SealError('not_for_you', 'this is sealed for other keys: ask one of its readers to seal it for yours')
+      throw new SealError('not_for_you', 'this is sealed for other keys: ask one of its readers to share it with you')
     throw new SealError('bad_data', 'this is not sealed data, or it was altered or cut short', { cause })
   }
+}
+
+/** Decrypts with a known file key, and adds the header's stanzas to `seen`. */
+function withKey(fileKey: Uint8Array, seen: Stanza[] = []): Decrypter {
+  const decrypter = new Decrypter()
+  decrypter.addIdentity({
+    unwrapFileKey(stanzas) {
+      seen.push(...stanzas)
+      return fileKey
+    }
+  })
+  return decrypter
 }
 
 function parseValue(plain: Uint8Array): unknown {

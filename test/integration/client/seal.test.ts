@@ -8,7 +8,7 @@ import { Decrypter, Encrypter, Stanza } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/keys.js'
 import { fromRecoveryPhrase, loadOrCreateKeyFile, toRecoveryPhrase } from '../../../src/client/node.js'
-import { seal, unseal } from '../../../src/client/seal.js'
+import { seal, share, unseal } from '../../../src/client/seal.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
@@ -113,6 +113,49 @@ describe('sealed data', () => {
       await expect(seal(1, users)).rejects.toMatchObject({ code: 'bad_key' })
     for (const keys of [[], ada.publicKey as never])
       await expect(unseal('', keys)).rejects.toMatchObject({ code: 'bad_key' })
+  })
+})
+
+describe('a share', () => {
+  const subject = 'order/7'
+
+  it('opens the same data for a new key, which can share it in turn', async () => {
+    const sealed = await seal(new Blob([FILE]), ada.publicKey, { subject })
+    const shares = [await share(sealed, ada, bob.publicKey, { subject })]
+    expect(shares[0]?.length).toBeLessThan(400)
+    await expect(unseal(sealed, eve, { shares })).rejects.toMatchObject({ code: 'not_for_you' })
+    shares.push(await share(sealed, bob, eve.publicKey, { subject, shares }))
+    for (const keys of [ada, bob, eve])
+      expect(Buffer.from(await (await unseal(sealed, keys, { shares })).arrayBuffer()).equals(FILE)).toBe(true)
+  })
+
+  it('can be made only by a reader, and a false one hides no true one', async () => {
+    const sealed = await seal('terms', ada.publicKey)
+    const other = await share(await seal('other', eve.publicKey), eve, [eve.publicKey, bob.publicKey])
+    const shares = ['', await seal('no key', bob.publicKey), other, await share(sealed, ada, bob.publicKey)]
+    await expect(share(sealed, eve, eve.publicKey, { shares })).rejects.toMatchObject({ code: 'not_for_you' })
+    expect(await unseal(sealed, bob, { shares })).toBe('terms')
+  })
+
+  it('can be made for a file that release 0.12 has sealed', async () => {
+    const keys = fromRecoveryPhrase(`${'abandon '.repeat(23)}art`)
+    const sealed = Buffer.from(
+      'YWdlLWVuY3J5cHRpb24ub3JnL3YxCi0+IFgyNTUxOSByWlZUVW1SU1pGWHhCMWUzbjBFbEUwNThmS1RZbTg4bjFCYlp2Y1k4aG1VCmtKcnlyWWYwcytlZVhnbW82bjF3Zk5WZDFyT3dHUU1OZ2RtaGwwWncwS1UKLS0tIGVaS3JXcUxGeVF1eVNkWUkyT1FzRzg3d0ZHSjJGdURlMGxIK0ZrWmhvaUUKPQhltERi70hjM9WqdjRmSOlnHddQs0GOQz+dZVgKEy8L+YMUMQ==',
+      'base64'
+    )
+    const shares = [await share(sealed, keys, bob.publicKey)]
+    for (const reader of [keys, bob])
+      expect(Buffer.from(await unseal(sealed, reader, { shares })).toString()).toBe('terms')
+  })
+
+  it('is refused for a copy that is passed off as something else', async () => {
+    const [bound, unbound] = [await seal(FILE, ada.publicKey, { subject }), await seal(FILE, ada.publicKey)]
+    const lineOf = (bytes: Uint8Array) => /-> hp-p2p.*\n.*\n/.exec(Buffer.from(bytes).toString('latin1'))![0]
+    const wanted = lineOf(await seal(FILE, eve.publicKey, { subject: 'order/8' }))
+    const altered = Buffer.from(Buffer.from(bound).toString('latin1').replace(lineOf(bound), wanted), 'latin1')
+    for (const copy of [bound, unbound, altered])
+      await expect(share(copy, ada, eve.publicKey, { subject: 'order/8' })).rejects.toMatchObject({ code: 'bad_data' })
+    await expect(share(bound, ada, eve.publicKey)).rejects.toThrow('another subject')
   })
 })
 
