@@ -24,9 +24,9 @@ export interface BrowserPage {
 }
 
 /** Opens an empty page in the system's Chromium, which is closed when the test or suite ends. */
-export async function openPage(options: BrowserContextOptions = {}): Promise<BrowserPage> {
+export async function openPage(options: BrowserContextOptions = {}, flags: string[] = []): Promise<BrowserPage> {
   if (CHROMIUM === null) throw new Error('Chromium is not installed')
-  const browser = await chromium.launch({ executablePath: CHROMIUM, args: FLAGS })
+  const browser = await chromium.launch({ executablePath: CHROMIUM, args: [...FLAGS, ...flags] })
   onCleanup(() => browser.close())
   const page = await (await browser.newContext(options)).newPage()
   page.setDefaultTimeout(PATIENCE_MS)

@@ -24,6 +24,12 @@ export const button = (within: Page | Locator, name: string) =>
   within.getByRole('button', { name: bold(name), exact: true })
 /** A button that the page does not name. */
 export const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click()
+/** Presses a button that asks first. The page would ignore a click that follows another this fast. */
+export async function confirm(within: Page | Locator, name: string): Promise<void> {
+  await button(within, name).last().click({ trial: true })
+  await button(within, name).last().press('Enter')
+  await within.getByRole('button', { name: 'Yes' }).press('Enter')
+}
 export const see = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor()
 export const goTo = (page: Page, name: string) => page.getByRole('link', { name, exact: true }).click()
 export const find = (pattern: RegExp, text: string) =>
@@ -51,6 +57,12 @@ export async function newDevice(browser: Browser, faults: string[], hasPrf = tru
 export async function waitForServed(port: number | string, text: string, path = '/assets/index.js'): Promise<void> {
   const served = async () => (await fetch(`http://127.0.0.1:${port}${path}`)).text()
   await waitUntil(`the page with ${text}`, async () => (await served().catch(() => '')).includes(text))
+}
+
+/** A validator stands still, which halts a network that has none to spare. */
+export async function duringHalt(pid: number, act: () => Promise<void>): Promise<void> {
+  process.kill(pid, 'SIGSTOP')
+  await act().finally(() => process.kill(pid, 'SIGCONT'))
 }
 
 export async function joinBy(page: Page, link: string, name?: string): Promise<void> {
@@ -84,8 +96,10 @@ export async function order(page: Page, item: string): Promise<void> {
   await button(page, 'Order').click()
 }
 
-export async function attach(page: Page | Locator): Promise<void> {
-  await page.getByLabel(bold('Terms')).setInputFiles({ name: 'a.pdf', mimeType: 'application/pdf', buffer: TERMS })
+export async function attach(page: Page | Locator, buffer = TERMS): Promise<void> {
+  await page
+    .getByLabel(bold('Terms'), { exact: true })
+    .setInputFiles({ name: 'a.pdf', mimeType: 'application/pdf', buffer })
   await button(page, 'Attach').click()
 }
 
@@ -138,6 +152,8 @@ export async function tryTasks(admin: Page, colleague: Page): Promise<void> {
   await shows('ABC')
   await click(colleague, 'Show more')
   await shows('ABCD')
+  // The button is gone, and the keyboard goes on before the new rows.
+  expect(await colleague.locator('article:focus h2').innerText()).toBe('C')
   await finish('A')
   await shows('BCD')
   for (const [role, titles] of Object.entries({ viewer: '', editor: 'BCD' })) {
@@ -172,28 +188,27 @@ export async function tryBackOffice({ followTo, known, path, base }: Reader, nor
   await north.getByRole('row', { name: /Back office Editor Program/ }).waitFor()
   await goTo(north, 'Orders')
   known.order = find(/"id":(\d+)/, (await followTo(/^curl/))())
-  await followTo(/^npm install standardwebhooks/)
-  const rivets = south.getByRole('article').filter({ hasText: 'Rivets' })
-  const approve = button(rivets, 'Approve')
-  await Promise.all([followTo(/office\.mjs$/), approve.click()])
-  await see(north, 'North buys from South: approved')
-
   const terms = '%PDF-1.4 a confidential price'
   const headers = { Authorization: `Bearer ${token}`, 'HP-Message': `attach ${known.order}` }
   const plain = await fetch(`http://127.0.0.1:${base}/v1/upload/terms.age`, { method: 'PUT', headers, body: terms })
   expect(await plain.text()).toContain('only sealed files')
   writeFileSync(path('terms.pdf'), terms)
   await followTo(/-T terms\.age/)
+  await followTo(/^npm install standardwebhooks/)
+  const rivets = south.getByRole('article').filter({ hasText: 'Rivets' })
+  await button(rivets, 'Open terms').waitFor()
+  await Promise.all([followTo(/office\.mjs$/), confirm(rivets, 'Approve')])
+  await see(north, 'North buys from South: approved')
   const [opened] = await Promise.all([south.waitForEvent('download'), button(rivets, 'Open terms').click()])
   expect(readFileSync(await opened.path(), 'utf8')).toBe(terms)
   expect(filesWith('confidential price', path('../node'))).toBe('')
 }
 
-/** Adds the other firms with the tutorial's commands, and returns the users' ports of all four nodes. */
-export async function addValidators({ type, base }: Reader): Promise<number[]> {
+/** Adds the other firms with the tutorial's commands, and returns the users' ports of all nodes. */
+export async function addValidators({ type, base }: Reader, firms = ['south', 'east', 'west']): Promise<number[]> {
   const ports = [base]
   const approvers: string[] = []
-  for (const firm of ['south', 'east', 'west']) {
+  for (const firm of firms) {
     const invitation = find(/(hpinvite1_\S+)/, (await type('hp-p2p invite ../node'))())
     const port = base + 10 * ports.length
     const flags = `--pubport ${port} --peerport ${await findFreePort()}`

@@ -8,7 +8,7 @@ export const text = (maxLength: number) =>
     v.string(),
     v.trim(),
     v.nonEmpty('this must not be blank'),
-    v.maxLength(maxLength, `this can have ${maxLength} characters`)
+    v.maxLength(maxLength, `this can have at most ${maxLength} characters`)
   )
 
 /** Defines a call. Anybody can send any bytes, so `handle` runs only if the input fits the schema. */

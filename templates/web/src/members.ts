@@ -40,7 +40,7 @@ const isListed = (organization: string) => Object.hasOwn(ADMIN_LINKS, organizati
 
 const Id = text(100)
 const Name = text(100)
-const Key = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'a key has 64 hex digits'))
+export const Key = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'a key has 64 hex digits'))
 const Signature = v.pipe(v.string(), v.regex(/^[0-9a-f]{128}$/, 'a signature has 128 hex digits'))
 
 export const memberById = ({ state }: Ledger, id: string) => state.get<Member>(`member/${id}`)
@@ -67,11 +67,6 @@ export function membersWith(ledger: Ledger, least: Role, organizations: readonly
 /** The keys of an organization's members who have at least this role, for `emitTo`. */
 export function keysOf(ledger: Ledger, organization: string, least: Role): string[] {
   return membersOf(ledger, organization).flatMap((member) => (hasRole(member, least) && member.key) || [])
-}
-
-/** The same without programs, for `seal`. A node keeps a program's key, so its operator could open the file. */
-export function peopleKeysOf(ledger: Ledger, organization: string, least: Role): string[] {
-  return membersOf(ledger, organization).flatMap((one) => (!one.isProgram && hasRole(one, least) && one.key) || [])
 }
 
 /** A person's key, a program's key, a link that an administrator has made, or a link that is built into the contract. */
@@ -254,12 +249,13 @@ export const memberCalls = {
     giveLink(ledger, member, link, admin)
   }),
 
+  // A field that is left out stays as it is, also if a colleague has just changed it.
   changeMember: call(
-    v.object({ id: Id, name: Name, role: v.picklist(ROLES) }),
+    v.object({ id: Id, name: v.optional(Name), role: v.optional(v.picklist(ROLES)) }),
     ({ id, name, role }, ledger, { user }) => {
       const { member } = manage(ledger, user, id)
-      if (role !== 'admin') cancelLinksBy(ledger, member)
-      store(ledger, { ...member, name, role })
+      if (role && role !== 'admin') cancelLinksBy(ledger, member)
+      store(ledger, { ...member, name: name ?? member.name, role: role ?? member.role })
     }
   ),
 

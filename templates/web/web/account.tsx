@@ -33,7 +33,7 @@ function ReplaceKey({ me }: Pick<PageProps, 'me'>) {
         Do this if you have lost a device, or if somebody may know your phrase. Your old passkey and phrase stop
         working, and so do the unused links that you have made.
       </p>
-      <p>The new key cannot open files that were sealed for you before, so first save those that you need.</p>
+      <p>The new key opens a sealed file only once another reader has shared it, so first save those that you need.</p>
       <div className="actions">
         <Form quiet button="New passkey" run={() => makeKey(passkeyName(me.name, me.organization)).then(setNext)} />
         <Form quiet button="New phrase only" run={() => makeKey(null).then(setNext)} />

@@ -7,7 +7,7 @@
  * the code that would take the next. So an action counts as carried out only if its code has run to its end, or if it is
  * known to be that one request and nothing more.
  */
-import { HotPocketClientError, type RequestOptions } from 'hp-p2p/client'
+import { HotPocketClientError, type RequestOptions, type UploadOptions } from 'hp-p2p/client'
 import { useSyncExternalStore } from 'react'
 import { typed } from '../src/api.js'
 import { ACCEPT_STALE, client } from './network.js'
@@ -171,7 +171,8 @@ export const api = typed({
   read: <Answer>(message: string) => client.read<Answer>(message, ACCEPT_STALE)
 })
 
-export const upload = (file: Blob, message: string) => act(({ onTicket }) => client.upload(file, message, { onTicket }))
+export const upload = (file: Blob, message: string, onProgress: UploadOptions['onProgress'] = () => {}) =>
+  act(({ onTicket }) => client.upload(file, message, { onTicket, onProgress }))
 
 /** Follows an action that was begun before a reload, or in another tab, if it is still open. */
 function adopt(entry: string): void {

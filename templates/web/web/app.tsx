@@ -6,10 +6,12 @@ import { Account } from './account.js'
 import { useLive } from './live.js'
 import { Members } from './members.js'
 import { keyPair, NO_ANSWER, PATIENCE_MS } from './network.js'
+import { NewLinks } from './new-links.js'
 import { OfflineSignOut } from './offline.js'
 import { hashOf, type PageProps, parseHash } from './page.js'
 import { Problem, Progress } from './parts.js'
 import { addresses, goToAddressOf, hasSeenPhrase, isAddressOf } from './session.js'
+import { ignoreSecondTaps, keepFocusNear } from './steady.js'
 import { BadLink, Join, SignIn } from './welcome.js'
 
 export type { PageProps }
@@ -101,6 +103,7 @@ function App({ pages }: { pages: Pages }) {
           )}
           <Title name={rowId ? `${name} / ${rowId}` : name} />
           <Page key={hashOf(name, rowId ?? '')} me={me} organizations={session.organizations} rowId={rowId} />
+          {me.role === 'admin' && <NewLinks />}
         </>
       )
     }
@@ -140,5 +143,7 @@ function App({ pages }: { pages: Pages }) {
 
 /** Shows the application. Members get these pages in the menu, and begin at the first. */
 export function startApp(pages: Pages): void {
+  ignoreSecondTaps()
+  keepFocusNear()
   createRoot(document.getElementById('app')!).render(<App pages={pages} />)
 }

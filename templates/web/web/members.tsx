@@ -1,10 +1,10 @@
 /** The administrator's page. */
 import { useState } from 'react'
-import { makeLink } from '../src/links.js'
 import type { Member } from '../src/members.js'
 import { ROLE_NAMES, ROLES, type Role } from '../src/roles.js'
 import { api } from './actions.js'
 import { useLive } from './live.js'
+import { keepNewLink } from './new-links.js'
 import type { PageProps } from './page.js'
 import { Day, Dialog, Form, Problem } from './parts.js'
 
@@ -16,7 +16,8 @@ function MemberFields({ name = '', role = 'editor' }: Partial<Member>) {
       </label>
       <label>
         Role
-        <select name="role" defaultValue={role}>
+        {/* Unlike an input, a select does not follow its default. */}
+        <select key={role} name="role" defaultValue={role}>
           {ROLES.map((one) => (
             <option key={one} value={one}>
               {ROLE_NAMES[one]}
@@ -39,39 +40,28 @@ function Status({ member: { key, link, isProgram } }: { member: Member }) {
   )
 }
 
-function ShareLink({ address }: { address: string }) {
-  const [isCopied, setCopied] = useState(false)
-  return (
-    <Form button="Copy" run={() => navigator.clipboard.writeText(address).then(() => setCopied(true))}>
-      <p>Send this link privately, because whoever opens it first gets the account. You cannot see it again.</p>
-      <input aria-label="Link" value={address} readOnly onFocus={(event) => event.target.select()} />
-      <small role="status">{isCopied ? 'Copied.' : 'It works once, within seven days.'}</small>
-    </Form>
-  )
-}
-
 export function Members({ me }: PageProps) {
   const { value: members = [], problem } = useLive('members', undefined, { topics: ['members'] })
   const [chosenId, choose] = useState<string | null>(null)
-  const [made, setMade] = useState<{ name: string; address: string } | null>(null)
   const chosen = members.find(({ id }) => id === chosenId)
 
-  async function withLink(name: string, register: (link: string) => Promise<unknown>): Promise<void> {
-    const { address, key } = await makeLink(location.origin)
-    await register(key)
-    choose(null)
-    setMade({ name, address })
-  }
-
-  const invite = ({ name = '', role }: Record<string, string>) =>
-    withLink(name, (link) => api.request('invite', { name, role: role as Role, link }))
+  const invite = async ({ name = '', role }: Record<string, string>) =>
+    api.request('invite', { name, role: role as Role, link: await keepNewLink() })
 
   const addProgram = ({ name = '', role, key = '' }: Record<string, string>) =>
     api.request('addProgram', { name, role: role as Role, key: key.trim().toLowerCase() })
 
-  async function change(id: string, { name = '', role }: Record<string, string>): Promise<void> {
-    await api.request('changeMember', { id, name, role: role as Role })
-    choose(null)
+  /** The member may have opened another dialog during a wait. */
+  const close = (id: string) => choose((open) => (open === id ? null : open))
+
+  async function change(id: string, { name, role }: Record<string, string>): Promise<void> {
+    await api.request('changeMember', { id, name, role: role as Role | undefined })
+    close(id)
+  }
+
+  async function newLink(id: string): Promise<void> {
+    await api.request('newLink', { id, link: await keepNewLink() })
+    close(id)
   }
 
   return (
@@ -141,7 +131,7 @@ export function Members({ me }: PageProps) {
       </article>
       {chosen && (
         <Dialog title={chosen.name} onClose={() => choose(null)}>
-          <Form button="Save" run={(fields) => change(chosen.id, fields)}>
+          <Form isEdit button="Save" run={(fields) => change(chosen.id, fields)}>
             <MemberFields name={chosen.name} role={chosen.role} />
           </Form>
           <hr />
@@ -153,25 +143,19 @@ export function Members({ me }: PageProps) {
             <Form
               quiet
               button="New link"
-              run={() => withLink(chosen.name, (link) => api.request('newLink', { id: chosen.id, link }))}
+              ask={`${chosen.name} is signed out everywhere, and an earlier link stops working. Sealed files must be shared with the new key.`}
+              run={() => newLink(chosen.id)}
             >
-              <p>
-                After a lost device, a new link leads to the same account. It signs the member out everywhere, and files
-                that were sealed for the member must be sealed again.
-              </p>
+              <p>After a lost device, a new link leads to the same account.</p>
             </Form>
           )}
           <hr />
-          <Form quiet button="Remove" run={() => api.request('removeMember', chosen.id)}>
-            <label>
-              <input type="checkbox" required /> Remove this member for good
-            </label>
-          </Form>
-        </Dialog>
-      )}
-      {made && (
-        <Dialog title={`Link for ${made.name}`} onClose={() => setMade(null)}>
-          <ShareLink address={made.address} />
+          <Form
+            quiet
+            button="Remove"
+            ask={`This removes ${chosen.name} for good.`}
+            run={() => api.request('removeMember', chosen.id)}
+          />
         </Dialog>
       )}
     </>

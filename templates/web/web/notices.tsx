@@ -35,7 +35,12 @@ export function Notices({ me }: PageProps) {
           </hgroup>
           <p className="typed">{body}</p>
           {isEditor && organization === me.organization && (
-            <Form quiet button="Withdraw" run={() => api.request('withdraw', id)} />
+            <Form
+              quiet
+              button="Withdraw"
+              ask={`This deletes the notice "${title}" for everybody.`}
+              run={() => api.request('withdraw', id)}
+            />
           )}
         </article>
       ))}

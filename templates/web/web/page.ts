@@ -1,3 +1,4 @@
+import { useState } from 'react'
 import type { Member } from '../src/members.js'
 
 /** What each page gets: the member who is signed in, and the names of all organizations. */
@@ -11,6 +12,16 @@ export interface PageProps {
 /** The address of a page, or of one of its rows. */
 export const hashOf = (...path: [page: string] | [page: string, rowId: string | number]) =>
   `#${path.map(encodeURIComponent).join('/')}`
+
+/** Like `useState`, but the text returns with the Back button, or after a reload. Use it for a search or a filter. */
+export function useKeptText(name: string): [text: string, setText: (text: string) => void] {
+  const [text, setText] = useState<string>(history.state?.[name] ?? '')
+  function keep(next: string): void {
+    setText(next)
+    history.replaceState({ ...history.state, [name]: next }, '')
+  }
+  return [text, keep]
+}
 
 export function parseHash(hash: string): string[] {
   try {

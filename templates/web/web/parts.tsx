@@ -5,56 +5,102 @@ import { useStale } from './live.js'
 import { ACCEPT_STALE, client } from './network.js'
 import { useOutdated } from './outdated.js'
 
+export type OnProgress = (done: number, total: number) => void
+
 interface FormProps {
   button: string
-  /** Gets the values of the fields by their names. A file's is in `data`. */
-  run: (fields: Record<string, string>, data: FormData) => unknown
+  /** Gets the values of the fields by their names. A file's is in `data`. `onProgress` draws a bar. */
+  run: (fields: Record<string, string>, data: FormData, onProgress: OnProgress) => unknown
+  /** For an action that cannot be undone: what the member must confirm. Name the row in it. */
+  ask?: string
+  /** `run` then gets only the fields that the member has changed, and so cannot undo a colleague's change of another. */
+  isEdit?: boolean
   /** Draws a smaller button, as in the row of a table. */
   quiet?: boolean
   children?: ReactNode
 }
 
+/** src/calls.ts names a field as the code does. The member knows it by its label. */
+function withLabel(problem: string, form: HTMLFormElement): string {
+  return problem.replace(/^(\w+): this (.*)/, (_, name: string, fault: string) => {
+    const field = form.elements.namedItem(name) as HTMLInputElement | null
+    return `${field?.labels?.[0]?.firstChild?.textContent?.trim() || 'This'} ${fault}.`
+  })
+}
+
 /** The form takes no second click while `run` works. After an error it shows the reason, and keeps its fields. */
-export function Form({ button, run, quiet = false, children }: FormProps) {
+export function Form({ button, run, ask, isEdit = false, quiet = false, children }: FormProps) {
   const [isBusy, setBusy] = useState(false)
   const [problem, setProblem] = useState('')
+  const [share, setShare] = useState<number>()
+  // A question keeps the text and the `run` of the click, so the answer applies to what the member saw.
+  const [question, setQuestion] = useState<{ text: string; onYes(): void }>()
+  /** The names of the fields that were changed since the last submission. */
+  const edited = useRef(new Set<string>())
 
   async function submit(form: HTMLFormElement): Promise<void> {
     const data = new FormData(form)
+    const sent = [...edited.current]
+    const fields = Object.fromEntries(
+      (isEdit ? sent : [...data.keys()]).map((name) => [name, `${data.get(name) ?? ''}`])
+    )
+    edited.current.clear()
+    setQuestion(undefined)
     setBusy(true)
     setProblem('')
     try {
-      await runAction(() => run(Object.fromEntries([...data].map(([name, value]) => [name, String(value)])), data))
-      form.reset()
+      await runAction(() => run(fields, data, (done, total) => setShare(done / total)))
+      // The member may have begun the next entry meanwhile.
+      if (edited.current.size === 0) form.reset()
     } catch (error) {
-      setProblem(explain(error))
+      for (const name of sent) edited.current.add(name)
+      setProblem(withLabel(explain(error), form))
     }
+    setShare(undefined)
     setBusy(false)
   }
 
   return (
-    <form
-      aria-label={button}
-      className={quiet ? 'quiet' : undefined}
-      onSubmit={(event) => {
-        event.preventDefault()
-        if (!isBusy) void submit(event.currentTarget)
-      }}
-    >
-      {children}
-      <button
-        type="submit"
-        className={quiet ? 'outline' : undefined}
-        // `disabled` would take the keyboard's focus away.
-        aria-disabled={isBusy}
-        aria-busy={isBusy}
-        // An answer can be faster than a double click, whose second half would then be a second action.
-        onClick={(event) => event.detail > 1 && event.preventDefault()}
+    <>
+      <form
+        aria-label={button}
+        className={quiet ? 'quiet' : undefined}
+        onChange={({ target }) => edited.current.add(target.name)}
+        onSubmit={(event) => {
+          event.preventDefault()
+          const form = event.currentTarget
+          if (isBusy) return
+          if (ask) setQuestion({ text: ask, onYes: () => submit(form) })
+          else void submit(form)
+        }}
       >
-        {button}
-      </button>
-      <Problem>{problem}</Problem>
-    </form>
+        {children}
+        <button
+          type="submit"
+          className={quiet ? 'outline' : undefined}
+          // `disabled` would take the keyboard's focus away.
+          aria-disabled={isBusy}
+          aria-busy={isBusy}
+        >
+          {button}
+        </button>
+        {share !== undefined && share < 1 && <progress aria-label="Transferred" value={share} />}
+        <Problem>{problem}</Problem>
+      </form>
+      {question && (
+        <Dialog title={`${button}?`} onClose={() => setQuestion(undefined)}>
+          <p>{question.text}</p>
+          <div className="actions">
+            <button type="button" onClick={question.onYes}>
+              Yes
+            </button>
+            <button type="button" className="outline secondary" onClick={() => setQuestion(undefined)}>
+              No
+            </button>
+          </div>
+        </Dialog>
+      )}
+    </>
   )
 }
 
@@ -79,8 +125,10 @@ export function Progress() {
   return (
     // A screen reader announces changes only in an element that was there before.
     <div role="status" className="progress">
-      {isStale && <p>What you see may be out of date. This page is not getting updates, and keeps trying.</p>}
-      {isAway && !isStale && <p>Your own server is unavailable. This page uses another, and verifies its data.</p>}
+      {isStale && !isWaiting && <p>What you see may be out of date. This page keeps trying to get updates.</p>}
+      {isAway && !isStale && !isWaiting && (
+        <p>Your own server is unavailable. This page uses another, and verifies its data.</p>
+      )}
       {outdated && (
         <p>
           {outdated.text}
@@ -93,8 +141,8 @@ export function Progress() {
       )}
       {isWaiting && (
         <p>
-          Waiting for the network to confirm your last action. Do not repeat it
-          {needsPage ? ', and keep this page open.' : ': you will see the outcome here, also if you come back later.'}
+          Waiting for the network{isStale && ', so this page may be out of date'}. Do not repeat your action
+          {needsPage ? ', and keep this page open.' : ': its outcome will show here.'}
           {giveUp && (
             <button type="button" className="outline contrast" onClick={giveUp}>
               Stop waiting
@@ -126,7 +174,8 @@ export function Dialog({ title, onClose, children }: { title: string; onClose: (
     return () => (opener?.isConnected ? opener : document.querySelector('h1'))?.focus()
   }, [])
   return (
-    <dialog ref={dialog} aria-labelledby={heading} onClose={onClose}>
+    // React also reports the closing of a dialog inside this one.
+    <dialog ref={dialog} aria-labelledby={heading} onClose={({ target }) => target === dialog.current && onClose()}>
       <article>
         <header>
           <h2 id={heading}>{title}</h2>
@@ -149,8 +198,7 @@ export function Day({ time }: { time: number }) {
   return <time dateTime={date.toISOString()}>{date.toLocaleDateString(undefined, { dateStyle: 'medium' })}</time>
 }
 
-interface DownloadProps {
-  button: string
+interface DownloadProps extends Pick<FormProps, 'button' | 'ask'> {
   /** The message of a read that answers with a file. */
   read: string
   /** Gets the whole file. By default, it is saved under its own name. */
@@ -158,15 +206,9 @@ interface DownloadProps {
 }
 
 /** A button that fetches a file, and shows the progress. Unlike a link, it works while the page's own node is down. */
-export function Download({ button, read, onFile = (file) => save(file.name, file) }: DownloadProps) {
-  const [share, setShare] = useState(1)
-  const onProgress = (received: number, size: number) => setShare(received / size)
-  const fetchFile = () => client.download(read, { ...ACCEPT_STALE, onProgress }).finally(() => setShare(1))
-  return (
-    <Form quiet button={button} run={() => fetchFile().then(onFile)}>
-      {share < 1 && <progress aria-label="Downloaded" value={share} />}
-    </Form>
-  )
+export function Download({ read, onFile = (file) => save(file.name, file), ...props }: DownloadProps) {
+  const fetchFile = (onProgress: OnProgress) => client.download(read, { ...ACCEPT_STALE, onProgress })
+  return <Form quiet {...props} run={(_fields, _data, onProgress) => fetchFile(onProgress).then(onFile)} />
 }
 
 /** Lets the browser save the data as a file. It never shows the data, so another user's file cannot run as this page. */

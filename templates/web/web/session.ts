@@ -2,6 +2,7 @@
 import {
   fromPasskey,
   fromRecoveryPhrase,
+  HotPocketClientError,
   type KeyPair,
   loadOrCreateStoredKey,
   storeKey,
@@ -35,11 +36,15 @@ export function goToAddressOf(organization: string): void {
 }
 
 const nextEntry = (publicKey: string) => `${KEY_NAME}/next/${publicKey}`
+const refusedEntry = (user: KeyPair) => `${KEY_NAME}/refused/${user.publicKey}`
 /** This one outlasts signing out, so that a member is reminded once. */
 const notedEntry = (user: KeyPair) => `phrase-seen/${user.publicKey}`
 
 export const method = methodOf(keyPair)
 export const isPasskeyProven = isProven(keyPair)
+
+/** True if this key was made for a link that the contract then refused. */
+export const wasRefused = localStorage.getItem(refusedEntry(keyPair)) !== null
 
 export const hasSeenPhrase = () => localStorage.getItem(notedEntry(keyPair)) !== null
 export const notePhrase = (user: KeyPair) => localStorage.setItem(notedEntry(user), '')
@@ -98,7 +103,13 @@ export async function join(link: KeyPair, name: string, passkey: string | null):
       keep(key)
       return client.request(request, options)
     }, publicKey)
-  ).finally(() => client.close())
+  )
+    .catch((error: unknown) => {
+      if (error instanceof HotPocketClientError && error.code === 'contract_error')
+        localStorage.setItem(refusedEntry(key.user), '')
+      throw error
+    })
+    .finally(() => client.close())
   await reload(passkey === null ? '#Account' : '')
 }
 

@@ -15,7 +15,8 @@ import {
   passkeyName,
   signInWithPasskey,
   signInWithPhrase,
-  switchTo
+  switchTo,
+  wasRefused
 } from './session.js'
 import { settings } from './settings.js'
 
@@ -26,8 +27,9 @@ function explainStranger({ isRevoked, replacedBy }: Answer<'session'>): string |
     return 'This key was replaced. Use your newer passkey or phrase. If you did not replace it, tell your administrator.'
   }
   if (isRevoked) return 'Your access has ended or was replaced. Ask your administrator for a new link.'
+  if (wasRefused) return 'Your link did not work, so you have no account yet. Ask your administrator for a new link.'
   if (method === 'passkey') {
-    return 'That passkey leads to no account here. Some passkeys give another key on another device or in another browser, and your account is not harmed by that. Sign in with your recovery phrase, which you find under Account on the device where you joined. Or try another passkey.'
+    return 'That passkey leads to no account here. If you have never got in, ask your administrator for a new link. Otherwise try another passkey, or your recovery phrase, which is under Account on the device where you joined. Some passkeys give another key on another device, which does not harm your account.'
   }
   return method === 'phrase' ? 'That phrase belongs to no member. Try another one.' : undefined
 }

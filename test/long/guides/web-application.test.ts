@@ -13,7 +13,9 @@ import {
   bold,
   button,
   click,
+  confirm,
   download,
+  duringHalt,
   filesWith,
   find,
   goTo,
@@ -52,33 +54,26 @@ async function tryLostDevice(admin: Page, old: Page, fresh: Page): Promise<void>
   await old.getByLabel('I have written down').check()
   await click(old, 'Sign out')
   await signInByPhrase(old, phrase)
-  await button(old, 'Open terms').waitFor()
+  await see(old, 'Cleo (North)')
   expect(await old.getByRole('link', { name: 'Members' }).count()).toBe(0)
   await fresh.goto(link)
   await see(fresh, 'This link has been used')
 
   await goTo(admin, 'Members')
   await click(admin, `${bold('Manage')} Cleo`)
-  await button(admin, 'New link').click()
+  await confirm(admin, 'New link')
   await joinBy(fresh, await takeLink(admin))
   await see(old, 'Your access has ended')
-  await button(fresh, 'Open terms').click()
-  await see(fresh, 'sealed for other keys')
+  await see(fresh, 'cannot open the terms yet')
   await goTo(fresh, 'Account')
   await fresh.getByRole('heading', { name: 'Cleo' }).waitFor()
-}
-
-/** A second validator stands still, which halts the network. */
-async function duringHalt(pid: number, act: () => Promise<void>): Promise<void> {
-  process.kill(pid, 'SIGSTOP')
-  await act().finally(() => process.kill(pid, 'SIGCONT'))
 }
 
 /** The user is impatient, and reloads. */
 async function tryHalt(page: Page, pid: number): Promise<void> {
   await duringHalt(pid, async () => {
     await order(page, 'Springs')
-    await see(page, 'also if you come back later')
+    await see(page, 'its outcome will show here')
     expect(await button(page, 'Order').isDisabled()).toBe(true)
     await page.reload()
     await see(page, 'Waiting for the network')
@@ -157,12 +152,13 @@ describe('the page "Build a web application"', () => {
       await page.reload()
     }
     await order(north, ' ')
-    await see(north, 'item: this must not be blank')
+    await see(north, 'Item must not be blank')
     await order(north, ITEM)
     await south.getByRole('heading', { name: ITEM }).waitFor()
     await attach(north)
     expect((await download(south, 'Open terms')).equals(TERMS)).toBe(true)
-    await button(south, 'Invoice').click()
+    await confirm(south, 'Approve')
+    await confirm(south, 'Invoice')
     await see(north, 'North buys from South: invoiced')
     expect(filesWith('age-encryption.org/v1', path('.devnet/node2/state'))).not.toBe('')
     expect(filesWith(SECRET, path('.devnet'))).toBe('')
@@ -207,7 +203,7 @@ describe('the page "Build a web application"', () => {
     expect((await download(cleo, 'Open terms')).equals(TERMS)).toBe(true)
     expect(await cleo.locator('body').innerText()).not.toMatch(/[0-9a-f]{8}/)
     // A page that was open goes on by itself.
-    await button(south, 'Invoice').last().click()
+    await confirm(south, 'Invoice')
     await see(north, 'invoiced')
     await see(north, 'Your own server is unavailable')
 

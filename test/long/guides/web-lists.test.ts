@@ -7,7 +7,18 @@ import { openPage } from '../../helpers/browser.js'
 import { startFront } from '../../helpers/front.js'
 import { PATIENCE_MS } from '../../helpers/wait.js'
 import { OPTIONS, startReader } from '../../helpers/web-guide.js'
-import { button, click, goTo, joinBy, linkIn, newDevice, order, see, waitForServed } from '../../helpers/web-page.js'
+import {
+  button,
+  click,
+  confirm,
+  goTo,
+  joinBy,
+  linkIn,
+  newDevice,
+  order,
+  see,
+  waitForServed
+} from '../../helpers/web-page.js'
 
 const CALLS = `import * as v from 'valibot'
 import { call } from './calls.js'
@@ -17,7 +28,7 @@ import type { Order } from './orders.js'
 const ITEMS = ['Zeiss lenses', 'Ärztekittel', 'acme bolts', 'Ёлка']
 const calls = {
   import: call(v.number(), (count, ledger) => {
-    const insert = ledger.db.prepare<Order>("INSERT INTO orders VALUES (NULL, 'North', 'South', ?, 'invoiced', ?, NULL) RETURNING *")
+    const insert = ledger.db.prepare<Order>("INSERT INTO orders VALUES (NULL, 'North', 'South', ?, 'invoiced', ?) RETURNING *")
     for (let at = 1; at <= count; at++)
       announce(ledger, membersWith(ledger, 'viewer'), 'orders/imported', insert.get(ITEMS[at % 4] + ' ' + at, Math.floor(ledger.time) + DAY)!)
   }),
@@ -102,7 +113,7 @@ it("the guide's orders can be imported, searched and linked, and never look curr
   await north.waitForURL(/#Orders\/20002$/)
   await north.reload()
   await shows(['100% wool'])
-  await button(north, 'Approve').click()
+  await confirm(north, 'Approve')
   await see(north, 'South buys from North: approved')
   await north.evaluate('localStorage.clear()')
   await north.reload()
