@@ -51,6 +51,7 @@ export function sealedFile(ledger: Ledger, subject: string, organizations: strin
         version,
         shares: stored.shares,
         waiting: waiting(),
+        hasReader: waiting().length < people().length,
         withoutReader: organizations.filter(
           (name) => !people().some(({ organization, key }) => organization === name && stored.keys.includes(key))
         )

@@ -22,7 +22,7 @@ interface SealedFileProps {
 }
 
 export function SealedFile({ label, name, file, canAttach, calls }: SealedFileProps) {
-  const { version = 0, shares = [], waiting = [], withoutReader = [] } = file ?? {}
+  const { version = 0, shares = [], waiting = [], withoutReader = [], hasReader } = file ?? {}
   const isReader = file !== undefined && !waiting.some(({ key }) => key === keyPair.publicKey)
   const names = waiting.map(({ name, organization }) => `${name} (${organization})`).join(', ')
   const noun = label.toLowerCase()
@@ -44,9 +44,9 @@ export function SealedFile({ label, name, file, canAttach, calls }: SealedFilePr
   return (
     <>
       {withoutReader.length > 0 && (
-        <p role="alert">{`Nobody at ${withoutReader.join(' or ')} can open the ${noun} yet.`}</p>
+        <p className="warning">{`Nobody at ${withoutReader.join(' or ')} can open the ${noun}${hasReader ? ' yet' : ''}.`}</p>
       )}
-      {waiting.length > 0 && (
+      {hasReader && waiting.length > 0 && (
         <p>
           {names} cannot open the {noun} yet.{!isReader && ' Ask somebody who can to click Share.'}
         </p>

@@ -61,7 +61,13 @@ it('only a reader shares a file, and only with people who may read it', async ()
   await expect(shareAs(nora, { version: 0 })).rejects.toThrow('file has changed')
   await expect(shareAs(nora, { share: 'x'.repeat(1000) })).rejects.toThrow('not a share')
   await shareAs(nora)
-  expect(await sam.read('describe')).toEqual({ version: 1, shares: [input.share], waiting: [], withoutReader: [] })
+  expect(await sam.read('describe')).toEqual({
+    version: 1,
+    shares: [input.share],
+    waiting: [],
+    hasReader: true,
+    withoutReader: []
+  })
 })
 
 it('an upload replaces only the file that was there when it began', async () => {

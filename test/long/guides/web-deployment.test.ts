@@ -144,6 +144,8 @@ it("the web guide's application is deployed, changed and recovered, apart from i
   await north.getByRole('button', { name: 'Order', disabled: false }).waitFor()
   expect(await north.getByRole('heading', { level: 2 }).allInnerTexts()).toEqual(['Nuts', 'Rivets', ITEM])
   expect(await north.getByRole('alert').allInnerTexts()).toEqual([])
+  // North's only key was replaced, and South is gone.
+  await see(north, 'Nobody at North or South can open the terms.')
 
   await tryDevelopment(reader, north, trialLink)
   expect(faults).toEqual([])
