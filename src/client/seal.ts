@@ -57,6 +57,7 @@ export interface UnsealOptions {
 type Users = string | readonly string[]
 type KeyPairs = KeyPair | readonly KeyPair[]
 type Sealed = Blob | Uint8Array | ArrayBuffer | string
+type Opened = { plain: Uint8Array; fileKey: Uint8Array; stanzas: Stanza[] }
 
 const SUBJECT = 'hp-p2p/subject'
 const USERS_MAX = 256
@@ -219,7 +220,7 @@ async function bytesOf(sealed: Sealed): Promise<Uint8Array> {
 }
 
 /** Takes the binary form of age, and the armored one. All that it returns is authenticated. */
-async function open(sealed: Sealed, keyPairs: KeyPairs, shares: readonly string[]) {
+async function open(sealed: Sealed, keyPairs: KeyPairs, shares: readonly string[]): Promise<Opened> {
   const identities = [keyPairs].flat().map(identityOf)
   if (identities.length === 0) throw new SealError('bad_key', 'give at least one key pair')
   const own = new Decrypter()

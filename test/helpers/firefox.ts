@@ -79,7 +79,7 @@ export async function openFirefox(downloads: string, settings: Record<string, un
   async function send(method: string, params: object) {
     const { result, message } = await new Promise<Message>((done) => {
       socket.send(JSON.stringify({ id: waiting.push(done) - 1, method, params }))
-      setTimeout(done, PATIENCE_MS, { message: 'no answer' }).unref()
+      setTimeout(() => done({ message: 'no answer' }), PATIENCE_MS).unref()
     })
     if (result === undefined || result.exceptionDetails)
       throw new Error(`${method}: ${message ?? result?.exceptionDetails?.text}`)
