@@ -38,9 +38,7 @@ it('a request that hangs, crashes or differs under an adapter costs only itself,
 
   const honest = ['/late']
   expect(await post('/late')).toBe(200)
-  expect(readFileSync(join(nodes[0]?.dir ?? '', 'log/node.log'), 'utf8')).toContain(
-    'the adapter warns: the server wrote notes'
-  )
+  expect(readFileSync(join(nodes[0]?.dir ?? '', 'state/notes'), 'utf8')).toBe('/late')
   for (const [path, status] of Object.entries({ '/hang': 504, '/crash': 502, '/random': 409 })) {
     const paths = [0, 1, 2, 3].map((index) => `/good${honest.length + index}`)
     honest.push(...paths)
