@@ -1,12 +1,14 @@
 import { vi } from 'vitest'
 import { runProgram } from '../../src/cli/start/run-program.js'
-import { type CliResult, readJson } from './cli.js'
+import { type CliResult, readJson, runCli } from './cli.js'
 
 /**
  * Runs a command inside the test's process, which saves the start of a program. Calls must not overlap.
  * Tests of the built program, and of signals, pipes or the environment, need `runCli` instead.
  */
 export async function callCli(args: string[]): Promise<CliResult> {
+  // Even if it fails, `run` ends its process a moment later, which would be in the middle of another file's tests.
+  if (args[0] === 'run') return runCli(args)
   const printed = { stdout: '', stderr: '' }
   const spies = (['stdout', 'stderr'] as const).map((name) =>
     vi.spyOn(process[name], 'write').mockImplementation((text) => {
