@@ -1,7 +1,7 @@
 /**
  * Keeps a small file's last content in memory, and writes it back if the file is deleted or cut short.
  *
- * Never use this for a secret. A volume that was closed on purpose looks like a deleted file, and the secret would be
+ * Never use this for a secret. A volume that was unmounted on purpose looks like a deleted file, and the secret would be
  * written to the disk beneath it.
  */
 

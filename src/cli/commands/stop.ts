@@ -42,7 +42,7 @@ export function askBeforeStop(dir: string, timeoutS = STATUS_WAIT_S): Promise<No
 const listKeyLosses = (status: NodeStatus | null) =>
   status?.conditions.filter(({ code, cause }) => code === 'key-missing' && !cause.endsWith(WITHOUT_INTEGRATIONS)) ?? []
 
-/** It also refuses what `status` only warns of, because a deleted key file looks like one on a closed volume. */
+/** It also refuses what `status` only warns of, because a deleted key file looks like one on an unmounted volume. */
 export function refuseLossOfKey(status: NodeStatus | null): void {
   const [loss] = listKeyLosses(status)
   if (loss === undefined) return

@@ -9,7 +9,7 @@
  *   the signed document. It may finish, unless the node has stalled or its last late result was not agreed.
  * - Nothing is abandoned before its result is agreed, so consensus never sees the failure.
  * - The executor repeats the execution if it cannot copy, and a repetition is never abandoned.
- * - The patience doubles until the node is in step again. A contract may wait a fixed time on every node, and a node
+ * - The patience doubles until the node has caught up. A contract may wait a fixed time on every node, and a node
  *   that started each execution late because it had copied would otherwise never finish one.
  */
 

@@ -63,7 +63,7 @@ const PROGRESS = {
   'recovery-pending': problem('recovery', 'the nodes do not follow the same recovery',
     'see "A lost quorum" in docs/recovery.md'),
   'not-voting': warning('not voting', 'this validator does not vote',
-    'keep the other validators running; see "Lost votes" in docs/recovery.md',
+    'keep the other validators running; `hp-p2p status` names the reason',
     { breaks: ['votes'] }),
   'validator-not-voting': warning('not voting', 'another validator does not vote',
     'start it, or run `hp-p2p status` there'),

@@ -24,7 +24,7 @@ const FILE_BYTES_MAX = 16 * 1024 * 1024
 
 interface Loss {
   what: string
-  /** The key probably still exists, as on a closed volume or in a file with a typo. */
+  /** The key probably still exists, as on an unmounted volume or in a file with a typo. */
   isMild?: boolean
 }
 
@@ -63,7 +63,7 @@ function attempt<T>(work: () => T): T | null {
 const holdsKey = (text: string, { keys }: NodeConfig): boolean =>
   attempt(() => parseSecretKey(text))?.publicKey === keys.publicKey
 
-/** Finds what keeps the next start from getting the running key. The operator may have moved it to another file since. */
+/** Finds what keeps the next start from getting the key in use. The operator may have moved it to another file since. */
 function findKeyLosses(config: NodeConfig): [string, Loss | null][] {
   const { dir, overridden = [] } = config
   const path = contractPaths(dir).config
@@ -111,7 +111,7 @@ export function examineSavedKeys(config: NodeConfig, integrations: readonly Inte
   const checks = losses.flatMap(([file, loss]) => {
     if (loss === null) return []
     const subject = isWithin(file, dir) ? relative(dir, file) : file
-    const remedy = `before the node stops, put the file back, or run \`hp-p2p backup ${shellWord(dir)} FILE\`, which saves the running keys: see "A lost key" in docs/recovery.md`
+    const remedy = `before the node stops, put the file back, or run \`hp-p2p backup ${shellWord(dir)} FILE\`, which saves the keys from memory: see "A lost key" in docs/recovery.md`
     return raise('key-missing', `${subject} ${loss.what}`, remedy, {
       subject,
       ...(loss.isMild && { state: 'warning' })
@@ -120,7 +120,7 @@ export function examineSavedKeys(config: NodeConfig, integrations: readonly Inte
   return integrations.length > 0 ? checks : [...checks, ...examineUnloaded(dir)]
 }
 
-/** A node that starts while the file's volume is closed runs without its integrations, and sends no webhook. */
+/** A node that starts while the file's volume is unmounted runs without its integrations, and sends no webhook. */
 function examineUnloaded(dir: string): DoctorCheck[] {
   const path = contractPaths(dir).integrations
   const found = findLoss(path, (text) =>

@@ -216,7 +216,7 @@ export class IntegrationStore {
     for (const listener of [...this.#listeners]) listener(change)
   }
 
-  /** A volume that is closed leaves an empty cfg/ on the disk beneath it. */
+  /** An unmounted volume leaves an empty cfg/ on the disk beneath it. */
   async #isMounted(): Promise<boolean> {
     const names = await readdir(dirname(this.path)).catch((): string[] => [])
     return names.includes('hp.cfg') || names.includes(basename(this.path))

@@ -157,7 +157,7 @@ const findHolders = (dir: string, text: string) =>
     return fs.lstatSync(path).isFile() && fs.readFileSync(path).includes(text)
   })
 
-it('leaves its key off the disk beneath a closed volume', async () => {
+it('leaves its key off the disk beneath an unmounted volume', async () => {
   const { dir, node } = await startCounter()
   const [config, vault] = [join(node.dir, 'cfg/hp.cfg'), join(dir, 'vault')]
   const { seckey } = JSON.parse(fs.readFileSync(config, 'utf8'))
@@ -181,7 +181,7 @@ it.each([
   ['deleted', (cfg: string) => fs.rmSync(cfg, { recursive: true })],
   ['emptied', (cfg: string) => fs.readdirSync(cfg).map((name) => fs.truncateSync(join(cfg, name)))],
   ["another node's", (cfg: string, other: string) => fs.cpSync(join(other, 'cfg'), cfg, { recursive: true })]
-])('reports a cfg/ that is %s, and a backup brings the running keys back', async (_, harm) => {
+])('reports a cfg/ that is %s, and a backup brings the keys in use back', async (_, harm) => {
   const { dir, project, cluster, node } = await startCounter()
   const [cfg, other] = [join(node.dir, 'cfg'), join(dir, 'other')]
   await run('new', other, '--binary', project)
