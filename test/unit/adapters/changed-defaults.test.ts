@@ -14,7 +14,7 @@ const INHERITED = 'http writes=/#inherited= writes=/#inherited=*.log writes=/#in
 const [HOME, VERBATIM, ENTROPY, TIMES] = ['home', 'verbatim', 'entropy', 'times'].map((key) => `"${key}": false`)
 const [SHUTDOWN, READER, PROXY] = ['"shutdown": false', '"keepreader": "sqlite"', '"localproxy": true']
 const CHOSEN = 'http shutdown=false keepreader=true disposable= localproxy=false'
-const LINES = '"lines": true'
+const [LINES, LINGER] = ['"lines": true', '"linger": 1000']
 const [HIDDEN_CACHE, CACHE, DELETES] = ['[".cache/",', '["cache/",', 'DELETES state/a, state/db/log on']
 const LOCAL = 'data=bin/db/ local=state/a local=bin/db/log local=bin/tmp/'
 
@@ -32,14 +32,19 @@ const CASES: [release: number, old: string, now: string, named: (string | undefi
   [12, 'http home=false times=false verbatim=false', CHOSEN, [HOME, VERBATIM, TIMES]],
   [12, 'http home=false verbatim=false', `${CHOSEN} home=false verbatim=true`, []],
   [5, 'stdio', 'http', [HOME, TIMES]],
-  [10, `stdio ${LOCAL}`, `stdio ${LOCAL}`, [DELETES, LINES, CACHE, TIMES]],
-  [11, 'stdio scratch=true stderr=true', 'stdio stderr=true', [LINES, CACHE, '"stdout": false', TIMES]],
-  [12, 'stdio', 'stdio', [LINES, CACHE]],
-  [12, `stdio ${LOCAL}`, `stdio lines=false disposable= ${LOCAL}`, [DELETES]],
-  [12, `stdio input=stdin scratch=false ${LOCAL}`, `stdio input=stdin ${LOCAL}`, [DELETES, LINES, CACHE, TIMES]],
-  [12, `stdio scratch=true ${LOCAL}`, `stdio ${LOCAL}`, [LINES, HIDDEN_CACHE]],
-  [12, `stdio input=arguments ${LOCAL}`, `stdio input=arguments ${LOCAL}`, [LINES, HIDDEN_CACHE]],
-  [12, 'stdio scratch=true writes=/#keepcache=true', 'stdio', [LINES, CACHE]]
+  [10, `stdio ${LOCAL}`, `stdio ${LOCAL}`, [DELETES, LINES, CACHE, LINGER, TIMES]],
+  [11, 'stdio scratch=true stderr=true', 'stdio stderr=true', [LINES, CACHE, LINGER, '"stdout": false', TIMES]],
+  [12, 'stdio', 'stdio', [LINES, CACHE, LINGER]],
+  [12, `stdio ${LOCAL}`, `stdio lines=false linger=0 disposable= ${LOCAL}`, [DELETES]],
+  [
+    12,
+    `stdio input=stdin scratch=false ${LOCAL}`,
+    `stdio input=stdin ${LOCAL}`,
+    [DELETES, LINES, CACHE, LINGER, TIMES]
+  ],
+  [12, `stdio scratch=true ${LOCAL}`, `stdio ${LOCAL}`, [LINES, HIDDEN_CACHE, LINGER]],
+  [12, `stdio input=arguments ${LOCAL}`, `stdio input=arguments ${LOCAL}`, [LINES, HIDDEN_CACHE, LINGER]],
+  [12, 'stdio scratch=true writes=/#keepcache=true', 'stdio', [LINES, CACHE, LINGER]]
 ]
 
 it.each(CASES)('over release 0.%i with "%s", a deploy of "%s" names %j', (release, old, now, named) => {
@@ -51,7 +56,7 @@ it.each(CASES)('over release 0.%i with "%s", a deploy of "%s" names %j', (releas
 
   // Each option that it shows is valid, and settles its change.
   for (const change of changes) {
-    const [, key, json] = /set "(\w+)": (true|false|"sqlite"|\[.*\])/.exec(change) ?? []
+    const [, key, json] = /set "(\w+)": (true|false|1000|"sqlite"|\[.*\])/.exec(change) ?? []
     if (key === undefined || json === undefined) continue
     const kept = { ...adapted(now), options: { ...adapted(now).options, [key]: JSON.parse(json) } }
     expect(checkOption(key, JSON.parse(json))).toBeNull()

@@ -88,6 +88,14 @@ const CHANGES: Change[] = [
       return `A read that writes or touches any file of the state is refused, even if the command would ignore the error. To let its caches pass, set "disposable": ${JSON.stringify(list)}, unless such a folder holds data`
     }
   },
+  {
+    adapter: 'stdio',
+    isFormer: (program) => program.release < 13,
+    describe: ({ linger }) =>
+      linger === undefined
+        ? `A read that leaves a process behind, such as gpg-agent, is refused. ${keepBy('linger', 1000)}`
+        : null
+  },
   ofServersBefore13(({ shutdown, linger }, old) => {
     const unawaited = 'No ledger then waits for a save by a timer, which can be LOST unless "linger" covers it'
     if (shutdown === undefined && !old.options.shutdown)
