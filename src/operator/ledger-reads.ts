@@ -9,6 +9,7 @@ import {
   type LedgerView,
   orNull,
   type SharedLedgers,
+  summaries,
   summary,
   view,
   visitBusy
@@ -70,8 +71,9 @@ export async function listLedgers(store: SharedLedgers, from: number, count: num
   for (let seq = from; rows.length < count && seq <= store.tip().seq; seq++) {
     const range = await store.rangeOf(seq)
     if (seq > 0 && seq < range.first()) seq = range.first()
-    const row = await summary(range, seq)
-    if (row !== null) rows.push(row)
+    const found = await summaries(range, seq, seq === 0 && range.first() > 1 ? 0 : seq + count - rows.length - 1)
+    rows.push(...found)
+    seq = found.at(-1)?.seq ?? seq
   }
   return rows
 }

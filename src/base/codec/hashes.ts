@@ -48,13 +48,22 @@ export function configHashOf(config: ConsensusConfig): Hash {
   return taggedHash(HASH_DOMAINS.config, encodeConsensusConfig(config))
 }
 
+/** An import checks each hash twice, and would otherwise encode a header again that it has just decoded. */
+const decodedHashes = new WeakMap<LedgerHeader, Hash>()
+
 /** @throws CodecError */
 export function ledgerHashOf(header: LedgerHeader): Hash {
-  return ledgerHashOfBytes(encodeLedgerHeader(header), header)
+  return decodedHashes.get(header) ?? hashHeader(encodeLedgerHeader(header), header)
 }
 
-/** Hash of a ledger from the exact bytes of its header, and what they decode to. */
+/** Hash of a ledger from the exact bytes of its header, and what they decode to. That must not change afterwards. */
 export function ledgerHashOfBytes(bytes: Uint8Array, header: LedgerHeader): Hash {
+  const hash = hashHeader(bytes, header)
+  decodedHashes.set(header, hash)
+  return hash
+}
+
+function hashHeader(bytes: Uint8Array, header: LedgerHeader): Hash {
   return taggedHash(hasSummary(header) ? SUMMARY_DOMAIN : HASH_DOMAINS.ledger, hashedHeaderOf(header, bytes))
 }
 

@@ -98,6 +98,7 @@ class TimedLog {
       pieces.push(piece)
       bytes += piece.bytes
     }
+    if (pieces.length === 0) return []
     // A piece may end within a line, or within a character. A line has the time of its beginning.
     const decoder = new TextDecoder()
     const lines: TimedLine[] = []

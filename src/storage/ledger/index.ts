@@ -32,5 +32,5 @@ export {
 export { type MetaStore, readStored, writeStored } from './stored-json.js'
 export { TrustChain } from './trust.js'
 export { type LedgerProblem, type VerifyOptions, type VerifyReport, verifyChain, verifyKept } from './verify.js'
-export { type LedgerSummary, type LedgerView, summary, view } from './views.js'
+export { type LedgerSummary, type LedgerView, summaries, summary, view } from './views.js'
 export type { ClosedLedger } from './writing.js'

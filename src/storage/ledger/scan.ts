@@ -92,7 +92,7 @@ export class Run {
   }
 
   /** Returns the sound ones, in the order given. @throws LedgerStoreError */
-  async readHeaders(seqs: readonly number[]): Promise<LedgerLink[]> {
+  async readHeaders(seqs: readonly number[]): Promise<(LedgerLink & { isMilestone: boolean })[]> {
     await this.#readLinks(seqs)
     const links = seqs.map((seq) => this.#links.get(seq)).filter((link) => link !== undefined)
     const index = await this.db.getMany(links.map(({ hash }) => KEY_TEXTS.hash(hash)))
@@ -182,7 +182,8 @@ const CERTIFIED = new MessageType(
 function parseLink(bytes: Uint8Array) {
   const parts = decodeCanonical(RECORD, bytes, { maxBytes: LINK_RECORD_BYTES, name: 'link record' })
   if (parts.body.length > 0) throw new CodecError('malformed', 'link record: it has a body')
-  return { bytes, parts, header: decodeLedgerHeader(parts.header), hash: hashIn(parts.certificate) }
+  const header = decodeLedgerHeader(parts.header)
+  return { bytes, parts, header, hash: hashIn(parts.certificate), isMilestone: parts.config.length > 0 }
 }
 
 /** The ledger's hash comes from its certificate. The index confirms it, since it has the record's digest under it. */

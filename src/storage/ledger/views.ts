@@ -88,7 +88,25 @@ type Unwrap = (content: Uint8Array) => Uint8Array[]
 /** null when the ledger is not stored. */
 export async function summary(store: LedgerReader, seq: number): Promise<LedgerSummary | null> {
   const stored = await store.get(seq)
-  return stored === null ? null : await summarise(store, stored)
+  return stored === null ? null : summarise(stored, await store.header(seq + 1))
+}
+
+/** The ledgers from `from` to `to`, as far as they are stored without a gap. */
+export async function summaries(store: LedgerReader, from: number, to: number): Promise<LedgerSummary[]> {
+  const rows: LedgerSummary[] = []
+  let unl = (await store.configAt(from))?.unl
+  if (unl === undefined) return rows
+  // Each ledger waits for the next header, which has its outcome.
+  let waiting = from === 0 ? await store.get(0) : null
+  for await (const run of store.scan(from, to)) {
+    for (const { ledger, certificate } of run) {
+      if (waiting !== null) rows.push(summarise(waiting, ledger.header))
+      waiting = { ledger, certificate: certificate(unl) }
+      unl = ledger.config?.unl ?? unl
+    }
+  }
+  if (waiting !== null) rows.push(summarise(waiting, await store.header(waiting.ledger.header.seq + 1)))
+  return rows
 }
 
 /**
@@ -105,7 +123,7 @@ export async function view(
   const { ledger, certificate } = stored
   const { header } = ledger
   return {
-    ...(await summarise(store, stored)),
+    ...summarise(stored, await store.header(header.seq + 1)),
     certificate: certificate && {
       attempt: certificate.round,
       votes: certificate.isUnanimous ? 'prevotes' : 'precommits',
@@ -131,9 +149,8 @@ async function resolve(store: LedgerReader, ref: number | string): Promise<Store
 
 const supportOf = ({ support, proposals }: LedgerHeader): string => `${support}/${proposals.length}`
 
-async function summarise(store: LedgerReader, { ledger, certificate }: StoredLedger): Promise<LedgerSummary> {
+function summarise({ ledger, certificate }: StoredLedger, next: LedgerHeader | null): LedgerSummary {
   const { header } = ledger
-  const next = await store.header(header.seq + 1)
   return {
     seq: header.seq,
     hash: ledger.hash,

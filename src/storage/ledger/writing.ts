@@ -29,6 +29,7 @@ import type { LedgerDb, WriteOp } from './leveldb/db.js'
 import { encodeLinkRecord, type LedgerEntry } from './link-record.js'
 import { type KeptRange, rangeOp } from './ranges.js'
 import type { LedgerTable } from './records.js'
+import { Run } from './scan.js'
 
 /** Appending anything but the next ledger is a bug in the caller. @throws AssertionError */
 export function assertNext(ledger: Ledger, certificate: Certificate, previous: LedgerLink): void {
@@ -164,16 +165,19 @@ export async function pruneOps(
   isBase: boolean
 ): Promise<WriteOp[]> {
   const ops: WriteOp[] = []
-  for (let seq = first - 1; seq <= last; seq++) {
+  const seqs = Array.from({ length: last - first + 2 }, (_, at) => first - 1 + at)
+  const links = (await orNull(new Run(db).readHeaders(seqs))) ?? []
+  for (const seq of seqs) {
     if (seq >= first) {
       for (const key of [KEYS.inputs(seq), KEYS.execution(seq), KEYS.outputs(seq)]) ops.push({ type: 'del', key })
       if (seq === blockEndOf(seq)) ops.push({ type: 'del', key: KEYS.activity(seq) })
     }
     if ((seq === last && isBase) || seq === 0) continue
-    const entry = await orNull(table.entry(seq))
-    const isMilestone = entry === null ? await db.has(KEYS.milestone(seq)) : entry.config !== null
-    if (isMilestone) continue
-    if (entry !== null) ops.push({ type: 'del', key: KEYS.hash(entry.hash) })
+    const link = links.find(({ header }) => header.seq === seq)
+    const alone = link === undefined ? await orNull(table.entry(seq)) : null
+    if (link?.isMilestone ?? (alone === null ? await db.has(KEYS.milestone(seq)) : alone.config !== null)) continue
+    const hash = (link ?? alone)?.hash
+    if (hash !== undefined) ops.push({ type: 'del', key: KEYS.hash(hash) })
     ops.push({ type: 'del', key: KEYS.ledger(seq) })
   }
   return ops

@@ -1,5 +1,7 @@
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { listLedgers, searchLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
+import { summary } from '../../../src/storage/ledger/index.js'
+import { LedgerDb } from '../../../src/storage/ledger/leveldb/db.js'
 import { LedgerStore } from '../../../src/storage/ledger/store.js'
 import { certify, GENESIS, log, makeChain, makeDir, makeLedger } from '../../unit/storage/ledger/chain.js'
 
@@ -38,6 +40,15 @@ it('lists what is kept from there on', async () => {
   expect((await listLedgers(store, 1, 2)).map(({ seq }) => seq)).toEqual([first, first + 1])
   expect((await listLedgers(store, 0, 2)).map(({ seq }) => seq)).toEqual([0, first])
   expect((await listLedgers(store, 159, 9)).map(({ seq }) => seq)).toEqual([159, 160])
+})
+
+it('lists many ledgers with few reads, and the same rows as one by one', async () => {
+  const seqs = Array.from({ length: 50 }, (_, at) => 105 + at)
+  const alone = await Promise.all(seqs.map((seq) => summary(store, seq)))
+  const get = vi.spyOn(LedgerDb.prototype, 'get')
+  onTestFinished(() => get.mockRestore())
+  expect(await listLedgers(store, 105, 50)).toEqual(alone)
+  expect(get.mock.calls.length).toBeLessThan(10)
 })
 
 it("finds a user's kept ledgers in both directions, a part at a time", async () => {
