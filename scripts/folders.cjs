@@ -226,7 +226,7 @@ const limits = {
       'base/codec base/logs base/compat sdk engine/mempool storage/compare adapters operator/web-console operator/query'
   },
   client: {
-    only: `base/crypto base/net base/codec/error base/codec/frames base/codec/request-batch base/codec/transfers
+    only: `base/crypto base/net base/codec/error base/codec/escapes base/codec/frames base/codec/request-batch base/codec/transfers
       base/codec/upload-steps base/codec/events/cursor base/codec/events/topics base/codec/receipts/answer-hashes
       base/codec/receipts/header-summary base/codec/receipts/receipt consensus/quorum consensus/unanimity
       sdk/node/exact-json sdk/node/lists/filter sdk/node/lists/fold`

@@ -4,6 +4,8 @@
  * id, a kind, the escaped payload and a line feed. See protocols/messages.md.
  */
 
+import { END, escapedLength, removeEscapes, START, writeEscaped } from './escapes.js'
+
 export type FrameKind = 'request' | 'confirm' | 'text' | 'json' | 'bytes' | 'error'
 
 export interface Frame {
@@ -18,11 +20,6 @@ export const NO_ID = '-'
 /** The kind of the WebSocket call that asks whether the contract answers frames. */
 export const FORM_CALL = 5
 
-const START = 0x1e
-const END = 0x0a
-const ESCAPE = 0x5c
-const ESCAPED_START = 0x73
-const ESCAPED_END = 0x6e
 const HEAD = /^([\w-]{1,64}) (request|confirm|text|json|bytes|error) /
 const HEAD_BYTES_MAX = 73
 
@@ -49,7 +46,6 @@ export function encodeText(text: string): Uint8Array {
 }
 
 const isAscii = (code: number): boolean => code < 0x80
-const needsEscape = (byte: number): boolean => byte === START || byte === END || byte === ESCAPE
 
 export const isSameBytes = (one: Uint8Array, other: Uint8Array): boolean =>
   one.length === other.length && one.every((byte, index) => byte === other[index])
@@ -69,41 +65,20 @@ export function toLine(bytes: Uint8Array): Uint8Array {
 
 export function encodeFrame({ id, kind, payload }: Frame): Uint8Array {
   const head = encodeText(`\x1e${id} ${kind} `)
-  let escapes = 0
-  for (const byte of payload) if (needsEscape(byte)) escapes++
-  const frame = new Uint8Array(head.length + payload.length + escapes + 1)
+  const size = escapedLength(payload)
+  const frame = new Uint8Array(head.length + size + 1)
   frame.set(head)
-  let length = head.length
-  for (const byte of payload) {
-    if (needsEscape(byte)) frame[length++] = ESCAPE
-    if (byte === START) frame[length++] = ESCAPED_START
-    else if (byte === END) frame[length++] = ESCAPED_END
-    else frame[length++] = byte
-  }
-  frame[length] = END
+  frame[writeEscaped(frame, head.length, payload, size)] = END
   return frame
 }
 
 function decodeFrame(body: Uint8Array): Frame | null {
   const head = HEAD.exec(decodeText(body.subarray(0, HEAD_BYTES_MAX)))
   if (head === null) return null
-  const payload = new Uint8Array(body.length - head[0].length)
-  let length = 0
-  for (let at = head[0].length; at < body.length; at++) {
-    let byte = body[at] as number
-    if (byte === ESCAPE) {
-      const escaped = body[++at]
-      if (escaped === ESCAPED_START) byte = START
-      else if (escaped === ESCAPED_END) byte = END
-      else if (escaped !== ESCAPE) return null
-    }
-    payload[length++] = byte
-  }
-  return {
-    id: head[1] as string,
-    kind: head[2] as FrameKind,
-    payload: length === payload.length ? payload : payload.slice(0, length)
-  }
+  const payload = removeEscapes(body.subarray(head[0].length))
+  if (payload === null) return null
+  // A payload of its own does not keep all other frames in memory.
+  return { id: head[1] as string, kind: head[2] as FrameKind, payload: new Uint8Array(payload) }
 }
 
 /** Cuts an output into its frames and the unframed bytes between them. */

@@ -8,12 +8,8 @@
  */
 
 import type { Hash, RequestAnswer } from '../model/index.js'
+import { END, escapedLength, removeEscapes, START, writeEscaped } from './escapes.js'
 
-const START = 0x1e
-const END = 0x0a
-const ESCAPE = 0x5c
-const ESCAPED_START = 0x73
-const ESCAPED_END = 0x6e
 const SPACE = 0x20
 const ZERO = 0x30
 
@@ -32,8 +28,6 @@ export interface AnswerFrame extends RequestAnswer {
   end: number
 }
 
-const isSpecial = (byte: number | undefined): boolean => byte === START || byte === END || byte === ESCAPE
-
 /** The frames of one ledger's requests, which are numbered from 0 in the ledger's order. */
 export class RequestFrames {
   readonly #head: Buffer
@@ -50,12 +44,8 @@ export class RequestFrames {
   /** @param first the number of the first message */
   encode(messages: readonly Uint8Array[], first: number): Uint8Array {
     const head = this.#head
-    let size = 0
-    for (const message of messages) {
-      size += head.length + message.length + 1
-      for (let index = 0; index < message.length; index++) if (isSpecial(message[index])) size++
-    }
-    const frames = Buffer.allocUnsafe(size)
+    const sizes = messages.map(escapedLength)
+    const frames = Buffer.allocUnsafe(sizes.reduce((sum, size) => sum + head.length + size + 1, 0))
     let at = 0
     let next = first
     for (const message of messages) {
@@ -63,15 +53,7 @@ export class RequestFrames {
       // The head has zeros for the request's number, whose digits are filled in from the right.
       for (let left = next, place = at + ID_END - 1; left > 0; left = Math.floor(left / 10))
         frames[place--] = ZERO + (left % 10)
-      next++
-      at += head.length
-      for (let index = 0; index < message.length; index++) {
-        const byte = message[index] as number
-        if (isSpecial(byte)) frames[at++] = ESCAPE
-        if (byte === START) frames[at++] = ESCAPED_START
-        else if (byte === END) frames[at++] = ESCAPED_END
-        else frames[at++] = byte
-      }
+      at = writeEscaped(frames, at + head.length, message, sizes[next++ - first] as number)
       frames[at++] = END
     }
     return frames
@@ -113,22 +95,4 @@ export function readAnswer(output: Uint8Array, start: number, end: number): Answ
   for (let index = 1; index < found.word.length; index++) if (output[at + index] !== found.word[index]) return null
   const payload = removeEscapes(output.subarray(at + found.word.length, end - 1))
   return payload && { kind: found.kind, payload, start, end }
-}
-
-/** A payload without escapes is not copied. */
-function removeEscapes(escaped: Uint8Array): Uint8Array | null {
-  if (!escaped.includes(ESCAPE)) return escaped
-  const payload = Buffer.allocUnsafe(escaped.length)
-  let length = 0
-  for (let at = 0; at < escaped.length; at++) {
-    let byte = escaped[at] as number
-    if (byte === ESCAPE) {
-      const next = escaped[++at]
-      if (next === ESCAPED_START) byte = START
-      else if (next === ESCAPED_END) byte = END
-      else if (next !== ESCAPE) return null
-    }
-    payload[length++] = byte
-  }
-  return payload.subarray(0, length)
 }
