@@ -1,7 +1,7 @@
 /** The types of the list of users' requests, which `hp-p2p requests` and the console show. The page imports this file. */
 import type { PublicKey } from '../../base/model/index.js'
 
-export const REQUESTS_LISTED = { usual: 50, most: 100 }
+export const REQUESTS_LISTED = { usual: 50, more: 100, most: 5000 }
 
 /** What each outcome means, in words for an operator. */
 export const OUTCOME_WORDS = {

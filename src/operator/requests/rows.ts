@@ -46,6 +46,19 @@ function shortenLine(line: LoggedLine): LoggedLine {
   return line.text.length <= LINES.length ? line : { ...line, text: `${line.text.slice(0, LINES.length)}…` }
 }
 
+/** Making a formatter takes longer than reading a ledger, so the last one is kept. */
+let local: { timeZone: string; formatter: Intl.DateTimeFormat } | undefined
+
+/** Swedish dates have the form of ISO 8601, with a space before the time. */
+function localTime(timeMs: number, timeZone: string): string {
+  if (local?.timeZone !== timeZone)
+    local = {
+      timeZone,
+      formatter: new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'medium' })
+    }
+  return local.formatter.format(timeMs)
+}
+
 /** Returns null if each request has an outcome of its own. */
 function outcomeOfAll({ next, outputs }: ExecutedLedger): RequestOutcome | null {
   if (next === null) return 'pending'
@@ -78,10 +91,9 @@ export function* rowsOf(
     wanted === undefined ||
     spellings.some((spelling) => text.toLowerCase().includes(spelling)) ||
     (decoded !== undefined && has(decoded))
-  // Swedish dates have the form of ISO 8601, with a space before the time.
   const spelledTimes =
     filter.timeZone !== undefined && /^[\d :-]+$/.test(wanted ?? '')
-      ? [new Date(ledger.header.timeMs).toLocaleString('sv', { timeZone: filter.timeZone })]
+      ? [localTime(ledger.header.timeMs, filter.timeZone)]
       : [time, time.replace('T', ' ')]
   const isAllFound = spelledTimes.some((text) => has({ text })) || shared.some(has)
   const budget = createInflateBudget()

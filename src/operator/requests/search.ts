@@ -14,8 +14,8 @@ import type { ExecutedLedger } from './rows.js'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
 const SEARCHED = { bytes: 8 * 1024 * 1024, ms: 2000 }
-/** This bounds a node's answer. A file is read by the command itself, which cuts nothing. */
-const TEXT_LENGTH = 4096
+/** The characters of a text, and of all rows as JSON, in a node's answer. A file is read by the command, which cuts nothing. */
+const ANSWER = { textLength: 4096, length: 2 * 1024 * 1024 }
 
 /** The decoders bring the library for BSON, which would cost every node memory and time at its start. */
 const loadRows = () => import('./rows.js')
@@ -34,6 +34,7 @@ export async function searchRequests(store: SharedLedgers, dir: string, search: 
   let hasReadLogs = false
   try {
     let bytes = 0
+    let length = 0
     let isFirst = true
     for await (const visit of visitBusy(store, { from: from?.ledger ?? Infinity, to: after + 1 }, 'own')) {
       const { seq } = visit
@@ -51,9 +52,11 @@ export async function searchRequests(store: SharedLedgers, dir: string, search: 
       hasReadLogs = true
       for (const { content } of outputs ?? []) bytes += content.length
       for (const { text } of lines) bytes += text.length
-      const limits = { from: seq === from?.ledger ? from.index : undefined, textLength: TEXT_LENGTH }
+      const limits = { from: seq === from?.ledger ? from.index : undefined, textLength: ANSWER.textLength }
       for (const row of rowsOf({ ledger, config, next, outputs, lines }, search, limits)) {
-        if (requests.length === count) return { requests, next: { ledger: seq, index: row.index } }
+        if (requests.length === count || length >= ANSWER.length)
+          return { requests, next: { ledger: seq, index: row.index } }
+        length += JSON.stringify(row).length
         requests.push({ ...row, ...names.get(row.user) })
       }
     }

@@ -211,7 +211,7 @@ function List({ seq, details }: { seq: number; details: Details }) {
       />
       {next !== null && listing.state === 'ready' && (
         <footer>
-          <Button label="Show older requests" onClick={() => setWanted(wanted + REQUESTS_LISTED.most)} />
+          <Button label="Show older requests" onClick={() => setWanted(wanted + REQUESTS_LISTED.more)} />
         </footer>
       )}
     </>

@@ -1,12 +1,14 @@
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import type { RequestsFound } from '../../../../src/operator/admin-api/request-list.js'
+import { REQUESTS_LISTED, type RequestsFound } from '../../../../src/operator/admin-api/request-list.js'
 import { exportLedgers, importLedgers } from '../../../../src/operator/backup/ledger-file.js'
 import { examineStoredOutputs } from '../../../../src/operator/diagnosis/history.js'
 import { searchRequests } from '../../../../src/operator/requests/search.js'
 import { verifyKept } from '../../../../src/storage/ledger/index.js'
 import { KEYS } from '../../../../src/storage/ledger/keys.js'
 import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.js'
+import { USER } from '../../../unit/engine/replication/execution-rig.js'
+import { certify, input, makeLedger } from '../../../unit/storage/ledger/chain.js'
 import { sparseChain } from './sparse-store.js'
 
 const BUSY = [1, 500, 1023, 1024, 1030]
@@ -52,6 +54,17 @@ it('a search reads busy ledgers in runs', async () => {
     busy.map((seq) => [seq, `${seq}`])
   )
   expect(reads.flatMap(({ mock }) => mock.calls.map(() => 1)).length).toBeLessThan(30)
+})
+
+it('a search for thousands of long requests comes in bounded parts, and loses none', async () => {
+  const { ledgers, dir } = await sparseChain(0, [])()
+  const inputs = Array.from({ length: 700 }, (_, at) => input(USER, String(at).padEnd(4000, '.')))
+  const ledger = makeLedger(ledgers.tipLink(), { users: [USER], inputs })
+  await ledgers.append(ledger, certify(ledger), { sync: false })
+  const first = await searchRequests(ledgers, dir, { count: REQUESTS_LISTED.most })
+  const rest = await searchRequests(ledgers, dir, { count: REQUESTS_LISTED.most, from: first.next ?? undefined })
+  expect(JSON.stringify(first).length).toBeLessThan(2.2e6)
+  expect([...first.requests, ...rest.requests].map(({ index }) => index).reverse()).toEqual([...inputs.keys()])
 })
 
 it.each([KEYS.ledger(10), KEYS.inputs(10), KEYS.outputs(10)].map(String))(
