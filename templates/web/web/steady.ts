@@ -29,7 +29,8 @@ export function ignoreSecondTaps(): void {
     } else last = { x, y, button, movedAt: -SETTLE_MS }
   }
   addEventListener('click', onClick, { capture: true })
-  addEventListener('input', () => (last = null))
+  // Whoever has typed in between is not tapping twice.
+  for (const type of ['input', 'keydown']) addEventListener(type, () => (last = null))
 }
 
 /** If the element with the focus is removed, the focus goes to what stood before or around it. */

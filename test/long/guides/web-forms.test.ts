@@ -221,7 +221,7 @@ describe('the web template behind Caddy, with host names', SUITE, () => {
     await tap()
     await see(nora, 'deletes the notice "Fourth"')
     await picture(nora, 'question')
-    await nora.getByRole('button', { name: 'Yes' }).press('Enter')
+    await nora.getByRole('button', { name: 'Yes' }).dispatchEvent('click')
     await rowOf(nora, 'Fourth').waitFor({ state: 'detached' })
     await nora
       .getByRole('status')
