@@ -16,6 +16,7 @@ function play(script: string): void {
       fetch: [first, 0, { type: 'arrived', inputs: second, intervalMs: 2500 }],
       start: [1, first, { type: 'executed', tookMs: first }],
       execute: [first, second, { type: 'executed', tookMs: second }],
+      skip: [first, second, { type: 'executed', tookMs: second, isSkipped: true }],
       copy: [1, second, { type: 'copied', ledgers: first, tookMs: second }],
       abort: [1, first, { type: 'aborted', limitMs: first, neededMs: second }],
       refusal: [1, 0, { type: 'refused' }]
@@ -74,11 +75,17 @@ it('after an aborted copy, a node replays while it gains, and tries again once i
     execute 400 ledgers of 100        |  89 | replaying, executes
     execute 1 ledger of 100           |  89 | replaying, copies within 8900`))
 
+it('a node tries again soon after a refusal, although no ledger starts its program', () =>
+  play(`
+    refusal                     | 90000 | restarting, executes
+    skip 999 idle ledgers of 2  | 89001 | restarting, executes
+    skip 1 idle ledger of 2     | 89000 | starting, copies within 1780000`))
+
 it('a node whose peers have no state doubles its backoff, six times at most', () => {
   const refusal = (seconds: number) => `
     refusal                                   | 9000 | restarting, executes
     start in 300                              | 9000 | backoff, executes
     execute ${10 * seconds - 1} ledgers of 100 | 9000 | backoff, executes
     execute 1 ledger of 100                   | 9000 | replaying, copies within 900000`
-  play([4, 8, 16, 32, 64, 128, 128].map(refusal).join(''))
+  play([2, 4, 8, 16, 32, 64, 128, 128].map(refusal).join(''))
 })
