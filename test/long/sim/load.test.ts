@@ -37,4 +37,9 @@ describe('whole nodes under honest load', { timeout: 600_000 }, () => {
     expect(outcome.violation, `seed 1 with ${JSON.stringify(override)}`).toBeNull()
     expect([...outcome.marks]).toEqual(expect.arrayContaining(marks))
   })
+
+  test('do not call themselves caught up while they store the first run of missed ledgers', async () => {
+    const outcome = await simulateWhole(await loadProgram(), 4, { override: { load: { scene: 'return' } } })
+    expect(outcome.violation).toBeNull()
+  })
 })
