@@ -54,6 +54,7 @@ describe('with no options, an answered write', NEEDS_WORLD, () => {
     ['by a chain of timers, behind a session', '', `${SESSION}; setTimeout(setTimeout, 9000, save, 30_000)`],
     ['by the wall clock, behind a session', SAVE_AT, `${SESSION}; saveAt(Date.now() + 4000)`],
     ['every ten minutes and on SIGTERM', `setInterval(save, 600_000); ${AT_END}`, ''],
+    ['on SIGTERM, and would crash in an hour', `setTimeout(process.exit, 3_600_000, 1); ${AT_END}`, ''],
     ['8 s after SIGTERM, and never ends', "process.on('SIGTERM', () => setTimeout(save, 8000))", '']
   ])('is in its own ledger if the server saves %s', async (_, saving, onRequest) => {
     const { send, fileOf, node } = await openAdapted(jsonOf({}), notesServer(saving, onRequest))
@@ -73,6 +74,11 @@ describe('with no options, an answered write', NEEDS_WORLD, () => {
     expect(answers.map(brief)).toEqual(['200 ', expect.stringMatching(/^502 .*SIGTERM.*had no effect/)])
     expect(fileOf('session')).toBe('/login')
     expect(() => fileOf('notes')).toThrow('ENOENT')
+  })
+
+  it('is refused if a timer ends the server before it has saved', async () => {
+    const { send } = await openAdapted(jsonOf({}), notesServer(`setTimeout(process.exit, 30_000, 1); ${AT_END}`))
+    expect(brief((await send(['POST /a'])).answers[0] ?? '')).toMatch(/^502 .*has ended the server/)
   })
 
   it('is refused if the server is still at work when its time to stop is over', async () => {

@@ -31,6 +31,8 @@ const REFUSED_MAX = 4000
 
 const TOO_LATE =
   'the request has written nothing, and a timer of the server writes more than a minute later. If that is its save, let the server save on SIGTERM too. Otherwise set "linger": 0 in "adapteroptions" of contract.json'
+const ENDED =
+  'the request has written nothing, and a timer has ended the server before it could save: `hp-p2p logs` has its last lines. If nothing was to be saved, set "linger": 0 in "adapteroptions" of contract.json'
 export const STAYS_BUSY =
   'the server was still at work when it had to stop, so it may not have saved: raise "timeout" in "adapteroptions" of contract.json, or turn its background work off'
 
@@ -95,8 +97,12 @@ export class LateWrites {
     const unsaved = this.#unsaved.splice(0)
     const hasNoSave = unsaved.length > 0 && (await this.#watch('findDataSince', this.#unsavedSinceNs))
     const isUnsaved = async () => hasNoSave && (await hasNoSave())
+    const requests = unsaved.slice(0, REFUSED_MAX).map(({ number }) => number)
+    const wasAlive = server.isAlive
     if (maySaveAnyTime(this.options)) await this.#drain(server, isUnsaved)
     else await world.pass(this.options.linger ?? 0)
+    if (wasAlive && !server.isAlive && (await isUnsaved()))
+      await this.#undo(server, { kind: 'refused', text: ENDED, requests }, unsaved[0]?.message)
     const hasTimer = world.isLogical && world.findFirstTimer(PROBE_MS) !== null
     if (unsaved[0] === undefined || !hasTimer || !(await isUnsaved())) return await this.#terminate(server)
 
@@ -104,7 +110,6 @@ export class LateWrites {
     const probed = retries.findings<Finding>().find((found) => found.kind === 'probed' && found.first === first)
     if (probed?.kind === 'probed') {
       await this.#terminate(server)
-      const requests = unsaved.slice(0, REFUSED_MAX).map(({ number }) => number)
       if (probed.hasTimerWritten && (await isUnsaved()))
         await this.#undo(server, { kind: 'refused', text: TOO_LATE, requests }, message)
       return
@@ -112,8 +117,10 @@ export class LateWrites {
     const isUntouched = await this.#watch('findSince')
     world.runAhead(PROBE_MS, 'both')
     const hasTimerWritten = !(await isUnsaved())
+    const hasSurvived = server.isAlive
     if (!hasTimerWritten) await this.#terminate(server)
-    if (!(await isUntouched())) await this.#undo(server, { kind: 'probed', first, hasTimerWritten }, message)
+    if (!hasSurvived || !(await isUntouched()))
+      await this.#undo(server, { kind: 'probed', first, hasTimerWritten }, message)
   }
 
   /** Refuses all requests of the ledger. */
