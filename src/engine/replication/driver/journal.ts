@@ -17,6 +17,7 @@ import {
   checkOwner,
   encodeOwner,
   frame,
+  JournalError,
   type JournalRecord,
   marksOf,
   parseJournal,
@@ -39,7 +40,12 @@ export async function inspectJournalFile(
   key: PublicKey
 ): Promise<{ records: number; bytes: number }> {
   const bytes = await readFile(path)
-  const { records } = parseJournal(bytes)
+  const { records, length, isEndDamaged } = parseJournal(bytes)
+  // The first record is written atomically, so no crash explains its loss.
+  if (isEndDamaged || (records.length === 0 && bytes.length > 0))
+    throw new JournalError(
+      `the journal (hist/journal) cannot be read from byte ${length} on, so this validator abstains for a while after its next start`
+    )
   if (records[0] !== undefined) checkOwner(records[0], networkId, key)
   return { records: records.length, bytes: bytes.length }
 }
