@@ -19,15 +19,32 @@ const format = (text: string): string =>
     )
     .replace(/^[a-z]/, (letter) => letter.toUpperCase())
 
+/** `status` and `doctor` explain each condition. The page explains those that reach somebody as an alert or an error. */
+const isExplained = ([code, { severity, breaks = [], onDemand }]: [string, Entry]): boolean =>
+  !onDemand && !isNearLimit(code) && (severity !== 'note' || breaks.length > 0)
+const isNearLimit = (code: string): boolean => code.endsWith('-near')
+
 /** `status` prints the remedy, so a row has only its link to a procedure. */
-function formatRow([code, { summary, remedy, onDemand }]: [string, Entry]): string {
+function formatRow([code, { summary, remedy }]: [string, Entry]): string {
   const link = /\[[^\]]+\]\([^)]+\)/.exec(format(remedy))?.[0]
-  return `| \`${code}\`${onDemand ? ' †' : ''} | ${format(summary)}${link ? `. See ${link}` : ''} |`
+  return `| \`${code}\` | ${format(summary)}${link ? `. See ${link}` : ''} |`
 }
 
 export function withConditionTables(page: string): string {
-  const tables = Object.entries(SECTIONS).map(([title, entries]) =>
-    [`### ${title}`, '', '| Code | Meaning |', '|---|---|', ...Object.entries(entries).map(formatRow)].join('\n')
+  const tables = Object.entries(SECTIONS).flatMap(([title, entries]) => {
+    const rows = Object.entries<Entry>(entries).filter(isExplained).map(formatRow)
+    return rows.length === 0 ? [] : [`### ${title}`, '', '| Code | Meaning |', '|---|---|', ...rows].join('\n')
+  })
+  const rest = Object.values(SECTIONS).flatMap((entries) =>
+    Object.entries<Entry>(entries).filter((each) => !isExplained(each))
   )
-  return `${page.split(MARK)[0]}${[MARK, ...tables].join('\n\n')}\n`
+  const list = (isListed: (code: string, entry: Entry) => boolean | undefined) =>
+    rest.flatMap(([code, entry]) => (isListed(code, entry) ? `\`${code}\`` : [])).join(', ')
+  const others = [
+    '### Other conditions',
+    `These warn of [a growth limit](reference/operation.md#growth-limits): ${list(isNearLimit)}.`,
+    `These are usually only notes: ${list((code, { onDemand }) => !onDemand && !isNearLimit(code))}.`,
+    `These raise no alert, and \`status\` misses some, so run \`doctor\`: ${list((_, { onDemand }) => onDemand)}.`
+  ]
+  return `${page.split(MARK)[0]}${[MARK, ...tables, ...others].join('\n\n')}\n`
 }

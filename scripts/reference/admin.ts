@@ -27,6 +27,8 @@ const COMMANDS: Record<string, string> = {
   '/v1/state/diff': 'state diff',
   '/v1/unl': 'unl ls',
   '/v1/integrations': 'integration ls',
+  '/v1/integrations/renew': 'integration renew',
+  '/v1/integrations/edit': 'integration edit',
   '/v1/integrations/import': 'integration import',
   '/v1/integrations/remove': 'integration remove',
   '/v1/webhooks/skip': 'integration skip',

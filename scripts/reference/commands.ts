@@ -7,7 +7,7 @@ import { blocks, fenced, table } from './markdown.js'
 const WIDTH = 100
 /** A shorter description is quicker to read again than to look up. */
 const SHARED_MIN_CHARS = 36
-const CONVENTIONS = `\`hp-p2p COMMAND --help\` explains every option, also the rarer ones that this page only names, and has examples. \`hp-p2p --version\` prints the release.
+const CONVENTIONS = `\`hp-p2p COMMAND --help\` explains every option, also those that this page only names, and has examples. \`hp-p2p --version\` prints the release.
 
 - \`<dir>\` is the node directory, and \`--json\` prints the result as JSON.
 - \`[dir...]\` names running validators on this machine, each of which [approves](../operation.md#add-and-remove-validators) the change.
@@ -17,14 +17,19 @@ const CONVENTIONS = `\`hp-p2p COMMAND --help\` explains every option, also the r
 /** The arguments that the conventions explain. */
 const USUAL_ARGUMENT =
   /^ {2}(dir +(the (contract|node) directory|the directory of a running validator|node directories, then .*|directories of running validators, then .*)|peer +a name from .*(\n {3,}.*)*)\n/gm
-/** The guides show the commands in use. These cannot be understood without their examples. */
-const WITH_EXAMPLES = ['completion']
+/** The page explains the options of these commands. For the others, a guide or `--help` does. */
+const WITH_EXPLAINED_OPTIONS = ['init', 'dev', 'check', 'client', 'new', 'query']
 /** A guide covers the notes below these commands' options, so the page links to it instead. */
 const GUIDES: Record<string, string> = {
   dev: '[Write a contract](../contracts.md)',
   check: '[Test and debug](../testing.md)',
   query: '[Query the data](../monitoring.md#query-the-data)',
   'service install': '[Manage a service](../deployment.md#manage-a-service)',
+  verify: '[Receipts](../receipts.md#check-one)',
+  join: '[Add and remove validators](../operation.md#add-and-remove-validators)',
+  invite: '[Invite a node](../operation.md#invite-a-node)',
+  'integration add': '[Integrations](../integrations.md)',
+  backup: '[Backup](../recovery.md#backup)',
   'unl add': '[Add and remove validators](../operation.md#add-and-remove-validators)',
   'unl remove': '[Replace a validator](../operation.md#replace-a-validator)',
   deploy: '[Deploy a program](../operation.md#deploy-a-program)',
@@ -68,22 +73,41 @@ function hideRepeatedOptions(name: string, options: readonly Option[], firstUser
   return links.length === 0 ? '' : `Also takes ${links.join(', and ')}.`
 }
 
+/** Returns the command line with all of its options. */
+function usageOf(name: string, command: Command): string {
+  const options = command.options.filter(({ hidden }) => !hidden).map(({ flags }) => `[${flags.replace(/^-\w, /, '')}]`)
+  const words = [
+    `hp-p2p ${name}`,
+    ...options,
+    command.createHelp().commandUsage(command).replace(`hp-p2p ${name}`, '').replace('[options]', '').trim()
+  ]
+  const lines = ['']
+  for (const word of words) {
+    if (`${lines.at(-1)}${word}`.length > WIDTH) lines.push('    ')
+    lines.push(`${lines.pop()}${word} `)
+  }
+  return lines.map((line) => line.trimEnd()).join('\n')
+}
+
 function describe(name: string, command: Command, firstUsers: Map<string, string>): string {
   // A group's description only sums up the subcommands that follow it.
   if (command.commands.length > 0 && command.options.length + command.registeredArguments.length === 0) return ''
+  const guide = GUIDES[name]
+  const link = guide === undefined ? '' : `See ${guide}.`
+  if (!WITH_EXPLAINED_OPTIONS.includes(name))
+    return blocks(fenced('text', usageOf(name, command)), command.description(), link)
   const json = command.options.find(({ description }) => description === 'print JSON')?.hideHelp()
   const hasOptions = command.options.some(({ hidden }) => !hidden)
   const repeated = hideRepeatedOptions(name, command.options, firstUsers)
-  const guide = GUIDES[name]
   const help = helpOf(command, guide === undefined)
     .replace('Usage: ', '')
     .replace(' [options]', `${hasOptions ? ' [options]' : ''}${json ? ' [--json]' : ''}`)
     .replace(/^Commands:\n( .*\n)+\n/m, '')
     .replace(USUAL_ARGUMENT, '')
     .replace(RARE_OPTIONS, (_, title, lines) => `${title}: ${lines.match(/(?<=^ {2}(-\w, )?)--[\w-]+/gm).join(', ')}\n`)
-    .replace(EXAMPLES, WITH_EXAMPLES.includes(name) ? '$&' : '')
+    .replace(EXAMPLES, '')
     .replace(/^\w+:\n\n/gm, '')
-  return blocks(fenced('text', help.trim()), repeated, guide === undefined ? '' : `See ${guide}.`)
+  return blocks(fenced('text', help.trim()), repeated, link)
 }
 
 function sectionsOf(parent: Command, firstUsers: Map<string, string>, prefix = ''): string[] {

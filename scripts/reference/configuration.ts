@@ -66,9 +66,6 @@ ${listKeys(COMPATIBILITY_KEYS)}
 ## Proxies
 
 \`pubproxies\` applies to \`pubport\` and \`hpport\`, and not to the port for peers. The node reads neither \`Forwarded\` nor the PROXY protocol.
-
-With \`pubproxies\`, the node keeps an idle connection for 16 minutes, and otherwise for 130 s. A proxy that pools its connections must close them sooner, as the usual defaults do.
-
 ## Open files
 
 Each connection needs open files, so a low \`ulimit -n\` lowers the limits above. With 1,024 files, a node takes only 205 connections of users and 64 of peers.

@@ -1,4 +1,4 @@
-/** The JavaScript references explain each call once. The pages for Python and Go list signatures, and these differences. */
+/** The JavaScript references explain each call once. The other languages' pages list signatures, and these differences. */
 import { arrange, blocks, fenced } from './markdown.js'
 
 /** A page's sections by title. The JavaScript page has a section of the same title. */
@@ -135,4 +135,26 @@ export const GO_CONTRACT: Outline = {
     ]
   },
   'Stay within limits': { names: ['Variables'] }
+}
+
+export const RUST_CONTRACT: Outline = {
+  'Serve requests': {
+    names: ['serve', 'Request'],
+    differences: ['An `Err` refuses the request, and tells the user why. A panic also fails only its request.']
+  },
+  'Change files': {
+    names: ['write', 'append', 'remove', 'create_dir'],
+    differences: ['These fail in a read, and do not write to a symbolic link.']
+  }
+}
+
+export const C_CONTRACT: Outline = {
+  'Serve requests': {
+    names: ['hp_serve', 'hp_handler', 'struct hp_request', 'hp_answer', 'hp_refuse'],
+    differences: ['A handler calls either `hp_answer` or `hp_refuse`, once. If it crashes, the whole ledger fails.']
+  },
+  'Change files': {
+    names: ['hp_fopen', 'hp_remove', 'hp_mkdir'],
+    differences: ['Close each file before the handler returns. You cannot write in a read, or to a symbolic link.']
+  }
 }

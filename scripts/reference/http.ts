@@ -7,10 +7,6 @@ interface Described {
   description?: string
 }
 
-interface Schema extends Described {
-  properties?: Record<string, Schema>
-}
-
 interface Parameter extends Described {
   name: string
   in: string
@@ -19,7 +15,6 @@ interface Parameter extends Described {
 
 interface Response extends Described {
   headers?: Record<string, Described>
-  content?: Record<string, { schema?: Schema }>
 }
 
 interface Operation extends Described {
@@ -35,7 +30,6 @@ export interface ApiDescription {
     'x-errors': { status: number; error: string; effect: string; description: string }[]
     parameters: Record<string, Parameter>
     responses: Record<string, Response>
-    schemas: Record<string, Schema>
   }
 }
 
@@ -46,12 +40,6 @@ const resolve = <Part extends Described>(part: Part, shared: Record<string, Part
 
 const textOf = ({ description = '' }: Described): string =>
   description.replace(/protocols\/[\w-]+\.md/g, (page) => `[${page}](../../${page})`)
-
-function fieldsOf({ properties = {} }: Schema, prefix = ''): string[][] {
-  return Object.entries(properties).flatMap(([name, field]) =>
-    field.description === undefined ? fieldsOf(field, `${prefix}${name}.`) : [[`\`${prefix}${name}\``, textOf(field)]]
-  )
-}
 
 function describeResponse([status, response]: [string, Response]): string[] {
   const headers = Object.entries(response.headers ?? {}).map(
@@ -70,14 +58,17 @@ const COMMON_HEADERS = new Set(
     .filter((each, index, all) => each.in === 'header' && all.indexOf(each) < index)
 )
 
-/** A guide explains what these routes do, so the page links to it. */
+/** Another page explains these routes, so this one links to it. */
 const GUIDES: Record<string, string> = {
+  'POST /v1/request':
+    'The body is one message, or with `HP-User` and `HP-Signature` a signed batch. See [who the caller is](../http.md#who-the-caller-is).',
+  'PUT /v1/upload/{name}': 'See [the guide](../integrations.md#call-the-contract).',
   'GET /v1/read':
-    'See [who the caller is](../http.md#who-the-caller-is), and [what a read sees](../http.md#reading-your-own-writes).'
+    'See [who the caller is](../http.md#who-the-caller-is), and [what a read sees](../http.md#reading-your-own-writes).',
+  'GET /v1/info': '[openapi.json](../../protocols/openapi.json) describes the fields.'
 }
 
 function describeRoute(title: string, operation: Operation, previous?: Operation): string {
-  const { components } = API
   const parameters = parametersOf(operation)
   const common = parameters.filter((each) => COMMON_HEADERS.has(each)).map(({ name }) => `\`${name}\``)
   const isLikePrevious = operation.description !== undefined && operation.description === previous?.description
@@ -88,7 +79,6 @@ function describeRoute(title: string, operation: Operation, previous?: Operation
   if (operation.requestBody !== undefined) inputs.unshift(['', 'body', textOf(operation.requestBody)])
   const successes = Object.entries(operation.responses).filter(([status]) => Number(status) < 400 && status !== '204')
   const isSpecial = successes.length > 1 || successes.some(([, { headers }]) => headers !== undefined)
-  const answer = operation.responses['200']?.content?.['application/json']?.schema ?? {}
   if (isLikePrevious)
     return blocks(`## ${title}`, `${operation.summary}. Otherwise like the route above, but with only ${names}.`)
   return blocks(
@@ -96,37 +86,39 @@ function describeRoute(title: string, operation: Operation, previous?: Operation
     `${operation.summary}. ${GUIDES[title] ?? textOf(operation)}`.trim(),
     table(['Name', 'In', 'Meaning'], inputs),
     common.length === 0 ? '' : `[Common headers](#common-headers): ${common.join(', ')}.`,
-    isSpecial ? table(['Status', 'Response'], successes.map(describeResponse)) : '',
-    table(['Field', 'Meaning'], fieldsOf(resolve(answer, components.schemas)))
+    isSpecial ? table(['Status', 'Response'], successes.map(describeResponse)) : ''
   )
 }
 
-/** These refusals have a limit or a rule that their code does not tell. The page only lists the others. */
-const EXPLAINED_REFUSALS = [
+/** The `effect` and the `reason` of most errors say all. These have a limit or a rule, so the page explains them. */
+const EXPLAINED_ERRORS = [
   'expiry_too_far',
   'foreign_origin',
   'foreign_host',
   'too_large',
   'encoded_body',
   'key_reused',
-  'misdirected'
+  'contract_error',
+  'cancelled',
+  'answers_dropped',
+  'no_receipt'
 ]
 
 function describeErrors(): string {
   const rows: string[][] = []
-  const refusals = new Map<number, string[]>()
+  const others = new Map<string, string[]>()
   for (const each of API.components['x-errors']) {
     const { status, error, effect } = each
-    if (effect === 'refused' && !EXPLAINED_REFUSALS.includes(error))
-      refusals.set(status, [...(refusals.get(status) ?? []), `\`${error}\``])
-    else rows.push([String(status), `\`${error}\``, `\`${effect}\``, textOf(each)])
+    const kind = `${status} \`${effect}\``
+    if (EXPLAINED_ERRORS.includes(error)) rows.push([String(status), `\`${error}\``, `\`${effect}\``, textOf(each)])
+    else others.set(kind, [...(others.get(kind) ?? []), `\`${error}\``])
   }
   return blocks(
     table(['Status', '`error`', '`effect`', 'Meaning'], rows),
-    'The remaining errors have the effect `refused`, and their `reason` names the cause:',
+    'For the other errors, `reason` names the cause:',
     table(
-      ['Status', '`error`'],
-      [...refusals].map(([status, codes]) => [String(status), codes.join(', ')])
+      ['Status', '`effect`', '`error`'],
+      [...others].map(([kind, codes]) => [...kind.split(' '), codes.join(', ')])
     )
   )
 }

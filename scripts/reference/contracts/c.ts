@@ -20,6 +20,14 @@ function readParagraph(paragraph: string): Declaration {
   return { name, code: code.replace(/ __attribute__.*\)/, ''), doc }
 }
 
+export function writeCStruct(name: string, fields: Field[]): string {
+  const lines = fields.map(({ name, code }) => {
+    const [type = '', size = ''] = code.split(/(?=\[)/)
+    return `    ${type}${type.endsWith('*') ? '' : ' '}${name}${size};\n`
+  })
+  return `${name} {\n${lines.join('')}};`
+}
+
 /** Returns all declarations, and throws at anything but a struct, a function and a function's type. */
 export function readHeader(source: string): Declaration[] {
   return source

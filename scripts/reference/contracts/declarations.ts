@@ -1,5 +1,5 @@
 /** What the readers of Go, Rust and C find, and how a reference shows it. */
-import { arrange, blocks, fenced, type Groups, table } from '../markdown.js'
+import { describeOutline, type Outline } from '../differences.js'
 
 export interface Field {
   name: string
@@ -34,13 +34,14 @@ export function checkDeclarations(declarations: Declaration[]): void {
   if (repeated !== undefined) unreadable(`a second ${repeated}`)
 }
 
-function describe(language: string, { name, code, doc, fields = [] }: Declaration): string {
-  const rows = fields.map((field) => [`\`${field.name}\``, `\`${field.code}\``, field.doc])
-  return blocks(`### ${name}`, code && fenced(language, code), doc, table(['Field', 'Type', 'Meaning'], rows))
-}
-
-/** Returns the sections of a reference that explains each declaration. */
-export function describeDeclarations(language: string, declarations: Declaration[], groups: Groups): string {
+/** Returns the sections of a reference that lists the declarations. `structOf` writes out one that has fields. */
+export function describeDeclarations(
+  language: string,
+  declarations: Declaration[],
+  outline: Outline,
+  structOf: (name: string, fields: Field[]) => string
+): string {
   checkDeclarations(declarations)
-  return arrange(new Map(declarations.map((each) => [each.name, describe(language, each)])), groups)
+  const entries = declarations.map(({ name, code, fields = [] }) => [name, code || structOf(name, fields)] as const)
+  return describeOutline(language, new Map(entries), outline)
 }

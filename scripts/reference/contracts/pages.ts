@@ -1,15 +1,22 @@
 /** The references of the contract libraries, one page for each language. */
 import { readFileSync } from 'node:fs'
-import { GO_CONTRACT, likeJavaScript, PYTHON_CONTRACT, PYTHON_HARNESS } from '../differences.js'
+import {
+  C_CONTRACT,
+  GO_CONTRACT,
+  likeJavaScript,
+  PYTHON_CONTRACT,
+  PYTHON_HARNESS,
+  RUST_CONTRACT
+} from '../differences.js'
 import { describeExports } from '../exports.js'
 import { blocks } from '../markdown.js'
 import { CONTRACT_OMISSIONS } from '../omissions.js'
 import { describePython } from '../python.js'
-import { readHeader } from './c.js'
+import { readHeader, writeCStruct } from './c.js'
 import { describeDeclarations } from './declarations.js'
 import { describeGo } from './go.js'
 import { checkPythonNames } from './python.js'
-import { readRust } from './rust.js'
+import { readRust, writeRustStruct } from './rust.js'
 
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 
@@ -80,23 +87,16 @@ const LIBRARIES: Record<string, Library> = {
     title: 'Rust',
     template: 'rust',
     contract: 'src/main.rs',
-    intro: `The library is the module \`hp\` in your project.\n${SMALL}`,
+    intro: `The library is the module \`hp\` in your project, whose comments explain each call.\n${SMALL}`,
     describe: () =>
-      describeDeclarations('rust', readRust(read('templates/rust/src/hp.rs')), {
-        'Serve requests': ['serve', 'Request'],
-        'Change files': ['write', 'append', 'remove', 'create_dir']
-      })
+      describeDeclarations('rust', readRust(read('templates/rust/src/hp.rs')), RUST_CONTRACT, writeRustStruct)
   },
   'c-contract': {
     title: 'C',
     template: 'c',
     contract: 'contract.c',
-    intro: `The library is the files \`hp.h\` and \`hp.c\` in your project.\n${SMALL}`,
-    describe: () =>
-      describeDeclarations('c', readHeader(read('templates/c/hp.h')), {
-        'Serve requests': ['hp_serve', 'hp_handler', 'struct hp_request', 'hp_answer', 'hp_refuse'],
-        'Change files': ['hp_fopen', 'hp_remove', 'hp_mkdir']
-      })
+    intro: `The library is the files \`hp.h\` and \`hp.c\` in your project. The header explains each call.\n${SMALL}`,
+    describe: () => describeDeclarations('c', readHeader(read('templates/c/hp.h')), C_CONTRACT, writeCStruct)
   }
 }
 
