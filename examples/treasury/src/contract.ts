@@ -34,7 +34,7 @@ function summarize(id: string, { tx, date, signatures }: Order) {
 function describe(id: string, order: Order, without?: string) {
   if (order.signatures === undefined) return summarize(id, order)
   const kept = Object.entries(order.signatures).filter(([address]) => address !== without)
-  if (kept.length < QUORUM) throw new Refusal(`too few signatures are left: let the treasurer send sign-again`)
+  if (kept.length < QUORUM) throw new Refusal('too few signatures are left: send sign-again with the same "without"')
   const blob = multisign(kept.map(([, signed]) => signed))
   return { ...summarize(id, order), signers: kept.map(([address]) => address), blob }
 }
@@ -133,9 +133,9 @@ serve(
     if (ask.do === 'sign-again') {
       // This request may sign, because only a transaction of an earlier ledger can have signatures.
       if (known?.signatures === undefined) throw new Refusal(`no order ${ask.id} has been signed`)
-      const { signatures } = await signTogether([known.tx], wallet.signers[known.list] as Signers, ledger)
+      const { signatures } = await signTogether([known.tx], wallet.signers[known.list] as Signers, ledger, ask.without)
       publish(ask.id, signatures[0] as Signatures, ledger)
-      return describe(ask.id, orderOf(ask.id, ledger))
+      return describe(ask.id, orderOf(ask.id, ledger), ask.without)
     }
 
     // The id makes a retry safe, even if the first answer was lost.

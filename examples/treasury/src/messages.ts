@@ -29,7 +29,7 @@ const Message = v.variant('do', [
   }),
   v.strictObject({ do: v.literal('pay'), id: Id, to: Address, drops: Drops, tag: v.optional(Uint32) }),
   v.strictObject({ do: v.literal('rotate'), id: Id, signers: Signers }),
-  v.strictObject({ do: v.literal('sign-again'), id: Id })
+  v.strictObject({ do: v.literal('sign-again'), id: Id, without: v.optional(Address) })
 ])
 
 export function parseMessage(json: unknown) {

@@ -67,9 +67,13 @@ async function gather(
   return new Map(shares.map(({ key, signed }) => [deriveAddress(key), signed]))
 }
 
-/** Returns how many signers have taken part, and their signatures of each transaction. */
-export async function signTogether(txs: Transaction[], signers: Signers, ledger: Ledger) {
+/**
+ * Returns how many signers have taken part, and their signatures of each transaction. A Byzantine validator can keep
+ * one honest value out of `collect`, but not if its own is rejected: that is what `without` does.
+ */
+export async function signTogether(txs: Transaction[], signers: Signers, ledger: Ledger, without?: string) {
   const isSigned = ({ key, signed }: Share, Account: string) =>
+    Account !== without &&
     txs.every((tx, at) => {
       const blob = signed[at] as string
       const TxnSignature = (decode(blob) as unknown as Transaction).Signers?.[0]?.Signer.TxnSignature as string

@@ -212,6 +212,23 @@ test('the submitter can leave out any one signer, also one whose spare was down'
   for (const at of wallets.keys()) check(await without(at), wallets.toSpliced(at, 1))
 })
 
+test('a signer cannot make its own signature needed by leaving out another', async () => {
+  const { network, treasurer, validator, pay, wallets } = await startOpen()
+  // The validator with the lowest key leads a `collect` whose first round has failed.
+  const [liar = 0, fooled, , victim = 0] = [0, 1, 2, 3].sort((a, b) => (validator(a).key < validator(b).key ? -1 : 1))
+  validator(liar).lie = (vote, to) => {
+    const [kind, round, content] = vote as [string, number, string]
+    if (kind === 'value' && to === fooled) return [kind, round, `${content} `]
+    if (kind === 'propose') return [kind, round, content.replace(/\w+$/, '')]
+    return kind === 'echo' ? undefined : vote
+  }
+  await pay('a')
+  await network.advance()
+  const signAgain = (without?: string) => treasurer.request<Signed>({ do: 'sign-again', id: 'a', without })
+  check(await signAgain(), wallets.toSpliced(victim, 1))
+  check(await signAgain(wallets[liar]?.address), wallets.toSpliced(liar, 1))
+})
+
 test('open can be corrected until an order is bound', async () => {
   const { open, pay, wallets } = await startOpen()
   await open(wallets, 91_000_005)
