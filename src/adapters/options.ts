@@ -65,7 +65,8 @@ export interface AdapterOptions {
   shutdown: boolean
   /**
    * With `true`, the server sees every caller at 127.0.0.1, as behind a proxy on its own machine. That is right if it takes
-   * the caller from `X-Forwarded-For`, and grants nothing to that address.
+   * the caller from `X-Forwarded-For`, and grants nothing to that address. A server in Go, or a statically linked one, runs
+   * only with it.
    */
   localproxy?: boolean
   /** With `false`, the program sees each machine's own clock and random bytes, in place of the agreed ones. */

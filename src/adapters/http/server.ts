@@ -32,6 +32,7 @@ import { isInMemory } from './copy-layout.js'
 import { HEAD_BYTES_MAX } from './message.js'
 import { choosePort, findNamedPorts, PORT, type PortRule } from './port-choice.js'
 import { PRELOADS, readOpened } from './preloads.js'
+import { SEES_LOOPBACK, seesRealPeer } from './real-peer.js'
 import { withPort } from './shared-loopback.js'
 
 const POLL_MS = 10
@@ -97,6 +98,7 @@ export class WebServer {
   readonly #quiet: Quiet
   readonly #isReader: boolean
   readonly #isLocal: boolean
+  readonly #library: string | undefined
   #exit: string | null = null
   readonly #namedPort: number | undefined
   readonly #freePort: number | undefined
@@ -117,6 +119,7 @@ export class WebServer {
     this.#socketPath = `${own}/socket`
     this.#isReader = options.isReader === true
     this.#isLocal = options.localproxy === true
+    this.#library = HAS_HELPERS && !this.#isLocal ? writeHelper('peer', own) : undefined
     this.#quiet = new Quiet(() => this.pids(), !this.#isReader)
     this.#namedPort = port
     this.#freePort = freePort
@@ -148,7 +151,7 @@ export class WebServer {
       home,
       scratch: own,
       preload: options.entropy === false ? undefined : () => writeHelper('entropy', own),
-      library: HAS_HELPERS && !this.#isLocal ? writeHelper('peer', own) : undefined,
+      library: this.#library,
       stdio: ['ignore', 'inherit', 'inherit']
     })
       .on('error', () => (this.#exit ??= 'could not be started'))
@@ -215,6 +218,8 @@ export class WebServer {
     const found = this.#findAddresses()
     if (found.length === 0 || this.address === null) return
     const best = this.#choose(found, isDeploy)
+    const undisguised = this.#isLocal ? [] : this.pids().filter((pid) => seesRealPeer(pid, this.#library))
+    if (findTcpListeners(undisguised).some(({ port }) => port === placeOf(best))) throw new StartFailure(SEES_LOOPBACK)
     if (placeOf(best) !== placeOf(this.address)) this.address = best
     if ('port' in best && !IS_SANDBOXED && this.#freePort === undefined)
       warnOperator(

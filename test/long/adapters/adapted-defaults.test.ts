@@ -1,11 +1,14 @@
 /** With no options, a server gives the answers that it gives alone. */
 import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { brief, openAdapted } from '../../helpers/adapted.js'
 import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.js'
+import { needsLanguage } from '../../helpers/projects.js'
 import { findSandboxLack } from '../../helpers/sandbox-lack.js'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
+const REFUSAL = /^503 .*take every caller for a local one.*"localproxy": true/
 const open = (binary: string, code: string, adapteroptions = {}, keys = {}) =>
   openAdapted({ adapter: 'http', binary, binargs: ['bin/app'], adapteroptions }, { 'bin/app': code }, keys)
 
@@ -80,8 +83,35 @@ while (my $peer = $server->accept) {
     expect(await seenBy('/usr/bin/perl', perlAt('::1'))).toEqual(REMOTE.map((address) => `::ffff:${address}`))
   })
 
+  it('or does not start, if it has not loaded the library', needs('perl', HAS_PERL), async () => {
+    const json = { adapter: 'http', binary: 'env', binargs: ['-u', 'LD_PRELOAD', '/usr/bin/perl', 'bin/app'] }
+    const { send } = await openAdapted(json, { 'bin/app': perlAt('127.0.0.1') })
+    expect((await send(['POST /'])).answers.map(brief)).toEqual([expect.stringMatching(REFUSAL)])
+  })
+
   it('on the loopback with `localproxy`', NEEDS_PYTHON, async () => {
     expect(await seenBy('node', NODE, { localproxy: true })).toEqual(['127.0.0.1', '127.0.0.1'])
     expect(await seenBy('python3', PYTHON, { localproxy: true })).toEqual(['127.0.0.1', '127.0.0.1'])
+  })
+})
+
+describe('a server in Go', { ...needsLanguage('go'), timeout: 300_000 }, () => {
+  const openGo = (adapteroptions = {}, keys = {}) =>
+    openAdapted(
+      { adapter: 'http', build: ['go', 'build', '-o', 'bin/app', 'main.go'], binary: 'bin/app', adapteroptions },
+      { 'main.go': readFileSync('test/fixtures/world/late-saves.go', 'utf8') },
+      keys
+    )
+
+  it.for([{}, { sandbox: 'off' }])('does not start without `localproxy`, with %j', NEEDS_SANDBOX, async (keys) => {
+    const { send, read } = await openGo({}, keys)
+    for (const answer of [...(await send(['POST /'])).answers, await read('GET /')])
+      expect(brief(answer)).toMatch(REFUSAL)
+  })
+
+  it('keeps what it saves by a timer, or when it is stopped', NEEDS_SANDBOX, async () => {
+    const { send, read } = await openGo({ localproxy: true })
+    for (const path of ['/late1', '/stop', '/late2']) await send([`POST ${path}`])
+    expect(brief(await read('GET /'))).toBe('200 /late1/stop/late2')
   })
 })

@@ -4,7 +4,7 @@ import type { CheckedLedger } from './report.js'
 
 /** On a node, the adapter points to the log. A check keeps none, and prints those lines itself. */
 const SEE_LOGS = /: `hp-p2p logs` has its last lines/g
-const FAILED_START = /^the server .* before it was ready/
+const FAILED_START = /^the server .* (before it was ready|take every caller for a local one)/
 const MISSING = /ENOENT|no such file|not found|does not exist|cannot find/i
 /** Programs keep their settings under a hidden name in the home folder, which is the state. */
 const IN_HOME = /\/hp-contract\/state\/(\.[\w-][\w./-]*(?<!\.))/
