@@ -164,8 +164,14 @@ export class EventLog {
   async #readFrom(first: number, last: number, { masks, signal }: Reader): Promise<boolean> {
     if (signal.aborted || this.#isKnown(first, masks)) return true
     const summaries = new Map<number, number>()
+    // The summary of such a ledger may be dropped meanwhile, and it must not pass for an idle one then.
+    const spared = new Set<number>()
     const { next, wanted } = await this.#archive.read(first, Math.min(last, this.#head.seq), {
-      knows: (seq) => this.summaries.skipUntimed(seq, seq + 1, masks) > seq || this.summaries.rulesOut(seq, masks),
+      knows: (seq) => {
+        if (this.summaries.skipUntimed(seq, seq + 1, masks) > seq || this.summaries.rulesOut(seq, masks))
+          spared.add(seq)
+        return spared.has(seq)
+      },
       wants: (seq, list) => {
         const { summary } = new LedgerEvents(seq, 0, list)
         summaries.set(seq, summary)
@@ -173,8 +179,10 @@ export class EventLog {
         return seq === first || matches(summary, masks)
       }
     })
-    for (let seq = first; seq < next; seq++) this.summaries.addUntimed(seq, summaries.get(seq) ?? 0)
-    for (const { seq, timeMs, list } of wanted) this.#remember(new LedgerEvents(seq, timeMs, list))
+    for (let seq = first; seq < next; seq++)
+      if (!spared.has(seq)) this.summaries.addUntimed(seq, summaries.get(seq) ?? 0)
+    // If the run overfills the cache, the ledgers that the reader needs first must stay.
+    for (const { seq, timeMs, list } of wanted.toReversed()) this.#remember(new LedgerEvents(seq, timeMs, list))
     return wanted[0]?.seq === first
   }
 

@@ -11,7 +11,7 @@ import { EVENTS_KEY } from '../../../base/model/reserved-keys.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { Engine } from '../../../engine/api/engine.js'
 import type { EngineStatus } from '../../../engine/api/status.js'
-import { orNull, type SharedLedgers } from '../../../storage/ledger/index.js'
+import { orNull, RUN, type SharedLedgers } from '../../../storage/ledger/index.js'
 import type { EventArchive, EventFilter, EventRun } from '../types.js'
 
 /** Subscribers can repeat a fault at will, and must not fill the log that way. */
@@ -65,11 +65,15 @@ export class StoredEvents implements EventArchive {
       const run = await ledgers.readRun([from, ...later.filter((seq) => !knows(seq))], { outputs: 'own' })
       const lists = new Map<number, Uint8Array>()
       let next = from
+      let bytes = 0
       for (const seq of run.seqs) {
+        // Ledgers that are read alone are not within the run's limit.
+        if (bytes > RUN.bytes) break
         next = seq
         const found = seq >= ledgers.first() && seq < ledgers.tip().seq ? run.outcome(seq) : undefined
         const outputs = found?.outputs ?? (await this.#unlessFaulty(seq, () => this.#readAlone(seq)))
         if (outputs === null) break
+        for (const { content } of outputs) bytes += content.length
         const list = eventsIn(outputs)
         if (wants(seq, list)) lists.set(seq, list)
         next++

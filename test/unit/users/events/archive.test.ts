@@ -4,6 +4,7 @@ import { outputsRootOf } from '../../../../src/base/codec/index.js'
 import type { Ledger, UserOutput } from '../../../../src/base/model/index.js'
 import { EVENTS_KEY } from '../../../../src/base/model/reserved-keys.js'
 import type { NodeConfig } from '../../../../src/config/index.js'
+import { LedgerStoreError } from '../../../../src/storage/ledger/errors.js'
 import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.js'
 import { LedgerStore } from '../../../../src/storage/ledger/store.js'
 import { StoredEvents } from '../../../../src/users/events/service/archive.js'
@@ -60,6 +61,17 @@ it('a run of old events takes few reads, and ends before outputs that are not th
   expect(get.mock.calls.length).toBeLessThan(5)
   expect([next, wanted.map(({ list }) => list.toString())]).toEqual([45, [6, 18, 24, 30, 36, 42].map(lineOf)])
   for (const { seq, timeMs } of wanted) expect(timeMs).toBe((await ledgers.header(seq))?.timeMs)
+})
+
+it('a run of old events stays small if damage makes it read each ledger alone', async () => {
+  const { ledgers, append, options } = await openStore()
+  const outputs = outputsOf(`a "${'x'.repeat(60_000)}"\n`.repeat(10))
+  await append()
+  for (let seq = 1; seq <= 5; seq++) await append(outputs).then(() => ledgers.putOutputs(seq, outputs))
+  const values = vi.spyOn(LedgerDb.prototype, 'values').mockRejectedValue(new LedgerStoreError('damaged', 'a block'))
+  onTestFinished(() => values.mockRestore())
+  const { next, wanted } = await new StoredEvents(options).read(1, 5, { knows: () => false, wants: () => true })
+  expect([next, wanted.map(({ seq }) => seq)]).toEqual([3, [1, 2]])
 })
 
 it('subscribers get past a ledger that is not executed, but not past one whose outputs are to come', async () => {

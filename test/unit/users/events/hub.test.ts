@@ -223,6 +223,34 @@ describe('a node', () => {
     expect(listener.story).toEqual([1, 3])
   })
 
+  it('loses no event when a summary is dropped while a run passes its ledger', async () => {
+    const archive = new MemoryArchive()
+    archive.ledgers[2050] = 'a 1\n'
+    archive.ledgers.length = 2 * SUMMARIZED_LEDGERS
+    const node = startNode(archive)
+    node.close()
+    const read = async (seq: number, topic: string) => {
+      const listener = node.subscribe([topic], String(seq))
+      await pass(1)
+      listener.ending.abort()
+      await pass(10)
+      return listener.story
+    }
+    await read(2049, 'b')
+    // Any further block of summaries now displaces that of ledger 2050.
+    for (let block = 100; block < 227; block++) node.log.summaries.add(block * 1024, 0, 0)
+    await read(2040, 'b')
+    expect(await read(2049, 'a')).toEqual([1])
+  })
+
+  it('serves a run of old ledgers that is larger than its cache', async () => {
+    const many = 'b 0\n'.repeat(60_000)
+    const node = startNode(new MemoryArchive(['', ...[1, 2, 3, 4, 5, 6].map((seq) => `a ${seq}\n${many}`), '']))
+    const listener = node.subscribe(['a'], '0')
+    await pass(5)
+    expect(listener.story).toEqual([1, 2, 3, 4, 5, 6])
+  })
+
   it('reads few idle ledgers, and still reports a missing one among them', async () => {
     const archive = new MemoryArchive()
     for (const seq of [3, 1024, 40_000]) archive.ledgers[seq] = `a ${seq}\n`
