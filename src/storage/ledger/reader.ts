@@ -332,7 +332,7 @@ export abstract class LedgerReader {
     return config.unl
   }
 
-  protected async configOf(hash: Hash): Promise<ConsensusConfig> {
+  async configOf(hash: Hash): Promise<ConsensusConfig> {
     const config = await this.getConfig(hash)
     if (config === null) throw this.table.damaged(`config ${hash}`, 'it is missing')
     return config

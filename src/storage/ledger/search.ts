@@ -20,22 +20,21 @@ export async function* visitBusy(
   { from, to, upwards = false }: { from: number; to: number; upwards?: boolean },
   outputs?: 'own'
 ): AsyncGenerator<Visit> {
-  const ranges = [...store.earlier(), { first: store.first(), last: store.tip().seq }]
-  const [low, high, step] = upwards ? [from, to, 1] : [to, from, -1]
-  for (const kept of upwards ? ranges : ranges.reverse()) {
-    const [first, last] = [Math.max(low, kept.first), Math.min(high, kept.last)]
-    if (first > last) continue
-    const range = await store.rangeOf(last)
-    for (let next = upwards ? first : last; next >= first && next <= last; ) {
-      const run = await range.readRun(await store.activity.withInputs(next, upwards ? last : first), {
-        ledgers: true,
-        outputs
-      })
-      for (const [at, seq] of run.seqs.entries()) {
-        if (at % LEDGERS_PER_TURN === 0) await nextTurn()
-        yield { seq, ledger: () => range.ledger(seq, run), outcome: () => range.outcome(seq, run) }
-        next = seq + step
-      }
+  for (let next = from; ; ) {
+    const [low, high] = upwards ? [next, to] : [to, next]
+    // Older ledgers may be fetched or pruned during the walk.
+    const left = [...store.earlier(), { first: store.first(), last: store.tip().seq }]
+      .map(({ first, last }) => ({ first: Math.max(low, first), last: Math.min(high, last) }))
+      .filter(({ first, last }) => first <= last)
+    const kept = left.at(upwards ? 0 : -1)
+    if (kept === undefined) return
+    const [start, end] = upwards ? [kept.first, kept.last] : [kept.last, kept.first]
+    const range = await store.rangeOf(start)
+    const run = await range.readRun(await store.activity.withInputs(start, end), { ledgers: true, outputs })
+    for (const [at, seq] of run.seqs.entries()) {
+      if (at % LEDGERS_PER_TURN === 0) await nextTurn()
+      yield { seq, ledger: () => range.ledger(seq, run), outcome: () => range.outcome(seq, run) }
+      next = seq + (upwards ? 1 : -1)
     }
   }
 }

@@ -94,18 +94,18 @@ export async function summary(store: LedgerReader, seq: number): Promise<LedgerS
 /** The ledgers from `from` to `to`, as far as they are stored without a gap. */
 export async function summaries(store: LedgerReader, from: number, to: number): Promise<LedgerSummary[]> {
   const rows: LedgerSummary[] = []
-  let unl = (await store.configAt(from))?.unl
-  if (unl === undefined) return rows
   // Each ledger waits for the next header, which has its outcome.
-  let waiting = from === 0 ? await store.get(0) : null
-  for await (const run of store.scan(from, to)) {
+  let waiting = await store.get(from)
+  if (waiting === null) return rows
+  let unl = (await store.configOf(waiting.ledger.header.result.configHash)).unl
+  for await (const run of store.scan(from + 1, to)) {
     for (const { ledger, certificate } of run) {
-      if (waiting !== null) rows.push(summarise(waiting, ledger.header))
+      rows.push(summarise(waiting, ledger.header))
       waiting = { ledger, certificate: certificate(unl) }
       unl = ledger.config?.unl ?? unl
     }
   }
-  if (waiting !== null) rows.push(summarise(waiting, await store.header(waiting.ledger.header.seq + 1)))
+  rows.push(summarise(waiting, await store.header(waiting.ledger.header.seq + 1)))
   return rows
 }
 

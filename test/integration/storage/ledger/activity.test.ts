@@ -1,10 +1,12 @@
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { readHistoryRun } from '../../../../src/engine/replication/fetch/history-runs.js'
 import { REQUESTS_LISTED, type RequestsFound } from '../../../../src/operator/admin-api/request-list.js'
 import { exportLedgers, importLedgers } from '../../../../src/operator/backup/ledger-file.js'
 import { examineStoredOutputs } from '../../../../src/operator/diagnosis/history.js'
+import { listLedgers } from '../../../../src/operator/ledger-reads.js'
 import { searchRequests } from '../../../../src/operator/requests/search.js'
-import { verifyKept } from '../../../../src/storage/ledger/index.js'
+import { proveRun, verifyKept, visitBusy } from '../../../../src/storage/ledger/index.js'
 import { KEYS } from '../../../../src/storage/ledger/keys.js'
 import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.js'
 import { USER } from '../../../unit/engine/replication/execution-rig.js'
@@ -88,6 +90,24 @@ it('a search says that older ledgers are still to come, but not that some are pr
   expect(await searchRequests(ledgers, dir, {})).toEqual({ requests: [], next: null })
   await ledgers.older.expect('full')
   expect(await searchRequests(ledgers, dir, {})).toEqual({ requests: [], next: null, awaitedBefore: 20 })
+})
+
+it('a search also visits the ledgers that are fetched while it runs', async () => {
+  const [whole, { ledgers }] = [await sparseChain(100, [10, 50])(), await sparseChain(100, [10, 50])()]
+  await ledgers.prune(20)
+  const busy: number[] = []
+  for await (const { seq, ledger } of visitBusy(ledgers, { from: Infinity, to: 1 })) {
+    if (seq === 50)
+      await ledgers.prepend((await proveRun(ledgers, await readHistoryRun(whole.ledgers, 19, 30), 'full'))!)
+    if ((await ledger())?.inputs.length) busy.push(seq)
+  }
+  expect(busy).toEqual([50, 10])
+})
+
+it('a list of ledgers reports a lost header, and does not leave out the ledger after it', async () => {
+  const rig = await sparseChain(100, [])()
+  await rig.restart((level) => level.del(KEYS.ledger(11).toString()))
+  await expect(listLedgers(rig.ledgers, 1, 50)).rejects.toMatchObject({ code: 'damaged' })
 })
 
 it('an index that is damaged, or is of another chain, hides no request', async () => {
