@@ -28,6 +28,7 @@ const RUNS: [string, Partial<WholeProfile>, WholeMark[]][] = [
     { n: 4, load: { scene: 'return', requestMs: 200, utilization } },
     []
   ]),
+  ['a return during which another validator fails', mutantOf('a validator that returns postpones').override!, []],
   ['the return of two of seven validators', { n: 7, load: { scene: 'return', requestMs: 500, utilization: 1.5 } }, []]
 ]
 

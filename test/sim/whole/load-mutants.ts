@@ -69,6 +69,18 @@ export const LOAD_MUTANTS: WholeMutant[] = [
     override: { n: 4, delayMs: 2, load: { scene: 'return', requestMs: 200, utilization: 1.5 } }
   },
   {
+    name: 'load: a validator that returns postpones consensus messages for ever',
+    replacements: [
+      {
+        file: 'engine/replication/driver/postponed-gossip.ts',
+        from: 'if (isReplaying() && performance.now() < closedMs() + STALL_MS) return true',
+        to: 'if (isReplaying() || this.#timer !== undefined) return true'
+      }
+    ],
+    expected: ['throughput'],
+    override: { n: 4, load: { scene: 'return', requestMs: 200, utilization: 0.5, failsAfterMs: 0 } }
+  },
+  {
     name: 'load: the lag is guessed from the count of ledgers',
     replacements: [
       {

@@ -23,6 +23,8 @@ export interface Load {
   utilization: number
   burstMs: number
   haltMs: number
+  /** Another validator fails this long after the returning ones have their first missed ledgers, so the quorum needs them. */
+  failsAfterMs?: number
   /** The requests take so many keys in turn, and each key has an address of its own. */
   keys: number
 }

@@ -13,7 +13,7 @@
 import { workOf } from '../../../src/base/model/retry.js'
 import type { Random } from '../random.js'
 import type { Faults } from './faults.js'
-import type { Load } from './load-profile.js'
+import { LOAD_MAX_MS, type Load } from './load-profile.js'
 import { type LoadRequest, LoadUsers, type Manner } from './load-users.js'
 import type { Stage } from './stage.js'
 import type { WholeNode } from './whole-node.js'
@@ -137,6 +137,14 @@ export class LoadScenes {
     for (const node of returning) this.#faults.crashFor(node, RETURN.awayMs)
     const backMs = clock.nowMs + RETURN.awayMs
     const missedSeq = checks.newest + RETURN.unexecutedMax
+    const { failsAfterMs } = this.#load
+    const isFetching = ({ isUp, node }: WholeNode): boolean => isUp && (node?.engine.status.tip.seq ?? 0) > missedSeq
+    const fail = (): void => this.#faults.crashFor(nodes[1] as WholeNode, LOAD_MAX_MS)
+    if (failsAfterMs !== undefined)
+      this.#when(
+        () => returning.every(isFetching),
+        () => this.#after(failsAfterMs, fail)
+      )
     let caughtUpSinceMs: number | null = null
     const hasReturned = (): boolean => {
       const areCaughtUp = returning.map((node) => this.#callsItselfCaughtUp(node, missedSeq))
