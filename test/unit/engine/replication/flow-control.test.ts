@@ -70,12 +70,20 @@ it.for([20, 2000])('leaves 2/7 of the time to a validator that catches up, with 
   expect(open({ ledgerMs }).run(60_000)).toBeCloseTo(5 / 7, 2)
 })
 
-it('stretches short ledgers to 250 ms for a validator that returns, but only for 30 s', () => {
+it('pauses for at least 125 ms for a validator that returns, but only for 30 s', () => {
   const { run } = open({ ledgerMs: 20, connectedMs: (nowMs) => nowMs })
-  expect(run(30_000)).toBeCloseTo(20 / 250, 2)
+  expect(run(30_000)).toBeCloseTo(20 / 145, 2)
   expect(run(30_000)).toBeCloseTo(5 / 7, 2)
   expect(open({ ledgerMs: 2000, connectedMs: () => 0 }).run(30_000)).toBeCloseTo(5 / 7, 2)
 })
+
+it.for([5, 20, 100, 300])(
+  'delays a request, which spans two ledgers of %i ms, by a quarter second at most',
+  (ledgerMs) => {
+    const pauseMs = ledgerMs / open({ ledgerMs, connectedMs: () => 0 }).run(10_000) - ledgerMs
+    expect(Math.round(2 * pauseMs)).toBeLessThanOrEqual(250)
+  }
+)
 
 it('pauses for at most 1.5 s', () => {
   expect(open({ ledgerMs: 13_500 }).run(60_000)).toBeCloseTo(0.9, 2)
@@ -152,7 +160,7 @@ it.for(LIES)('a validator that lies %s costs less than a twentieth of any hour',
 it.for<[string, Setting]>([
   ['to all', {}],
   ['to another one in each second', { tells: (index, _, nowMs) => index === Math.floor(nowMs / 1000) % 3 }],
-  ['to all, and proposes just before each pause would end', { proposesAfterMs: 129 }]
+  ['to all, and proposes just before each pause would end', { proposesAfterMs: 124 }]
 ])('a validator that keeps reconnecting to look like one that returns, and lies %s, gains nothing by it', ([, lie]) => {
   const { run } = open({ ledgerMs: 120, connectedMs: () => 0, ...lie })
   const kept = [run(HOUR_MS / 60), run((59 * HOUR_MS) / 60)] as const
