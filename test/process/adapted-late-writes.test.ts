@@ -3,7 +3,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import type { AdaptedCommand } from '../../src/adapters/options.js'
 import { judgeProfile, profileProgram } from '../../src/cli/debug/check/adapters/profile.js'
-import { adaptedCommandOf } from '../../src/cli/debug/check/lab.js'
+import { Visits } from '../../src/cli/debug/check/adapters/visits.js'
+import { adaptedCommandOf, Lab } from '../../src/cli/debug/check/lab.js'
 import { examineSurroundings } from '../../src/operator/diagnosis/sandbox.js'
 import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.js'
 import { makeTempDir } from '../helpers/cluster.js'
@@ -188,10 +189,25 @@ describe('the alarm about lost writes', NEEDS_WORLD, () => {
   })
 })
 
+async function subjectOf(adapteroptions: object, files: Record<string, string>) {
+  const { binary, binargs, keys, install } = (await prepareAdapted(jsonOf(adapteroptions), files)).contract
+  return { binary, binargs, extra: { ...keys, exectimeout: 300_000 }, install }
+}
+
+describe('on the simulated machines of `check`, as on a node,', NEEDS_WORLD, () => {
+  it.each([
+    [50_000, { status: 200, written: ['notes'] }],
+    [600_000, { status: 502, written: [] }]
+  ])('a save after %i ms gives %j', async (ms, expected) => {
+    const subject = await subjectOf({}, notesServer('', `setTimeout(save, ${ms})`))
+    const lab = new Lab(subject, await makeTempDir(), 0, new AbortController().signal)
+    expect(await new Visits(lab, [Buffer.from('POST /a')]).play({ about: '' })).toMatchObject([expected, expected])
+  })
+})
+
 describe('the survey', NEEDS_WORLD, () => {
   async function survey(files: Record<string, string>) {
-    const { binary, binargs, keys, install } = (await prepareAdapted(jsonOf({ shutdown: false }), files)).contract
-    const subject = { binary, binargs, extra: { ...keys, exectimeout: 300_000 }, install }
+    const subject = await subjectOf({ shutdown: false }, files)
     const command = adaptedCommandOf(subject) as AdaptedCommand
     const run = { workDir: await makeTempDir(), signal: new AbortController().signal }
     const found = (await profileProgram(subject, [Buffer.from('POST /a')], run)).survey ?? { beside: [] }
