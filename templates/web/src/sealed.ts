@@ -22,6 +22,11 @@ export const Share = v.pipe(
   v.check(({ keys, share }) => share.length <= 300 + 140 * new Set(keys).size, 'this is not a share')
 )
 
+function requireAmong(keys: string[], people: { key: string }[]): void {
+  const allowed = new Set(people.map(({ key }) => key))
+  if (!keys.every((key) => allowed.has(key))) throw new Refusal('The readers have changed meanwhile. Try again.')
+}
+
 export type Sealed = ReturnType<typeof sealedFile>
 
 /** `subject` says what the file belongs to, such as `order/7`. The caller checks who may use each function. */
@@ -61,7 +66,7 @@ export function sealedFile(ledger: Ledger, subject: string, organizations: strin
     readers(user: string) {
       const keys = people().map(({ key }) => key)
       state.set(`${entry}/named/${user}`, { keys, version })
-      return { subject, keys }
+      return { subject, keys, version }
     },
 
     /** Keeps the request's upload, and deletes the file that it replaces. */
@@ -69,6 +74,7 @@ export function sealedFile(ledger: Ledger, subject: string, organizations: strin
       const named = state.get<Pick<Stored, 'keys' | 'version'>>(`${entry}/named/${user}`)
       if (!file || !named) throw new Refusal('Ask for the readers, and upload a file that is sealed for them.')
       requireVersion(named.version)
+      requireAmong(named.keys, people())
       if (stored) files.delete(stored.id)
       state.delete(`${entry}/named/${user}`)
       state.set(entry, { id: file.id, version: version + 1, keys: named.keys, shares: [] } satisfies Stored)
@@ -77,9 +83,7 @@ export function sealedFile(ledger: Ledger, subject: string, organizations: strin
     share(user: string, { version, keys, share }: v.InferOutput<typeof Share>): void {
       if (!stored?.keys.includes(user)) throw new Refusal('Only somebody who can open the file can share it.')
       requireVersion(version)
-      const wanted = waiting().map(({ key }) => key)
-      if (!keys.every((key) => wanted.includes(key)))
-        throw new Refusal('The readers have changed meanwhile. Try again.')
+      requireAmong(keys, waiting())
       state.delete(`${entry}/named/${user}`)
       state.set(entry, { ...stored, keys: [...new Set([...stored.keys, ...keys])], shares: [...stored.shares, share] })
     },

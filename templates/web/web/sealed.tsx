@@ -27,15 +27,21 @@ export function SealedFile({ label, name, file, canAttach, calls }: SealedFilePr
   const names = waiting.map(({ name, organization }) => `${name} (${organization})`).join(', ')
   const noun = label.toLowerCase()
 
+  async function askReaders() {
+    const readers = await calls.readers()
+    if (readers.version !== version) throw new Error('The file has changed meanwhile. Look at it again.')
+    return readers
+  }
+
   async function attach(plain: File, onProgress: OnProgress): Promise<void> {
     if (plain.size === 0) throw new Error('This file is empty.')
-    const { keys, subject } = await calls.readers()
+    const { keys, subject } = await askReaders()
     await upload(await seal(plain, keys, { subject }), calls.attach, onProgress)
   }
 
   async function shareWithWaiting(sealed: File): Promise<void> {
     // Every node stores even a refused share, so it is only for keys that the member has seen, and that still count.
-    const { keys: current, subject } = await calls.readers()
+    const { keys: current, subject } = await askReaders()
     const keys = waiting.map(({ key }) => key).filter((key) => current.includes(key))
     if (keys.length === 0) throw new Error('The readers have changed meanwhile. Try again.')
     await calls.share({ version, keys, share: await share(sealed, keyPair, keys, { subject, shares }) })

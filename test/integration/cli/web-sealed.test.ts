@@ -11,11 +11,12 @@ import { makeTempDir } from '../../helpers/cluster.js'
 const CONTRACT = `import { serve } from 'hp-p2p/contract'
 import * as v from 'valibot'
 import { call, dispatch } from './calls.js'
-import { addMember } from './members.js'
+import { addMember, memberCalls } from './members.js'
 import { Share, sealedFile } from './sealed.js'
 const fileOf = (ledger) => sealedFile(ledger, 'order/1', ['North', 'South'])
 serve(dispatch({
-  enrol: call(v.string(), (firm, ledger, { user }) => addMember(ledger, firm, firm, 'editor', user)),
+  removeMember: memberCalls.removeMember,
+  enrol: call(v.string(), (firm, ledger, { user }) => addMember(ledger, firm, firm, 'admin', user)),
   readers: call(v.undefined(), (_, ledger, { user }) => fileOf(ledger).readers(user)),
   attach: call(v.undefined(), (_, ledger, request) => (fileOf(ledger).attach(request), request.file.id)),
   share: call(Share, (input, ledger, { user }) => fileOf(ledger).share(user, input)),
@@ -80,4 +81,13 @@ it('an upload replaces only the file that was there when it began', async () => 
   expect(await nora.read(has)).toBe(true)
   await sam.upload(await sealAs(sam), 'attach')
   await expect(nora.read(has)).rejects.toThrow()
+})
+
+it('refuses a file that is sealed for a member who was removed during the upload', async () => {
+  const { nora, sam, sealAs } = await start()
+  const { id } = await sam.request<{ id: string }>('enrol "North"')
+  const file = await sealAs(nora)
+  await nora.request(`removeMember "${id}"`)
+  await expect(nora.upload(file, 'attach')).rejects.toThrow('readers have changed')
+  await nora.upload(await sealAs(nora), 'attach')
 })

@@ -155,7 +155,12 @@ describe('the web template behind Caddy, with host names', SUITE, () => {
     await goTo(nora, 'Orders')
     expect((await download(nora, 'Open terms')).equals(TERMS)).toBe(true)
 
-    // The terms change under the supplier's open question.
+    // The terms change under the open questions of the supplier and of a colleague.
+    await cleo
+      .getByLabel('Terms', { exact: true })
+      .setInputFiles({ name: 'a.pdf', mimeType: 'application/pdf', buffer: randomBytes(9) })
+    await button(cleo, 'Replace').click()
+    await see(cleo, 'This deletes version 2')
     await button(sam, 'Approve').click()
     await see(sam, 'with version 2')
     await row
@@ -163,8 +168,10 @@ describe('the web template behind Caddy, with host names', SUITE, () => {
       .setInputFiles({ name: 'a.pdf', mimeType: 'application/pdf', buffer: randomBytes(9) })
     await confirm(row, 'Replace')
     await see(nora, 'Version 3')
-    await click(sam, 'Yes')
-    await see(sam, 'The file has changed meanwhile')
+    for (const page of [cleo, sam]) {
+      await click(page, 'Yes')
+      await see(page, 'The file has changed meanwhile')
+    }
     expect(await button(sam, 'Invoice').count()).toBe(0)
     await confirm(sam, 'Approve')
     await see(nora, 'Order 1 · North buys from South: approved')
