@@ -30,7 +30,7 @@ export async function backUpInto(
     if (name !== undefined && !spared.has(name))
       spared.set(
         name,
-        `it is the last from before the deploy at ledger ${seq}: delete it by hand once you do not need it`
+        `it is the last from before the deploy at ledger ${seq}: it stays until you delete it, or a time limit in "history" erases it`
       )
   }
   const only = new Set(names.filter((name) => !spared.has(name)))

@@ -44,11 +44,11 @@ export async function followChange(
   }
   if (deploy?.trial === 'running')
     return { state: 'pending', text: 'it is on trial, and is undone if its first execution fails', isFinal: false }
+  // The page keeps a final answer, so that must stay true after later changes.
   if (deploy !== undefined || isFulfilled(approval, agreed))
-    return { state: 'in-force', text: 'it is in force', isFinal: true }
+    return { state: 'in-force', text: 'it has come into force', isFinal: true }
   const change = pending.find(({ wish }) => isSame(wish, approval))
-  if (change === undefined)
-    return { state: 'withdrawn', text: 'it was withdrawn, and no validator approves it now', isFinal: true }
+  if (change === undefined) return { state: 'withdrawn', text: 'it was withdrawn', isFinal: true }
   const lacking = change.needed - change.supporters.length
   const parts = [
     lacking > 0 ? `it needs ${formatCount(lacking, 'more approval')}` : 'it waits for the next ledger',

@@ -73,6 +73,12 @@ export class ConsoleApi {
   }
 
   async #snapshot(isOperator: boolean): Promise<Snapshot> {
-    return { overview: await this.#source.overview(), details: isOperator ? await this.#source.details() : null }
+    const overview = await this.#source.overview()
+    if (isOperator) return { overview, details: await this.#source.details() }
+    // Like a condition's cause, the reason for holding an approval back tells of other nodes' software and settings.
+    return {
+      overview: { ...overview, pending: overview.pending.map(({ heldBack, ...change }) => change) },
+      details: null
+    }
   }
 }

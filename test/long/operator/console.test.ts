@@ -120,7 +120,7 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     await propose(CREATE)
     await press('Review deploy')
     await succeed('deploy', vienna.dir, join(cluster.dir, 'notes'))
-    await page.getByRole('dialog').getByText('it is in force').waitFor()
+    await page.getByRole('dialog').getByText('it has come into force').waitFor()
     await press('Close')
   })
 
@@ -152,7 +152,7 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     await succeed('config', 'set', oslo.dir, lisbon.dir, 'roundtime', '44000')
     await press('Review')
     await press('Approve')
-    await see('Set roundtime to 44000: it is in force.')
+    await see('Set roundtime to 44000: it has come into force.')
     await press('Dismiss')
   })
 
@@ -169,7 +169,7 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     rmSync(backups)
     const before = await backUp()
     await press('Approve deploy')
-    await see(/Deploy program \w+: it is in force/)
+    await see(/Deploy program \w+: it has come into force/)
     await press('Dismiss')
     await open('Health')
     for (let count = 0; count < 4; count++) await backUp()
@@ -178,8 +178,14 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
   })
 
   it('says why a deploy was undone', async () => {
+    await open('Settings')
+    await open('Health')
+    const earlier = await backUp()
     await propose(CREATE, DELETE, PICKY)
     await press('Review deploy')
+    // The backup of the view behind the dialog must not pass for this one.
+    await press('Make a backup')
+    expect(await page.getByRole('dialog').getByText('The backup of ledger').innerText()).not.toContain(earlier)
     await see('The dry run passed')
     const refusal = { status: 409, json: { error: 'the data has changed' } }
     await page.route('**/deploys/approve', (route) => route.fulfill(refusal), { times: 1 })
@@ -336,8 +342,10 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
   it('takes the data off the screen at a sign-out while the node is away', async () => {
     await open('Requests')
     await see('precious')
+    await page.evaluate(`Object.defineProperty(document, 'visibilityState', { value: 'hidden' }); null`)
     await own.stop()
     await see('This view is out of date')
+    await expect.poll(() => page.title()).toContain('offline')
     await press('Sign out')
     await see('could not be told')
     expect(await page.locator('body').innerText()).not.toContain('precious')

@@ -362,7 +362,7 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   expect(backup).toContain(join(watched.dir, 'hist', 'backups'))
   expect(await callCli(['restore', backup, join(cluster.dir, 'restored')])).toMatchObject({ code: 0 })
   await press('Approve deploy')
-  await see('it is in force')
+  await see('it has come into force')
 
   // "Why did my request fail?" The open list follows the new ledgers.
   await open('Requests')

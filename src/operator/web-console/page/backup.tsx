@@ -18,18 +18,19 @@ function Outcome({ progress }: { progress: BackupProgress }) {
 
 /** `isAwaited` holds from the click until a backup has succeeded. */
 export function useBackup(): { button: Children; outcome: Children; isAwaited: boolean } {
-  const [turn, setTurn] = useState(0)
+  // Health and a review may both be open, and a count would give one the other's answer.
+  const [askedMs, setAskedMs] = useState(0)
   const data = useData<BackupProgress | null>({
-    key: ['backup', turn],
+    key: ['backup', askedMs],
     // The first call starts the backup. Repeating it is harmless.
     load: async (signal, known) =>
-      turn === 0 ? null : await request('backup', { ...(!known && { body: {} }), signal }),
+      askedMs === 0 ? null : await request('backup', { ...(!known && { body: {} }), signal }),
     refreshMs: (progress) => progress?.state === 'running' && POLL_MS
   })
   const state = data.value?.state
   return {
-    button: <Button label="Make a backup" disabled={state === 'running'} onClick={() => setTurn(turn + 1)} />,
-    outcome: turn > 0 && <Loaded data={data}>{(progress) => progress && <Outcome progress={progress} />}</Loaded>,
-    isAwaited: turn > 0 && state !== 'done'
+    button: <Button label="Make a backup" disabled={state === 'running'} onClick={() => setAskedMs(Date.now())} />,
+    outcome: askedMs > 0 && <Loaded data={data}>{(progress) => progress && <Outcome progress={progress} />}</Loaded>,
+    isAwaited: askedMs > 0 && state !== 'done'
   }
 }

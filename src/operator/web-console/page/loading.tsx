@@ -4,13 +4,16 @@
  * - A call that nobody waits for is aborted, and a lost one is repeated.
  * - `Loaded` says when the answer is still missing, incomplete or out of date.
  */
-import { QueryClient, useQuery, useQueryClient } from '@tanstack/preact-query'
+import { focusManager, QueryClient, useQuery, useQueryClient } from '@tanstack/preact-query'
 import type { ComponentChildren as Children } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Button, Notice } from './parts.js'
 import { CallError } from './requests.js'
 
 export const POLL_MS = 1000
+
+// By default a hidden tab stops polling, and its title would stay "synced" after the node has gone.
+focusManager.setFocused(true)
 
 export const createClient = (): QueryClient =>
   new QueryClient({

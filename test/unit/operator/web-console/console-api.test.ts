@@ -5,13 +5,13 @@ import { describe, expect, it, vi } from 'vitest'
 import type { AdminSource, BackupResult } from '../../../../src/operator/admin-api/index.js'
 import { createConsoleBackups } from '../../../../src/operator/monitoring/console-backups.js'
 import { ConsoleApi } from '../../../../src/operator/web-console/api.js'
-import type { ConsoleSource } from '../../../../src/operator/web-console/index.js'
+import type { ConsoleSource, Details, Overview } from '../../../../src/operator/web-console/index.js'
 import { createFakeSource, HASH, KEY, TIP } from '../admin-api/fake-source.js'
 
 const HOST = '127.0.0.1:9860'
 
 /** Signs in to a console, and records what it calls on the node. */
-function signIn() {
+function signIn(parts: Partial<ConsoleSource> = {}) {
   const calls: unknown[][] = []
   const entries = Object.entries(createFakeSource()).map(([name, run]) => [
     name,
@@ -34,7 +34,8 @@ function signIn() {
     doctor: unused,
     overview: unused,
     details: unused,
-    log: async () => []
+    log: async () => [],
+    ...parts
   }
   const api = new ConsoleApi(source, true, pino({ level: 'silent' }))
   const authorization = `Bearer ${api.sessions.issue()}`
@@ -160,5 +161,16 @@ describe('the origin of a request', () => {
     await expect(ask('/v1/ledgers/1', undefined, headers)).rejects.toMatchObject(refused)
     await expect(ask('/sign-in', {}, { ...headers, authorization: `Bearer ${link}` })).rejects.toMatchObject(refused)
     expect([calls, api.links.has(link)]).toEqual([[], true])
+  })
+})
+
+it('tells only the operator why an approval is held back', async () => {
+  const change = { wish: { kind: 'add-validator', key: KEY }, supporters: [], needed: 3, own: true }
+  const overview = { pending: [{ ...change, heldBack: 'it keeps only 5000 ledgers' }] } as unknown as Overview
+  const { ask } = signIn({ overview: async () => overview, details: async () => ({}) as Details })
+  expect(await ask('/snapshot')).toEqual({ overview, details: {} })
+  expect(await ask('/snapshot', undefined, { authorization: '' })).toEqual({
+    overview: { pending: [change] },
+    details: null
   })
 })
