@@ -184,7 +184,7 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     await propose(CREATE, DELETE, PICKY)
     await press('Review deploy')
     // The backup of the view behind the dialog must not pass for this one.
-    await press('Make a backup')
+    await page.getByRole('dialog').getByRole('button', { name: 'Make a backup' }).click()
     expect(await page.getByRole('dialog').getByText('The backup of ledger').innerText()).not.toContain(earlier)
     await see('The dry run passed')
     const refusal = { status: 409, json: { error: 'the data has changed' } }
