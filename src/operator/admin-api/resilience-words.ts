@@ -57,6 +57,6 @@ export function describeSurvival(
   // An alarm has the remedy that matters now.
   const hasAlarm = conditions.some(({ severity }) => severity !== 'note')
   const rejected = conditions.filter(({ code }) => code === 'party-line-rejected').length
-  if (rejected > 0) return `${found} for ledgers, but ${rejected} fewer for signing`
+  if (rejected > 0) return `${found}; for signing, ${formatCount(rejected, 'validator')} failed already`
   return remedy === null || hasAlarm ? found : `${found} -> ${remedy}`
 }

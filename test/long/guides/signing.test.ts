@@ -97,7 +97,7 @@ it('a signer with a wrong key is reported on every node, until its value is acce
   for (let count = 0; count < 3; count++) await ask(cluster, 0, 'plain')
   expect((await cluster.statuses()).map(namedBy)).toEqual(Array(5).fill([wrong.publicKey]))
   const { stdout } = await runCli(['status', wrong.dir])
-  expect(stdout).toMatch(/^survives .* but 1 fewer for signing$/m)
+  expect(stdout).toMatch(/^survives .*; for signing, 1 validator failed already$/m)
   await rm(join(wrong.dir, 'wrong-key'))
   await signUntilAllName('')
 })
