@@ -57,10 +57,10 @@ async function checkNewSigners(signers: Signers, account: string, ledger: Ledger
   await checkKeys(signers, ledger, 100_000)
 }
 
-async function checkKeys(signers: Signers, ledger: Ledger, timeoutMs?: number): Promise<void> {
+async function checkKeys(signers: Signers, ledger: Ledger, timeoutMs: number): Promise<void> {
   const missing = await findMissingKeys(signers, ledger, timeoutMs)
   if (missing.length > 0)
-    throw new Refusal(`no validator has shown the key of ${missing.join(', ')}: is it down, or has it no such seed?`)
+    throw new Refusal(`no validator has shown the key of ${missing.join(', ')}: is it down or late, or has it no such seed?`)
 }
 
 /** While this job fails, `status` warns on every node. */
@@ -161,7 +161,8 @@ serve(
   {
     jobs: {
       sign: (_job, ledger) => signWaiting(ledger),
-      'check-signers': (_job, ledger) => checkKeys(walletOf(ledger).signers.at(-1) as Signers, ledger)
+      // It waits two seconds for the last signer, so that a slow one raises no alarm.
+      'check-signers': (_job, ledger) => checkKeys(walletOf(ledger).signers.at(-1) as Signers, ledger, 40_000)
     }
   }
 )
