@@ -112,6 +112,9 @@ const BACKGROUND_WORK: Record<string, string[]> = {
   ],
   'engine/replication/driver/evidence-store.ts': ['`save` logs its errors'],
   'engine/replication/driver/gossip-intake.ts': ['`take` does not reject, and `push` reports to `fail`'],
+  'engine/replication/driver/postponed-gossip.ts': [
+    'only checks messages, which are repeated; `push` reports to `fail`'
+  ],
   'engine/replication/driver/user-proofs.ts': ['only yields', 'only yields'],
   'storage/state/copy/fetcher.ts': ['only aborts a request'],
   'storage/state/disk/write-lease.ts': ['ignores its errors; an outdated time only makes a start keep more files'],
