@@ -4,12 +4,12 @@ import { Cluster } from '../helpers/cluster.js'
 import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
 
-/** Answers each path with its value in Python. `adapter_bytes` is all that the adapter has read so far. */
+/** Answers each path with its value in Python. `adapter_bytes` is all that the adapter has read, without its ended servers. */
 const APP = `
-import http.server, os, sqlite3, subprocess, urllib.parse
+import glob, http.server, os, sqlite3, subprocess, urllib.parse
 db = sqlite3.connect("app.db", isolation_level=None)
 sql = lambda text: " ".join(str(row[0]) for row in db.execute(text))
-adapter_bytes = lambda: open("/proc/%d/io" % os.getppid()).read().split()[1]
+adapter_bytes = lambda: sum(int(open(path).read().split()[1]) for path in glob.glob("/proc/%d/task/*/io" % os.getppid()))
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         try: status, text = 200, str(eval(urllib.parse.unquote(self.path[1:])))
