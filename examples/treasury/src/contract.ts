@@ -60,7 +60,9 @@ async function checkNewSigners(signers: Signers, account: string, ledger: Ledger
 async function checkKeys(signers: Signers, ledger: Ledger, timeoutMs: number): Promise<void> {
   const missing = await findMissingKeys(signers, ledger, timeoutMs)
   if (missing.length > 0)
-    throw new Refusal(`no validator has shown the key of ${missing.join(', ')}: is it down or late, or has it no such seed?`)
+    throw new Refusal(
+      `no validator has shown the key of ${missing.join(', ')}: is it down or late, or has it no such seed?`
+    )
 }
 
 /** While this job fails, `status` warns on every node. */
