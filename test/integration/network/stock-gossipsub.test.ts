@@ -72,10 +72,12 @@ it('a stock js-libp2p peer and a node hear each other on both topics', { timeout
     await pubsub.publish(nameOf(topic), gossipData(topic, 'in'))
     await network.publish(topic, Buffer.from('out'))
   }
-  network.repeatTo(publicKey, 'npl', Buffer.from('again'))
-  await until('all has arrived', () => atNode.length >= 2 && atPeer.length >= 3)
+  await until('the messages of the peer have arrived', () => atNode.length >= 2)
   // Nothing orders messages of different topics, or a repeated one against the published ones.
   expect(atNode.sort()).toEqual([`consensus in ${publicKey}`, `npl in ${publicKey}`])
+  // A stock peer may later gossip this one back.
+  network.repeatTo(publicKey, 'npl', Buffer.from('again'))
+  await until('the messages of the node have arrived', () => atPeer.length >= 3)
   expect(atPeer.sort()).toEqual(
     [
       `${nameOf('consensus')} ${gossipData('consensus', 'out')}`,
