@@ -1,4 +1,5 @@
 import { afterAll, vi } from 'vitest'
+import { running } from '../../src/sdk/node/ledger-secrets.js'
 
 // Test files share their processes, and the next file must find no fake that this file has left.
 afterAll(() => {
@@ -6,4 +7,6 @@ afterAll(() => {
   vi.restoreAllMocks()
   vi.unstubAllEnvs()
   vi.unstubAllGlobals()
+  // The library sets this before each request, but some tests call an adapter without it.
+  delete running.lineEnd
 })

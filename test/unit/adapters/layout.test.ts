@@ -109,7 +109,7 @@ describe('hidden entries of bin/', () => {
     program.files.map(({ path }) => path).filter((path) => path.includes('/.'))
 
   it('stay behind, with a note that names the key', async () => {
-    const { manifest, notes } = await prepare({}, files)
+    const { manifest, notes } = await prepare({ adapteroptions: { shutdown: true } }, files)
     expect([hiddenOf(manifest), notes]).toEqual([[], [expect.stringContaining('name it in "include"')]])
   })
 
