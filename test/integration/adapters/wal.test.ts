@@ -128,7 +128,7 @@ describe('an answered commit without checksums', NEEDS_PYTHON, () => {
     const adapter = new StdioAdapter(['/usr/bin/python3', '-c', PAYING_COMMAND], options, await makeTempDir())
     const ask = (word: string) =>
       adapter.handle({ user: word, bytes: Buffer.from(word), readOnly: false }, { time: 1, hash: 'a' })
-    expect([await ask('pay'), await ask('count')]).toEqual(['1\n', '1\n'])
+    expect([await ask('pay'), await ask('count')]).toEqual(['1', '1'])
   })
 
   it('outlasts the crash of a server in its ledger', async () => {
