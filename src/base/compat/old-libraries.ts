@@ -5,7 +5,7 @@
  * A copy may be bundled, minified or compiled, so it is recognised by string constants. A program may also hold this
  * whole package, of which many files have some of them. So a file counts only if it has the store and the start.
  */
-import { findTexts } from '../util/file-texts.js'
+import { findTexts, listFilesBelow } from '../util/file-texts.js'
 import { STORE, statementOf } from './edition.js'
 
 /** It is joined here, so that this file is not taken for a library. */
@@ -37,4 +37,9 @@ export async function checkLibraries(sources: Iterable<[path: string, source: st
       return `${path} holds an outdated contract library, which could damage the state: run \`hp-p2p init . --libraries\` in the program's project, or update its package hp-p2p, and then run its tests`
   }
   return null
+}
+
+export async function maySkipMigration(bin: string): Promise<boolean> {
+  for (const file of await listFilesBelow(bin)) if ((await findTexts(file, [SKIPS_MIGRATION])).size > 0) return true
+  return false
 }

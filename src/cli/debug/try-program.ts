@@ -40,7 +40,7 @@ export interface TrialReport {
   reason: string | null
   /** What a failed run or a failed `onLedger` has printed, or how two runs differ. */
   lines: string[]
-  /** What is wrong with a program that passes all the same. */
+  /** What is wrong with a program whose ledger succeeds all the same. */
   faults?: ProgramFault[]
   /** What a program that has passed does to the data. What it leaves alone is not listed. */
   changes?: DataChange[]
@@ -97,7 +97,7 @@ async function runTwice(
       if (run.status === 'failed')
         return { ...facts, verdict: 'failed', reason: run.result.parts.failure, lines: printed.split('\n') }
       const skip = run.outcome.faults?.find(({ skipsStep }) => skipsStep)
-      if (skip !== undefined) return { ...facts, verdict: 'failed', reason: describeProgramFault(skip) }
+      if (skip !== undefined) return { ...facts, verdict: 'failed', reason: describeProgramFault(skip), faults: [skip] }
       await run.result.save(scratch.state.stateDir)
       runs.push(run)
     }

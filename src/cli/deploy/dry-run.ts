@@ -3,6 +3,7 @@
  * trial of a real deploy.
  */
 import { join } from 'node:path'
+import { maySkipMigration } from '../../base/compat/old-libraries.js'
 import type { Hash } from '../../base/model/index.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { loadConfig, type NodeConfig } from '../../config/index.js'
@@ -70,6 +71,18 @@ export async function tryOnCopy(
   }
   const { tryProgram } = await import('../debug/try-program.js')
   return await tryProgram(program, node, { workDir: join(workDir, 'trial'), isTrusted }, signal)
+}
+
+/**
+ * The libraries up to release 0.12 skip an edited migration and let the ledger succeed, so the network would not roll the
+ * deploy back. Such a program is therefore tried before it is approved.
+ */
+export async function refuseSkippedStep(dir: string, target: DryRunTarget, workDir: string, signal: AbortSignal) {
+  const program = await locate(await loadConfig(dir, { checkFiles: false }), target, workDir)
+  if (program === null || !(await maySkipMigration(program.bin))) return
+  printNote('the program is first tried on a copy of the state: `hp-p2p init . --libraries` in its project spares that')
+  const report = await tryOnCopy(dir, target, { workDir, isTrusted: true }, signal)
+  if (report.faults?.some(({ skipsStep }) => skipsStep)) finishDryRun(report, false)
 }
 
 /** Ends a dry run. Throws CliError if the program would not pass its trial. */

@@ -47,17 +47,23 @@ it('a deploy that would skip a migration is rolled back, and says how to accept 
   expect(await callCli(['deploy', dir, project, '--dry-run'])).toMatchObject({ code: 0 })
 })
 
-it('a deploy fails if the library of release 0.12 skips a migration', async () => {
+it('a deploy approves nothing if the library of release 0.12 would skip a migration', async () => {
   const [old, library] = [join(cluster.dir, 'release'), join(project, 'bin/hp-contract.mjs')]
   await unpackRelease('12', old)
   const current = readFileSync(library)
   onTestFinished(() => writeFileSync(library, current))
   copyFileSync(join(old, 'project/bin/hp-contract.mjs'), library)
   writeContract(SOUND.replace('tax', 'vat'))
-  const tried = await callCli(['deploy', dir, project, '--dry-run'])
-  for (const each of [tried, await deploy()])
-    expect(each).toMatchObject({ code: 1, stderr: expect.stringContaining('migration 1 has changed since it ran') })
-  expect(await callCli(['deploy', dir, 'previous', '--wait', '200'])).toMatchObject({ code: 0 })
+  const list = async () => (await callCli(['deploy', dir, '--list'])).stdout
+  const before = await list()
+  for (const flags of [['--dry-run'], []])
+    expect(await callCli(['deploy', dir, project, ...flags])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('migration 1 has changed since it ran')
+    })
+  expect(await list()).toBe(before)
+  writeContract(SOUND)
+  expect(await deploy()).toMatchObject({ code: 0 })
 })
 
 it('status names a failed job across a crash, and jobs run without a request', async () => {
