@@ -78,6 +78,8 @@ export interface RunningNode {
 
 /** Starts the node of a node directory. Rejects, with everything closed again, when it cannot start. */
 export async function startNode({ config, log }: StartOptions): Promise<RunningNode> {
+  // The signal would open a debugger, and so the key, to every local user. Without the listener it would later end the process.
+  if (process.listenerCount('SIGUSR1') === 0) process.on('SIGUSR1', () => {})
   const stopWaking = keepWakingThreadPool()
   try {
     const node = handleOf(await openNode(config, log ?? createDefaultLog(config.logLevel), NATIVE_PLATFORM))

@@ -27,8 +27,8 @@ it.each(['hp-p2p', 'hp-p2p/client', 'hp-p2p/contract'])('importing %s changes no
   expect(changes[entry]).toEqual([])
 })
 
-it('nodes that have run leave no trace in the host', () => {
-  expect(changes.nodes).toEqual([])
+it('nodes that have run leave only the listener that keeps SIGUSR1 from opening a debugger', () => {
+  expect(changes.nodes).toEqual(['process on SIGUSR1'])
 })
 
 it('the host program notices a replaced function, a patched prototype and a listener', () => {
