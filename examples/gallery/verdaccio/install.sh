@@ -1,5 +1,5 @@
 #!/bin/sh
-# Verdaccio from npm, as a private registry without an uplink. Anybody may sign up, and then publish.
+# Verdaccio from npm, as a registry without an uplink. Anybody may sign up, and then publish.
 set -eu
 [ -e .installed ] && exit
 mkdir -p bin state

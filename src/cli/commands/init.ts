@@ -3,7 +3,8 @@
  * copies of our libraries in an existing project.
  */
 
-import { cp, readdir, writeFile } from 'node:fs/promises'
+import { randomBytes } from 'node:crypto'
+import { cp, readdir, readFile, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { makeDurable } from '../../base/util/durable-file.js'
@@ -60,9 +61,13 @@ async function copyExample(dir: string, example: string, json: boolean): Promise
   // npm leaves a .gitignore out of a package, so an example spells the dot as an underscore.
   const placeOf = (name: string) => name.replace(/^_/, '.')
   const names = (await readdir(join(EXAMPLES, example))).filter((name) => !name.startsWith('.'))
+  const password = randomBytes(12).toString('hex')
   await writeProject(dir, names.map(placeOf), async () => {
     for (const name of names) await cp(join(EXAMPLES, example, name), join(dir, placeOf(name)), { recursive: true })
     await updateLibraries(dir)
+    // The password of the gallery's projects is public.
+    for (const path of example.startsWith(GALLERY) ? names.map((name) => join(dir, placeOf(name))) : [])
+      await writeFile(path, (await readFile(path, 'utf8')).replaceAll('gallery-secret', password))
   })
   if (json) return printValue({ dir: resolve(dir), example })
   printLine(`Copied the example ${example}. Next:\n`)

@@ -97,4 +97,15 @@ describe('init', () => {
     expect(await callCli(['init', dir, '--example', 'gallery/django'])).toMatchObject({ code: 0 })
     expect(await readdir(dir)).toEqual(['contract.json', 'install.sh'])
   })
+
+  it('--example gives each copy from the gallery its own password, in the account and in the sample', async () => {
+    const copy = async () => {
+      const dir = await makeTempDir()
+      await callCli(['init', dir, '--example', 'gallery/django'])
+      const password = /SUPERUSER_PASSWORD=(\S+)/.exec(await readFile(join(dir, 'install.sh'), 'utf8'))?.[1]
+      expect(await readFile(join(dir, 'contract.json'), 'utf8')).toContain(`password=${password}"`)
+      return password
+    }
+    expect(await copy()).not.toBe(await copy())
+  })
 })
