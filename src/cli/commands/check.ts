@@ -129,7 +129,7 @@ function formatReport(report: Report, binsettings: unknown): string[] {
     )
   if (written !== undefined) return [...lines, `wrote these settings into ${written}`]
   if (okWithSettings && pairs.length + speedUps.length > 0)
-    lines.push('`hp-p2p check --write` puts all these settings into the contract.json of a project')
+    lines.push('in a project, `hp-p2p check . --write` puts all these settings into its contract.json')
   if (pairs.length > 0)
     lines.push('it needs these keys in contract.json, in place of those that it has:', '{', pairs.join(',\n'), '}')
   return lines
