@@ -4,7 +4,6 @@
  */
 
 import type { NodeLock } from '../base/system/directory-lock.js'
-import type { Lifecycle } from '../engine/lifecycle/lifecycle.js'
 import type { Users } from '../users/open.js'
 import type { CutOff } from '../users/reads/types.js'
 import type { AdminSource, createAdminServer } from './admin-api/index.js'
@@ -59,10 +58,16 @@ export async function serveOperator(
     clearInterval(timer)
     lifecycle.directory.stop()
   })
-  const source = createAdminSource(node)
+  // A node without `adminport` neither loads nor runs any monitoring until its operator asks for the console.
+  let monitoring: Promise<Monitoring> | undefined
+  const monitor = (): Promise<Monitoring> => {
+    monitoring ??= import('./monitoring/index.js').then((loaded) => loaded.Monitoring.start(node, source))
+    return monitoring
+  }
+  const source = createAdminSource(node, async (port) => (await monitor()).createLink(port))
   node.gateway.conditions.find = cacheForUsers(node, () => source.status().conditions)
-  source.endKeepAlive = () => node.gateway.server?.endKeepAlive()
-  await offerMonitoring(node, source, lifecycle)
+  if (config.admin !== undefined) await monitor()
+  lifecycle.onStop('console', () => monitoring?.then((started) => started.stop()))
   const server = await listen({ dir: config.dir, source, log: log.child({ part: 'admin' }), lock })
   lifecycle.onStop('admin server', () => server.stop())
   seekAdmission(node, () => source.status().sync === 'synced').catch((error: unknown) => lifecycle.fail(error))
@@ -87,16 +92,4 @@ function logRisks(node: NodeView): void {
   poll()
   const timer = setInterval(poll, RISKS_MS)
   node.signal.addEventListener('abort', () => clearInterval(timer))
-}
-
-/** A node without `adminport` neither loads nor runs any monitoring until its operator asks for the console. */
-async function offerMonitoring(node: NodeView, source: AdminSource, lifecycle: Lifecycle): Promise<void> {
-  let monitoring: Promise<Monitoring> | undefined
-  const start = (): Promise<Monitoring> => {
-    monitoring ??= import('./monitoring/index.js').then((loaded) => loaded.Monitoring.start(node, source))
-    return monitoring
-  }
-  if (node.config.admin !== undefined) await start()
-  source.consoleLink = async (port) => (await start()).createLink(port)
-  lifecycle.onStop('console', () => monitoring?.then((started) => started.stop()))
 }

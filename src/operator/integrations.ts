@@ -33,7 +33,7 @@ function rowOf({ name, publicKey, addedMs, nodes, webhook }: Integration): Integ
 }
 
 /** Turns the operator's mistakes into refusals. */
-const refusing =
+export const refusing =
   <Request, Answer>(work: (request: Request) => Promise<Answer>) =>
   (request: Request): Promise<Answer> =>
     work(request).catch((error: unknown) => {

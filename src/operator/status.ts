@@ -19,7 +19,7 @@ import { examineNode } from './diagnosis/running.js'
 import { findSlow } from './diagnosis/slow-validators.js'
 import { findStandstill } from './diagnosis/standstill.js'
 import { isFirstCopy } from './diagnosis/state.js'
-import { operateIntegrations } from './integrations.js'
+import { operateIntegrations, refusing } from './integrations.js'
 import { listLedgers, searchLedgers, showLedger } from './ledger-reads.js'
 import { pendingChanges, viewConfig, viewUnl } from './membership.js'
 import { type NodeView, quorumStatus } from './node-view.js'
@@ -28,13 +28,12 @@ import { Queries } from './queries.js'
 import { searchRequests } from './requests/search.js'
 import { judgeNode, reachesQuorum } from './resilience/topology.js'
 import { findStateRoot } from './state-diff.js'
-import { createWebhookOperations } from './webhooks.js'
 
 /** A node that has closed no ledger since its start counts as 'starting' for at least this long. */
 const STALL_MS = 3000
 
 /** What the admin API shows of a running node. */
-export function createAdminSource(node: NodeView): AdminSource {
+export function createAdminSource(node: NodeView, consoleLink: AdminSource['consoleLink']): AdminSource {
   const queries = new Queries(node.reads)
   return {
     id: () => ({
@@ -64,7 +63,10 @@ export function createAdminSource(node: NodeView): AdminSource {
       log: node.log
     }),
     verify: async (onProgress) => await verifyKept(node.ledgers, { onProgress }),
-    ...createWebhookOperations(node),
+    skipEvent: refusing(({ name, event, reply }) => node.webhooks.skip(name, event, reply)),
+    resumeWebhook: refusing(({ name, from }) => node.webhooks.resume(name, from)),
+    consoleLink,
+    endKeepAlive: () => node.gateway.server?.endKeepAlive(),
     ...createOperations(node)
   }
 }

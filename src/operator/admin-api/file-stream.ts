@@ -23,18 +23,14 @@ const encode = (line: v.InferOutput<typeof LINE>): Buffer => Buffer.from(`${JSON
 export class FileLines extends PassThrough {}
 
 /** @param signal aborted when the reader has left */
-export function streamFile(
-  write: ((send: Send, signal: AbortSignal) => Promise<object>) | undefined,
-  signal: AbortSignal
-): AsyncIterable<Uint8Array> {
-  if (write === undefined) throw new AdminError('not-found', 'this node streams no files')
+export function streamFile(write: (send: Send) => Promise<object>, signal: AbortSignal): AsyncIterable<Uint8Array> {
   const lines = new FileLines()
   const send = sendTo(lines, signal)
   const sendPieces: Send = async (bytes) => {
     for (let at = 0; at < bytes.length; at += PIECE_BYTES)
       await send(encode({ kind: 'data', base64: bytes.toString('base64', at, at + PIECE_BYTES) }))
   }
-  void write(sendPieces, signal).then(
+  void write(sendPieces).then(
     (result) => lines.end(encode({ kind: 'end', result: { ...result } })),
     (error: unknown) => lines.end(encode({ kind: 'error', message: messageOf(error) }))
   )

@@ -199,7 +199,7 @@ export interface StateDiffView {
 export interface AdminOperations extends RolloutOperations {
   approve(request: ApprovalRequest): Promise<ApprovalResult>
   addValidators(request: AdditionRequest): Promise<ApprovalResult[]>
-  previewRemoval?(key: PublicKey): Promise<{ notes: string[] }>
+  previewRemoval(key: PublicKey): Promise<{ notes: string[] }>
   connectPeer(address: string): Promise<{ publicKey: PublicKey }>
   banPeer(request: BanRequest): { publicKey: PublicKey; untilMs: number }
   unbanPeer(peer: string): { publicKey: PublicKey; wasBanned: boolean }
@@ -208,10 +208,10 @@ export interface AdminOperations extends RolloutOperations {
   backup(request: BackupRequest, signal: AbortSignal): Promise<BackupResult>
   /** Writes ledgers and their proofs into one file. An abort removes the partial file. */
   exportLedgers(request: ExportRequest, signal: AbortSignal): Promise<ExportView>
-  streamBackup?(request: Omit<BackupRequest, 'path'>, send: Send, signal: AbortSignal): Promise<BackupResult>
-  streamExport?(request: Omit<ExportRequest, 'path'>, send: Send, signal: AbortSignal): Promise<ExportView>
+  streamBackup(request: Omit<BackupRequest, 'path'>, send: Send, signal: AbortSignal): Promise<BackupResult>
+  streamExport(request: Omit<ExportRequest, 'path'>, send: Send, signal: AbortSignal): Promise<ExportView>
   /** Streams the agreed state as JSON lines. */
-  exportState?(): AsyncIterable<Uint8Array>
+  exportState(): AsyncIterable<Uint8Array>
   /** Compares this node's state with a peer's current state. */
   stateDiff(request: StateDiffRequest): Promise<StateDiffView>
   forgetVotes(force?: boolean): VotesOutcome

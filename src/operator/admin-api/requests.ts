@@ -8,10 +8,9 @@ import { CONFIG_NUMBERS, LIMITS } from '../../base/codec/limits.js'
 import type { ConfigNumber } from '../../base/model/index.js'
 import { AdminError } from './errors.js'
 import { streamFile } from './file-stream.js'
-import type { IntegrationOperations } from './integrations.js'
-import { QUERY_LISTS, QUERY_SECONDS, type QueryRequest } from './query.js'
-import { REQUESTS_LISTED, type RequestSearch } from './request-list.js'
-import { type AdminSource, type LedgerSearch, MAX_LEDGERS } from './types.js'
+import { QUERY_LISTS, QUERY_SECONDS } from './query.js'
+import { REQUESTS_LISTED } from './request-list.js'
+import { type AdminSource, MAX_LEDGERS } from './types.js'
 
 /** The most pings that one request may ask for. */
 export const MAX_PINGS = 100
@@ -176,49 +175,20 @@ function operation<S extends v.GenericSchema & { entries: v.ObjectEntries }>(
   return { doc, fields: schema.entries, run: (source, body, signal) => run(source, parseBody(schema, body), signal) }
 }
 
-function linkToConsole(source: AdminSource, { port }: v.InferOutput<typeof CONSOLE>): unknown {
-  if (source.consoleLink === undefined) throw new AdminError('not-found', 'this node has no console')
-  return source.consoleLink(port)
-}
-
-export function startQuery(source: Pick<AdminSource, 'query'>, request: QueryRequest, signal: AbortSignal): unknown {
-  if (source.query === undefined) throw new AdminError('not-found', 'this node answers no queries')
-  return source.query(request, signal)
-}
-
-function searchLedgers(source: Pick<AdminSource, 'searchLedgers'>, search: LedgerSearch): unknown {
-  if (source.searchLedgers === undefined) throw new AdminError('not-found', 'this node does not search its ledgers')
-  return source.searchLedgers(search)
-}
-
-export function searchRequests(source: Pick<AdminSource, 'searchRequests'>, search: RequestSearch): unknown {
-  if (source.searchRequests === undefined) throw new AdminError('not-found', 'this node does not list requests')
-  return source.searchRequests(search)
-}
-
-export function integrationsOf({ integrations }: AdminSource): IntegrationOperations {
-  if (integrations === undefined) throw new AdminError('not-found', 'this node has no integrations')
-  return integrations
-}
-
-function exportState(source: AdminSource): unknown {
-  if (source.exportState === undefined) throw new AdminError('not-found', 'this node does not export its state')
-  return source.exportState()
-}
-
-function refuseWebhooks(): never {
-  throw new AdminError('not-found', 'this node has no webhooks')
-}
-
 export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
-  ['/v1/console', operation('Returns a link that signs one browser in to the console.', CONSOLE, linkToConsole)],
+  [
+    '/v1/console',
+    operation('Returns a link that signs one browser in to the console.', CONSOLE, (source, { port }) =>
+      source.consoleLink(port)
+    )
+  ],
   [
     '/v1/leave',
     operation(
       "Ends HTTP keep-alive until the next start, so that a load balancer's users move to other nodes before a stop.",
       v.strictObject({}),
       (source) => {
-        source.endKeepAlive?.()
+        source.endKeepAlive()
         return {}
       }
     )
@@ -262,7 +232,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       'Creates an integration, and returns its `publicKey`, `token` and `secret`. `webhook` has `url`, `topics`, `method`, `headers`, `reply`, `api` and `maxAttempts`.',
       INTEGRATION,
-      (source, request) => integrationsOf(source).add(request)
+      (source, request) => source.integrations.add(request)
     )
   ],
   [
@@ -270,7 +240,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       "Replaces an integration's token and secret, and those settings and headers of its webhook that are given. `dropHeaders` drops the other headers.",
       RENEWAL,
-      (source, request) => integrationsOf(source).renew(request)
+      (source, request) => source.integrations.renew(request)
     )
   ],
   [
@@ -278,7 +248,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       "Changes an integration's webhook, and keeps its token. A `webhook` of null removes it.",
       EDIT,
-      (source, request) => integrationsOf(source).edit(request)
+      (source, request) => source.integrations.edit(request)
     )
   ],
   [
@@ -286,7 +256,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       'Shares an integration with the node `to`, and returns it as `text`, with its secrets.',
       v.strictObject({ name: v.string(), to: v.optional(key) }),
-      (source, request) => integrationsOf(source).export(request)
+      (source, request) => source.integrations.export(request)
     )
   ],
   [
@@ -294,7 +264,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       'Adds or updates an integration that another node has exported.',
       v.strictObject({ text: v.string(), dropWaiting: flag }),
-      (source, request) => integrationsOf(source).import(request)
+      (source, request) => source.integrations.import(request)
     )
   ],
   [
@@ -302,7 +272,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       'Removes an integration, and keeps its key in a file.',
       v.pick(INTEGRATION, ['name']),
-      (source, request) => integrationsOf(source).remove(request)
+      (source, request) => source.integrations.remove(request)
     )
   ],
   [
@@ -348,7 +318,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       'Streams a backup as JSON lines, with pieces in `base64`. The last has the `kind` `end` or `error`.',
       v.pick(BACKUP, ['keys', 'recipients']),
-      (source, request, signal) => streamFile(source.streamBackup?.bind(source, request), signal)
+      (source, request, signal) => streamFile((send) => source.streamBackup(request, send, signal), signal)
     )
   ],
   [
@@ -360,7 +330,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     '/v1/export/stream',
     operation('Streams an export likewise.', v.omit(EXPORT, ['path']), (source, request, signal) =>
-      streamFile(source.streamExport?.bind(source, request), signal)
+      streamFile((send) => source.streamExport(request, send, signal), signal)
     )
   ],
   [
@@ -368,7 +338,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       'Lists ledgers with inputs of a user, and says in `next` where to continue.',
       LEDGER_SEARCH,
-      searchLedgers
+      (source, search) => source.searchLedgers(search)
     )
   ],
   [
@@ -376,7 +346,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       "Lists users' requests with their answers, newest first. `next` is the `from` for the next page.",
       REQUEST_SEARCH,
-      searchRequests
+      (source, search) => source.searchRequests(search)
     )
   ],
   [
@@ -384,7 +354,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       'Reads the agreed state, as `hp-p2p query` does. The answer is JSON lines: `seq` and `columns`, an array for each row, and then `isCut` or `error`.',
       QUERY,
-      startQuery
+      (source, request, signal) => source.query(request, signal)
     )
   ],
   [
@@ -392,7 +362,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       "Streams the agreed state's files for `deploy --dry-run`, as JSON lines. The last has the `kind` `end` or `error`.",
       v.strictObject({}),
-      exportState
+      (source) => source.exportState()
     )
   ],
   [
@@ -410,7 +380,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     '/v1/webhooks/skip',
     operation("Skips the event on which an integration's webhook is failing.", SKIP, (source, request) =>
-      (source.skipEvent ?? refuseWebhooks)(request)
+      source.skipEvent(request)
     )
   ],
   [
@@ -418,7 +388,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     operation(
       'Retries a webhook now, or resends its events starting at the ledger `from`.',
       RESUME,
-      (source, request) => (source.resumeWebhook ?? refuseWebhooks)(request)
+      (source, request) => source.resumeWebhook(request)
     )
   ]
 ])

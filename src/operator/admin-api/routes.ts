@@ -5,7 +5,7 @@
 
 import { AdminError } from './errors.js'
 import { answerProbe, isProbe } from './health.js'
-import { integrationsOf, isOperation, MAX_SEQ } from './requests.js'
+import { isOperation, MAX_SEQ } from './requests.js'
 import { type AdminSource, DEFAULT_LEDGERS, type LedgerRef, MAX_LEDGERS, type VerifyProgress } from './types.js'
 
 function readCount(text: string | null, name: string, min: number, max: number, fallback: number): number {
@@ -56,19 +56,9 @@ function share(running: Running, source: object, work: () => Promise<unknown>): 
   return next
 }
 
-function getDoctor(source: Pick<AdminSource, 'doctor'>): Promise<unknown> {
-  return share(examining, source, () => source.doctor())
-}
-
 function getVerify(source: AdminSource): Promise<unknown> {
-  if (source.verify === undefined) throw new AdminError('not-found', 'this node does not verify its ledgers')
-  const verify = source.verify.bind(source, (seq, lastSeq) => verifyProgress.set(source, { seq, lastSeq }))
+  const verify = () => source.verify((seq, lastSeq) => verifyProgress.set(source, { seq, lastSeq }))
   return share(verifying, source, () => verify().finally(() => verifyProgress.delete(source)))
-}
-
-function previewRemoval(source: Pick<AdminSource, 'previewRemoval'>, key: string): Promise<unknown> {
-  if (source.previewRemoval === undefined) throw new AdminError('not-found', 'this node does not preview removals')
-  return source.previewRemoval(key)
 }
 
 interface Read {
@@ -101,7 +91,7 @@ export const READS: ReadonlyMap<string, Read> = new Map<string, Read>([
     {
       doc: 'Warns, in `notes`, if the removal of this validator may lose history.',
       name: /^[0-9a-f]{64}$/,
-      answer: previewRemoval
+      answer: (source, key) => source.previewRemoval(key)
     }
   ],
   ['/v1/guests', { doc: 'The nodes that validators let into a closed network.', answer: (source) => source.guests() }],
@@ -109,12 +99,18 @@ export const READS: ReadonlyMap<string, Read> = new Map<string, Read>([
     '/v1/integrations',
     {
       doc: 'The users for whom the node acts, without their secrets.',
-      answer: (source) => integrationsOf(source).list()
+      answer: (source) => source.integrations.list()
     }
   ],
   ['/v1/config', { doc: "The network's current settings.", answer: (source) => source.config() }],
   ['/v1/programs', { doc: 'The programs that are deployed or approved.', answer: (source) => source.deployments() }],
-  ['/v1/doctor', { doc: 'The findings of `hp-p2p doctor`. This takes a few seconds.', answer: getDoctor }],
+  [
+    '/v1/doctor',
+    {
+      doc: 'The findings of `hp-p2p doctor`. This takes a few seconds.',
+      answer: (source) => share(examining, source, () => source.doctor())
+    }
+  ],
   ['/v1/verify', { doc: 'The result of checking all stored ledgers. This may take long.', answer: getVerify }],
   [
     '/v1/verify/progress',

@@ -334,22 +334,22 @@ export interface AdminReads {
   /** At most `count` ledgers from `from` upwards. */
   ledgers(from: number, count: number): Promise<LedgerSummary[]>
   /** Verifies the whole chain without blocking the node. This may take long. */
-  verify?(onProgress: (seq: number, lastSeq: number) => void): Promise<VerifyResult>
+  verify(onProgress: (seq: number, lastSeq: number) => void): Promise<VerifyResult>
 }
 
 /** A running node as its operator sees it; the composition root implements it. */
 export interface AdminSource extends AdminReads, AdminOperations {
   /** Issues a link to the console. A node without `adminport` first opens `port`, or a free port, on the loopback. */
-  consoleLink?(port: number | undefined): Promise<ConsoleLink>
+  consoleLink(port: number | undefined): Promise<ConsoleLink>
   /** Closes each user's HTTP connection after its next response. */
-  endKeepAlive?(): void
+  endKeepAlive(): void
   /** Starts a query on the agreed state, and returns the lines that query.ts describes. An abort stops it. */
-  query?(request: QueryRequest, signal: AbortSignal): AsyncIterable<Uint8Array>
-  searchLedgers?(search: LedgerSearch): Promise<LedgersFound>
-  searchRequests?(search: RequestSearch): Promise<RequestsFound>
-  integrations?: IntegrationOperations
-  skipEvent?(request: SkipRequest): Promise<SkippedEvent>
-  resumeWebhook?(request: ResumeRequest): Promise<{ from: number }>
+  query(request: QueryRequest, signal: AbortSignal): AsyncIterable<Uint8Array>
+  searchLedgers(search: LedgerSearch): Promise<LedgersFound>
+  searchRequests(search: RequestSearch): Promise<RequestsFound>
+  integrations: IntegrationOperations
+  skipEvent(request: SkipRequest): Promise<SkippedEvent>
+  resumeWebhook(request: ResumeRequest): Promise<{ from: number }>
 }
 
 export interface SkipRequest {

@@ -11,8 +11,6 @@ import {
   QUERY,
   REQUEST_SEARCH,
   SETTING_APPROVAL,
-  searchRequests,
-  startQuery,
   VALIDATOR_APPROVALS
 } from '../admin-api/requests.js'
 import { getLedger } from '../admin-api/routes.js'
@@ -62,7 +60,7 @@ function isTimeZone(timeZone: string): boolean {
 
 const READS = new Map<string, Read>([
   ['/doctor', (source) => source.doctor()],
-  ['/v1/integrations', ({ admin }) => admin.integrations?.list() ?? []],
+  ['/v1/integrations', ({ admin }) => admin.integrations.list()],
   ['/backup', ({ backups }) => backups.progress()],
   ...(Object.keys(LOG_FILES) as LogSource[]).map((name): [string, Read] => [
     `/logs/${name}`,
@@ -87,11 +85,11 @@ const CHANGES = new Map<string, Change>([
   ['/changes/preview', change(APPROVAL, ({ changes }, { wish }) => changes.preview(wish))],
   ['/changes/withdraw', change(CHANGE, ({ changes }, { wish }) => changes.withdraw(wish))],
   ['/changes/follow', change(FOLLOWED, ({ changes }, { wish, afterSeq }) => changes.follow(wish, afterSeq))],
-  ['/v1/ledgers/requests', change(LOCAL_SEARCH, ({ admin }, search) => searchRequests(admin, search))],
+  ['/v1/ledgers/requests', change(LOCAL_SEARCH, ({ admin }, search) => admin.searchRequests(search))],
   ['/deploys/review', change(REVIEW, ({ deploys }, { hash, again }) => deploys.review(hash, again))],
   ['/deploys/approve', change(PROGRAM, approveDeploy)],
   ['/backup', change(BACKUP, ({ backups }) => backups.start())],
-  ['/v1/state/query', change(SHORT_QUERY, ({ admin }, request, signal) => startQuery(admin, request, signal))],
+  ['/v1/state/query', change(SHORT_QUERY, ({ admin }, request, signal) => admin.query(request, signal))],
   ['/v1/peers/connect', change(ADDRESS, ({ admin }, { address }) => admin.connectPeer(address))],
   ['/v1/peers/ban', change(PEER, ({ admin }, { peer }) => admin.banPeer({ peer }))],
   ['/v1/peers/unban', change(PEER, ({ admin }, { peer }) => admin.unbanPeer(peer))]

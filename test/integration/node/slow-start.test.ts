@@ -9,7 +9,6 @@ import { Executor } from '../../../src/engine/replication/execution/executor.js'
 import { LedgerRuns } from '../../../src/engine/replication/execution/ledger-runs.js'
 import { openNode } from '../../../src/node/node.js'
 import { NATIVE_PLATFORM } from '../../../src/node/platform.js'
-import { createAdminSource } from '../../../src/operator/status.js'
 import { TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { quickDir } from '../../helpers/quick-dir.js'
@@ -51,7 +50,7 @@ it.each(Object.entries(STAGES))('a node is starting for as long as it %s', async
     await node.lifecycle.stop()
     await rm(parent, { recursive: true, force: true })
   })
-  const readSync = async () => (await createAdminSource(node).status()).sync
+  const readSync = async () => node.admin.status().sync
 
   await waitUntil('the usual time of a start has passed', () => node.engine.status.silenceMs > 3500)
   expect(await readSync()).not.toBe('synced')

@@ -1,3 +1,4 @@
+import { AdminError } from '../../../../src/operator/admin-api/errors.js'
 import type {
   AdminSource,
   ConfigView,
@@ -143,6 +144,10 @@ export const ABSENT_PEER: PeerRow = {
   banReason: null
 }
 
+function refuse(): never {
+  throw new AdminError('not-found', 'the fake node does not do that')
+}
+
 /** A node that never was, for the tests of the API alone. */
 export function createFakeSource(change: Partial<AdminSource> = {}): AdminSource {
   return {
@@ -193,6 +198,27 @@ export function createFakeSource(change: Partial<AdminSource> = {}): AdminSource
     },
     ledgers: async (from, count) =>
       Array.from({ length: Math.max(0, Math.min(count, TIP - from + 1)) }, (_, index) => summaryOf(from + index)),
+    verify: refuse,
+    consoleLink: refuse,
+    query: refuse,
+    searchLedgers: refuse,
+    searchRequests: refuse,
+    skipEvent: refuse,
+    resumeWebhook: refuse,
+    streamBackup: refuse,
+    streamExport: refuse,
+    exportState: refuse,
+    previewRemoval: async () => ({ notes: [] }),
+    endKeepAlive: () => {},
+    integrations: {
+      list: () => [],
+      add: refuse,
+      renew: refuse,
+      edit: refuse,
+      export: refuse,
+      import: refuse,
+      remove: refuse
+    },
     ...change
   }
 }
