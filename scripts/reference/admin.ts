@@ -41,9 +41,14 @@ function explain(path: string, doc: string): string {
 }
 
 export function describeAdminRoutes(): string {
-  const reads = [...READS].map(([path, { doc }]) => ({ path, row: [`\`GET ${path}\``, '', explain(path, doc)] }))
-  const operations = [...OPERATIONS].map(([path, { doc, fields }]) => {
-    const names = Object.entries(fields).map(([name, { type }]) => `\`${name}${type === 'optional' ? '?' : ''}\``)
+  const reads = Object.entries(READS).map(([path, { doc }]) => ({
+    path,
+    row: [`\`GET ${path}\``, '', explain(path, doc)]
+  }))
+  const operations = Object.entries(OPERATIONS).map(([path, { doc, schema }]) => {
+    const names = Object.entries(schema.entries).map(
+      ([name, { type }]) => `\`${name}${type === 'optional' ? '?' : ''}\``
+    )
     return { path, row: [`\`POST ${path}\``, names.join(', '), explain(path, doc)] }
   })
   const sections = SECTIONS.map((section) => {

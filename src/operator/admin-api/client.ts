@@ -9,60 +9,30 @@ import { type IncomingMessage, request } from 'node:http'
 import { resolve } from 'node:path'
 import { addAbortSignal } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import type { PublicKey } from '../../base/model/index.js'
-import type { SkippedEvent } from '../../base/model/webhook.js'
 import { holdsLock, readNodePid } from '../../base/system/directory-lock.js'
 import { asOwnerOf, closedError } from '../../base/system/directory-owner.js'
 import type { Send } from '../../base/util/send.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { AdminError, type AdminErrorCode } from './errors.js'
 import type { Health } from './health.js'
-import type {
-  EditedIntegration,
-  EditRequest,
-  ImportRequest,
-  IntegrationRequest,
-  IntegrationRow,
-  IssuedIntegration,
-  RemovedIntegration,
-  ShareRequest
-} from './integrations.js'
+import type { IntegrationRow } from './integrations.js'
 import type { ConfigView, UnlView } from './membership.js'
-import type {
-  AdditionRequest,
-  ApprovalRequest,
-  ApprovalResult,
-  BackupRequest,
-  BackupResult,
-  BanRequest,
-  ExportRequest,
-  ExportView,
-  PingResult,
-  StateDiffRequest,
-  StateDiffView,
-  StateRootView
-} from './operations.js'
+import type { StateRootView } from './operations.js'
 import { type QueryReader, type QueryRequest, readQueryAnswer } from './query.js'
-import type { RequestSearch, RequestsFound } from './request-list.js'
-import type { DeploymentsView, GuestRow, InvitationRequest, ProgramView } from './rollout.js'
+import type { AdminPosts } from './requests.js'
+import type { DeploymentsView, GuestRow } from './rollout.js'
 import { adminSocketPath, shortSocketPath } from './socket-path.js'
 import type {
-  ConsoleLink,
   DoctorReport,
-  LedgerSearch,
   LedgerSummary,
-  LedgersFound,
   LedgerView,
   NodeId,
   NodeStatus,
   PeerRow,
-  ResumeRequest,
-  SkipRequest,
   StateView,
   VerifyProgress,
   VerifyResult
 } from './types.js'
-import type { VotesOutcome } from './votes.js'
 
 /** This limit is far above the size of any real answer. */
 const MAX_ANSWER_BYTES = 32 * 1024 * 1024
@@ -90,37 +60,6 @@ export interface AdminAnswers {
   [root: `/v1/state/roots/${string}`]: StateRootView
   [ledger: `/v1/ledgers/${string}`]: LedgerView
   [list: `/v1/ledgers?${string}`]: LedgerSummary[]
-}
-
-/** The request and response types of each POST route. */
-export interface AdminPosts {
-  '/v1/leave': { body: Record<string, never>; answer: Record<string, never> }
-  '/v1/console': { body: { port?: number | undefined }; answer: ConsoleLink }
-  '/v1/wishes': { body: ApprovalRequest; answer: ApprovalResult }
-  '/v1/unl/add': { body: AdditionRequest; answer: ApprovalResult[] }
-  '/v1/programs/describe': { body: { hash: string; fetch?: boolean }; answer: ProgramView }
-  '/v1/invitations': { body: InvitationRequest; answer: { holder: PublicKey | null } }
-  '/v1/invitations/revoke': { body: Record<string, never>; answer: { revoked: number } }
-  '/v1/integrations/add': { body: IntegrationRequest; answer: IssuedIntegration }
-  '/v1/integrations/renew': { body: IntegrationRequest; answer: IssuedIntegration }
-  '/v1/integrations/edit': { body: EditRequest; answer: EditedIntegration }
-  '/v1/integrations/export': { body: ShareRequest; answer: { text: string } }
-  '/v1/integrations/import': { body: ImportRequest; answer: EditedIntegration }
-  '/v1/integrations/remove': { body: { name: string }; answer: RemovedIntegration }
-  '/v1/peers/connect': { body: { address: string }; answer: { publicKey: PublicKey } }
-  '/v1/peers/ban': { body: BanRequest; answer: { publicKey: PublicKey; untilMs: number } }
-  '/v1/peers/unban': { body: { peer: string }; answer: { publicKey: PublicKey; wasBanned: boolean } }
-  '/v1/peers/admit': { body: { peer: string }; answer: { publicKey: PublicKey } }
-  '/v1/peers/expel': { body: { peer: string }; answer: { publicKey: PublicKey } }
-  '/v1/ping': { body: { peer: string; count?: number }; answer: PingResult }
-  '/v1/backup': { body: BackupRequest; answer: BackupResult }
-  '/v1/export': { body: ExportRequest; answer: ExportView }
-  '/v1/ledgers/requests': { body: RequestSearch; answer: RequestsFound }
-  '/v1/ledgers/search': { body: LedgerSearch; answer: LedgersFound }
-  '/v1/state/diff': { body: StateDiffRequest; answer: StateDiffView }
-  '/v1/votes/forget': { body: { force?: boolean | undefined }; answer: VotesOutcome }
-  '/v1/webhooks/skip': { body: SkipRequest; answer: SkippedEvent }
-  '/v1/webhooks/resume': { body: ResumeRequest; answer: { from: number } }
 }
 
 interface CallOptions {

@@ -3,21 +3,13 @@
  * transport and the JSON types. src/operator implements the answers.
  */
 
-export {
-  type AdminAnswers,
-  type AdminPosts,
-  adminExportState,
-  adminPost,
-  adminQuery,
-  adminRequest,
-  adminStreamFile
-} from './client.js'
+export { adminExportState, adminPost, adminQuery, adminRequest, adminStreamFile } from './client.js'
 export * from './conditions.js'
 export { AdminError, type AdminErrorCode, rethrowAsAdminError } from './errors.js'
 export { answerProbe } from './health.js'
 export * from './membership.js'
 export * from './operations.js'
-export { MAX_BAN_S, MAX_PINGS, MAX_SEQ } from './requests.js'
+export { type AdminPosts, MAX_BAN_S, MAX_PINGS, MAX_SEQ } from './requests.js'
 export * from './rollout.js'
 export { parseLedgerRef } from './routes.js'
 export { type AdminServer, type AdminServerOptions, createAdminServer } from './server.js'

@@ -69,81 +69,57 @@ interface Read {
   answer(source: AdminSource, name: string, query: URLSearchParams): unknown
 }
 
-export const READS: ReadonlyMap<string, Read> = new Map<string, Read>([
-  [
-    '/v1/id',
-    { doc: "The node's public key, peer id and addresses, and the network's id.", answer: (source) => source.id() }
-  ],
-  [
-    '/v1/status',
-    { doc: 'How the node is doing, as `hp-p2p status --json` prints it.', answer: (source) => source.status() }
-  ],
-  [
-    '/v1/peers',
-    { doc: 'The peers that the node knows, and how it is connected to each.', answer: (source) => source.peers() }
-  ],
-  [
-    '/v1/unl',
-    { doc: 'The validator list (UNL), and the approvals of changes to it.', answer: (source) => source.unl() }
-  ],
-  [
-    '/v1/unl/removals/{key}',
-    {
-      doc: 'Warns, in `notes`, if the removal of this validator may lose history.',
-      name: /^[0-9a-f]{64}$/,
-      answer: (source, key) => source.previewRemoval(key)
-    }
-  ],
-  ['/v1/guests', { doc: 'The nodes that validators let into a closed network.', answer: (source) => source.guests() }],
-  [
-    '/v1/integrations',
-    {
-      doc: 'The users for whom the node acts, without their secrets.',
-      answer: (source) => source.integrations.list()
-    }
-  ],
-  ['/v1/config', { doc: "The network's current settings.", answer: (source) => source.config() }],
-  ['/v1/programs', { doc: 'The programs that are deployed or approved.', answer: (source) => source.deployments() }],
-  [
-    '/v1/doctor',
-    {
-      doc: 'The findings of `hp-p2p doctor`. This takes a few seconds.',
-      answer: (source) => share(examining, source, () => source.doctor())
-    }
-  ],
-  ['/v1/verify', { doc: 'The result of checking all stored ledgers. This may take long.', answer: getVerify }],
-  [
-    '/v1/verify/progress',
-    {
-      doc: 'The ledger that this check has reached, and its last one. Both are null while none runs.',
-      answer: (source) => verifyProgress.get(source) ?? { seq: null, lastSeq: null }
-    }
-  ],
-  ['/v1/state', { doc: "The hash (root) and size of the contract's state.", answer: (source) => source.state() }],
-  [
-    '/v1/state/roots/{root}',
-    {
-      doc: 'The newest ledger whose agreed state has this hash.',
-      name: /^[0-9a-f]{64}$/,
-      answer: (source, root) => source.stateRoot(root)
-    }
-  ],
-  [
-    '/v1/ledgers',
-    {
-      doc: `The newest ${DEFAULT_LEDGERS} ledgers. \`?from=N&count=M\` lists up to ${MAX_LEDGERS}, from ledger N on.`,
-      answer: (source, _, query) => getLedgers(source, query)
-    }
-  ],
-  [
-    '/v1/ledgers/{ledger}',
-    {
-      doc: 'One ledger, by number, hash, the first digits of its hash, or `latest`.',
-      name: /^.{1,80}$/,
-      answer: getLedger
-    }
-  ]
-])
+export const READS: Record<string, Read> = {
+  '/v1/id': {
+    doc: "The node's public key, peer id and addresses, and the network's id.",
+    answer: (source) => source.id()
+  },
+  '/v1/status': {
+    doc: 'How the node is doing, as `hp-p2p status --json` prints it.',
+    answer: (source) => source.status()
+  },
+  '/v1/peers': {
+    doc: 'The peers that the node knows, and how it is connected to each.',
+    answer: (source) => source.peers()
+  },
+  '/v1/unl': { doc: 'The validator list (UNL), and the approvals of changes to it.', answer: (source) => source.unl() },
+  '/v1/unl/removals/{key}': {
+    doc: 'Warns, in `notes`, if the removal of this validator may lose history.',
+    name: /^[0-9a-f]{64}$/,
+    answer: (source, key) => source.previewRemoval(key)
+  },
+  '/v1/guests': { doc: 'The nodes that validators let into a closed network.', answer: (source) => source.guests() },
+  '/v1/integrations': {
+    doc: 'The users for whom the node acts, without their secrets.',
+    answer: (source) => source.integrations.list()
+  },
+  '/v1/config': { doc: "The network's current settings.", answer: (source) => source.config() },
+  '/v1/programs': { doc: 'The programs that are deployed or approved.', answer: (source) => source.deployments() },
+  '/v1/doctor': {
+    doc: 'The findings of `hp-p2p doctor`. This takes a few seconds.',
+    answer: (source) => share(examining, source, () => source.doctor())
+  },
+  '/v1/verify': { doc: 'The result of checking all stored ledgers. This may take long.', answer: getVerify },
+  '/v1/verify/progress': {
+    doc: 'The ledger that this check has reached, and its last one. Both are null while none runs.',
+    answer: (source) => verifyProgress.get(source) ?? { seq: null, lastSeq: null }
+  },
+  '/v1/state': { doc: "The hash (root) and size of the contract's state.", answer: (source) => source.state() },
+  '/v1/state/roots/{root}': {
+    doc: 'The newest ledger whose agreed state has this hash.',
+    name: /^[0-9a-f]{64}$/,
+    answer: (source, root) => source.stateRoot(root)
+  },
+  '/v1/ledgers': {
+    doc: `The newest ${DEFAULT_LEDGERS} ledgers. \`?from=N&count=M\` lists up to ${MAX_LEDGERS}, from ledger N on.`,
+    answer: (source, _, query) => getLedgers(source, query)
+  },
+  '/v1/ledgers/{ledger}': {
+    doc: 'One ledger, by number, hash, the first digits of its hash, or `latest`.',
+    name: /^.{1,80}$/,
+    answer: getLedger
+  }
+}
 
 /** Answers a GET request. Throws `AdminError` 'not-found' or 'bad-request'. */
 export async function answerRequest(source: AdminSource, target: string): Promise<unknown> {
@@ -151,7 +127,7 @@ export async function answerRequest(source: AdminSource, target: string): Promis
   const { pathname, searchParams } = new URL(target, 'http://node')
   if (isProbe(pathname)) return answerProbe(source, pathname, searchParams)
   const last = pathname.slice(pathname.lastIndexOf('/') + 1)
-  for (const [path, { name, answer }] of READS) {
+  for (const [path, { name, answer }] of Object.entries(READS)) {
     const fits = name === undefined ? path === pathname : name.test(last) && path.split('{')[0] + last === pathname
     if (fits) return answer(source, last, searchParams)
   }
