@@ -12,3 +12,8 @@ export function formatCount(count: number, noun: string): string {
 export function abbreviate(hex: string): string {
   return `${hex.slice(0, 16)}…`
 }
+
+/** Names the first items of a list, and counts the others. */
+export function listSome(items: readonly string[], most = 8): string {
+  return items.slice(0, most).join(', ') + (items.length > most ? ` and ${items.length - most} more` : '')
+}

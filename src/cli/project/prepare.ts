@@ -14,6 +14,7 @@ import { findCoveredData } from '../../adapters/local.js'
 import { type AdapterName, checkSessions, describeIdleOptions } from '../../adapters/options.js'
 import { checkLibraries } from '../../base/compat/old-libraries.js'
 import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/util/files.js'
+import { listSome } from '../../base/util/format.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { toSettings } from '../../config/index.js'
 import { copyFiles, holds } from '../../governance/programs/files.js'
@@ -373,11 +374,6 @@ function assemble(command: ProgramCommand, listing: Listing, initialState: Initi
     initialState,
     notes
   }
-}
-
-export function listSome(paths: string[]): string {
-  const more = paths.length > LEFT_OUT_SHOWN ? ` and ${paths.length - LEFT_OUT_SHOWN} more` : ''
-  return paths.slice(0, LEFT_OUT_SHOWN).join(', ') + more
 }
 
 function describeLeftOut(paths: string[]): string {

@@ -1,7 +1,7 @@
 /** Puts the verdict on the network into words. `status`, `doctor`, `stop` and the console's page share them. */
 
 import type { PublicKey } from '../../base/model/index.js'
-import { formatCount } from '../../base/util/format.js'
+import { formatCount, listSome } from '../../base/util/format.js'
 import type { PublicCondition } from './conditions.js'
 import type { NodeStatus, Resilience } from './types.js'
 
@@ -21,9 +21,7 @@ export function describeResilience(
   nameOf: (key: PublicKey) => string
 ): { found: string; remedy: string | null } {
   const { closes, survives, needs, unreported } = resilience
-  const name = (keys: PublicKey[]): string =>
-    keys.slice(0, NAMED_MAX).map(nameOf).join(', ') +
-    (keys.length > NAMED_MAX ? ` and ${keys.length - NAMED_MAX} more` : '')
+  const name = (keys: PublicKey[]): string => listSome(keys.map(nameOf), NAMED_MAX)
   if (closes === false) return { found: 'no failure: no ledger closes, as far as this node sees', remedy: null }
   const relays = listNeededRelays(resilience)
   if (relays.length > 0) {

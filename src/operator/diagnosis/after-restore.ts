@@ -1,17 +1,13 @@
 /** What `status`, `doctor` and the log say while a restored network is not yet, or no longer, on one chain. */
 
+import { listSome } from '../../base/util/format.js'
 import { describeAbstention, explainAbstention } from '../../consensus/abstention.js'
 import type { DoctorCheck } from '../admin-api/index.js'
 import type { NodeView } from '../node-view.js'
 import { raise } from './check.js'
 import { timeAheadMs } from './clock.js'
 
-const NAMED_MAX = 8
-
 type View = Pick<NodeView, 'engine' | 'ledgers' | 'network'>
-
-const nameSome = (keys: string[]): string =>
-  keys.slice(0, NAMED_MAX).join(', ') + (keys.length > NAMED_MAX ? ` and ${keys.length - NAMED_MAX} more` : '')
 
 export function examineChain({ engine, ledgers, network }: View): DoctorCheck[] {
   const awaited = engine.status.awaitedObservers
@@ -22,14 +18,14 @@ export function examineChain({ engine, ledgers, network }: View): DoctorCheck[] 
     return [raise('forked', found, advice)]
   }
   if (awaited.length > 0) {
-    const found = `this validator was restored, and waits for observers that may have a newer backup: ${nameSome(awaited)}`
+    const found = `this validator was restored, and waits for observers that may have a newer backup: ${listSome(awaited)}`
     const advice =
       'start them, and connect them with `hp-p2p peers connect`; if one is lost with its backups, see "Restore the whole network" in docs/recovery.md'
     return [raise('restore-waits', found, advice)]
   }
   const foreign = network.connected().filter((peer) => engine.status.isForeign(peer))
   if (foreign.length === 0) return []
-  return [raise('peer-forked', `peers are on another chain: ${nameSome(foreign)}`, 'run `hp-p2p doctor` on them')]
+  return [raise('peer-forked', `peers are on another chain: ${listSome(foreign)}`, 'run `hp-p2p doctor` on them')]
 }
 
 /** True while later ledgers may still come from another node. Forgetting votes would abandon them. */

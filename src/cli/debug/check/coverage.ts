@@ -6,7 +6,7 @@
 import { isFrame, splitFrames } from '../../../base/codec/frames.js'
 import type { UserOutput } from '../../../base/model/index.js'
 import { isReservedKey } from '../../../base/model/reserved-keys.js'
-import { formatCount } from '../../../base/util/format.js'
+import { formatCount, listSome } from '../../../base/util/format.js'
 import { escapeText } from '../../../storage/compare/index.js'
 import { responseOf } from './adapters/browser.js'
 import type { JobsReport } from './jobs.js'
@@ -62,10 +62,7 @@ export function describeFailedInputs({ ledgers }: Reached): string[] {
   })
 }
 
-export function listNames(names: readonly string[]): string {
-  const listed = names.slice(0, LISTED_MAX).join(', ')
-  return escapeText(names.length > LISTED_MAX ? `${listed} and ${names.length - LISTED_MAX} more` : listed)
-}
+export const listNames = (names: readonly string[]): string => escapeText(listSome(names, LISTED_MAX))
 
 function cut(lines: string[]): string[] {
   const rest = lines.length - LISTED_MAX
