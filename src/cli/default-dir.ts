@@ -8,6 +8,7 @@ import { basename, join, resolve } from 'node:path'
 import { Command, type Help, type ParseOptionsResult } from 'commander'
 import { pidPath } from '../base/system/directory-lock.js'
 import { PathWalk } from '../base/system/path-walk.js'
+import { orElse } from '../base/util/thrown.js'
 import { contractPaths } from '../config/index.js'
 import { CliError } from './errors.js'
 import { DEV_NETWORK } from './project/build.js'
@@ -60,11 +61,7 @@ function findDirsHere(): string[] {
 }
 
 function hasDevNodeHere(): boolean {
-  try {
-    return hasConfig(join(process.cwd(), DEV_NODE))
-  } catch {
-    return false
-  }
+  return orElse(() => hasConfig(join(process.cwd(), DEV_NODE)), false)
 }
 
 /** A backup that was restored as a trial would silently stand in for the service, whose key it has. */

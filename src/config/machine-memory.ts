@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
+import { orElse } from '../base/util/thrown.js'
 
 /** The file system type and the memory limit file of each cgroup version. See cgroups(7). */
 const HIERARCHIES = [
@@ -65,9 +66,5 @@ function foldersUp({ root, path }: Mount, group: string): string[] {
 }
 
 function readLines(path: string): string[] {
-  try {
-    return readFileSync(path, 'latin1').split('\n')
-  } catch {
-    return []
-  }
+  return orElse(() => readFileSync(path, 'latin1').split('\n'), [])
 }

@@ -5,17 +5,16 @@
 
 import { createServer } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { errorCodeOf } from '../base/util/thrown.js'
+import { errorCodeOf, orElse } from '../base/util/thrown.js'
 import { ConfigProblems, type Report } from './errors.js'
 import type { NodeConfig } from './types.js'
 
 /** With IPv6, at least the loopback has such an address. Some sandboxes refuse to list them. */
 export function hasIpv6(): boolean {
-  try {
-    return Object.values(networkInterfaces()).some((each) => each?.some(({ family }) => family === 'IPv6'))
-  } catch {
-    return false
-  }
+  return orElse(
+    () => Object.values(networkInterfaces()).some((each) => each?.some(({ family }) => family === 'IPv6')),
+    false
+  )
 }
 
 /** Tries to bind a port. Returns null on success, and otherwise an error code such as 'EADDRINUSE'. */

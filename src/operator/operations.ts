@@ -7,7 +7,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import type { PublicKey } from '../base/model/index.js'
 import { APPROVAL_DIGITS_MIN } from '../base/model/node-name.js'
 import { ReserveError } from '../base/system/disk-reserve.js'
-import { errorCodeOf } from '../base/util/thrown.js'
+import { errorCodeOf, orElse } from '../base/util/thrown.js'
 import { peerToMultiaddr } from '../config/index.js'
 import { isProgramWhole } from '../governance/deploy/store.js'
 import { NetworkError, toPublicKey } from '../network/index.js'
@@ -85,7 +85,7 @@ function findPeer(node: NodeView, text: string): PublicKey {
     const why = found.length === 0 ? 'no known peer has a key' : `${found.length} peers have keys`
     throw new AdminError('bad-request', `${why} that begins with ${name}: \`hp-p2p peers\` shows them`)
   }
-  const key = keyOfPeerId(text)
+  const key = orElse(() => toPublicKey(peerIdFromString(text)), null)
   if (key !== null) return notSelf(node, key)
   throw new AdminError(
     'bad-request',
@@ -104,14 +104,6 @@ function findAdmitted(node: NodeView, text: string): PublicKey {
 function notSelf(node: NodeView, key: PublicKey): PublicKey {
   if (key === node.publicKey) throw new AdminError('bad-request', 'that is this node itself')
   return key
-}
-
-function keyOfPeerId(text: string): PublicKey | null {
-  try {
-    return toPublicKey(peerIdFromString(text))
-  } catch {
-    return null
-  }
 }
 
 async function connectPeer(node: NodeView, address: string): Promise<{ publicKey: PublicKey }> {

@@ -1,6 +1,7 @@
 /** Loads the native BLAKE3 library, or falls back to JavaScript on a machine for which no native build is installed. */
 import { createRequire } from 'node:module'
 import { blake3 as portableBlake3 } from '@noble/hashes/blake3.js'
+import { orElse } from '../util/thrown.js'
 
 export interface Blake3Hasher {
   reset(): void
@@ -42,11 +43,7 @@ export const PORTABLE_BLAKE3: Blake3Library = {
 }
 
 function loadNative(): Blake3Library | null {
-  try {
-    return createRequire(import.meta.url)('@napi-rs/blake-hash') as Blake3Library
-  } catch {
-    return null
-  }
+  return orElse(() => createRequire(import.meta.url)('@napi-rs/blake-hash') as Blake3Library, null)
 }
 
 const native = loadNative()

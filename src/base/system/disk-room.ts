@@ -5,6 +5,7 @@
 
 import fs from 'node:fs'
 import koffi from 'koffi'
+import { orElse } from '../util/thrown.js'
 
 /** How full a file system is. */
 export interface DiskRoom {
@@ -65,9 +66,5 @@ function readBlockUnit(path: string): number {
 
 function bindStatvfs(): Statvfs | null {
   if (process.platform !== 'linux' || !process.arch.endsWith('64')) return null
-  try {
-    return koffi.load(null).func('int statvfs(const char *path, void *facts)')
-  } catch {
-    return null
-  }
+  return orElse(() => koffi.load(null).func('int statvfs(const char *path, void *facts)'), null)
 }

@@ -37,6 +37,15 @@ function textOf(thrown: unknown): string {
   }
 }
 
+/** Returns `fallback` if `work` throws, for whatever reason. */
+export function orElse<T, Fallback>(work: () => T, fallback: Fallback): T | Fallback {
+  try {
+    return work()
+  } catch {
+    return fallback
+  }
+}
+
 export function messageOf(thrown: unknown): string {
   if (!(thrown instanceof Error)) return textOf(thrown)
   const name = recoverName(thrown)

@@ -8,6 +8,7 @@ import { statOrNull } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
 import { pause } from '../../base/util/pause.js'
 import { shellWord } from '../../base/util/shell-word.js'
+import { orElse } from '../../base/util/thrown.js'
 import { isContractDir } from '../../config/index.js'
 import {
   describeAwaited,
@@ -211,11 +212,7 @@ function formatLedger(ledger: LedgerView, networkId: string): string {
 }
 
 function readRef(text: string): LedgerRef | null {
-  try {
-    return parseLedgerRef(readPrefix(text) ?? text)
-  } catch {
-    return null
-  }
+  return orElse(() => parseLedgerRef(readPrefix(text) ?? text), null)
 }
 
 /** The ledger and the directory may come in either order, because neither can be mistaken for the other. */

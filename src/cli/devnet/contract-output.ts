@@ -3,6 +3,7 @@ import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, read
 import { basename, join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { LOG_FILES } from '../../base/logs/index.js'
+import { orElse } from '../../base/util/thrown.js'
 import { contractPaths } from '../../config/index.js'
 import { printable } from '../terminal/output.js'
 
@@ -109,7 +110,7 @@ export class ContractOutput {
     for (const dir of this.#nodeDirs) {
       const { log, readLogs } = contractPaths(dir)
       this.#pollFolder(log, basename(dir), skipsOld)
-      for (const name of listQuietly(readLogs))
+      for (const name of orElse(() => readdirSync(readLogs), []))
         this.#pollFolder(join(readLogs, name), `${basename(dir)} read`, skipsOld)
     }
   }
@@ -129,13 +130,5 @@ export class ContractOutput {
         // A contract can make its log unreadable. The node then replaces the file, and a later poll finds it.
       }
     }
-  }
-}
-
-function listQuietly(folder: string): string[] {
-  try {
-    return readdirSync(folder)
-  } catch {
-    return []
   }
 }

@@ -105,11 +105,7 @@ function attempt<T>(work: () => T): T | undefined {
 
 /** Null for a user who has no home: without HOME, and not known to the system. */
 function findOwnFolder(): string | null {
-  try {
-    return path.join(process.env.XDG_CACHE_HOME || path.join(os.homedir(), '.cache'), 'hp-p2p')
-  } catch {
-    return null
-  }
+  return attempt(() => path.join(process.env.XDG_CACHE_HOME || path.join(os.homedir(), '.cache'), 'hp-p2p')) ?? null
 }
 
 /**

@@ -6,6 +6,7 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { PublicKey } from '../../base/model/index.js'
+import { orElse } from '../../base/util/thrown.js'
 import { needsRelay, withoutCircuit } from '../../network/addresses/addresses.js'
 import { type Network, NetworkError, parseAddress, toPublicKey } from '../../network/index.js'
 import type { AskOptions } from '../../network/protocols/invitation.js'
@@ -40,11 +41,7 @@ export async function askFirstHop(address: string, held: Claim | undefined, opti
 
 function keyIn(address: string): PublicKey | null {
   const { peerId } = parseAddress(address)
-  try {
-    return toPublicKey(peerIdFromString(peerId ?? ''))
-  } catch {
-    return null
-  }
+  return orElse(() => toPublicKey(peerIdFromString(peerId ?? '')), null)
 }
 
 /** Whether a node admits everybody, or only validators and their guests. */

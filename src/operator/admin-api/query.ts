@@ -7,6 +7,8 @@
  * An answer without its end is incomplete. An error can take the place of any line, and can follow half of a row.
  */
 
+import { orElse } from '../../base/util/thrown.js'
+
 export const QUERY_LISTS = ['tables', 'keys', 'files', 'paths', 'jobs'] as const
 export const QUERY_SECONDS = { usual: 30, most: 600 }
 /** The file of `ledger.db`. */
@@ -65,14 +67,6 @@ export async function* splitLines(chunks: AsyncIterable<Uint8Array>): AsyncGener
   }
 }
 
-function parseLine(line: string): QueryHead | Cell[] | QueryEnd | null {
-  try {
-    return JSON.parse(line)
-  } catch {
-    return null
-  }
-}
-
 /** Hands an answer to `reader` as it arrives. Returns whether `limit` has left rows out. @throws QueryError */
 export async function readQueryAnswer(chunks: AsyncIterable<Uint8Array>, reader: QueryReader): Promise<boolean> {
   let isBroken = false
@@ -82,7 +76,7 @@ export async function readQueryAnswer(chunks: AsyncIterable<Uint8Array>, reader:
     for (const line of lines) {
       // What follows the end does not count: the node may have stopped a query that had just finished.
       if (isCut !== null) break
-      const parsed = parseLine(line)
+      const parsed = orElse((): QueryHead | Cell[] | QueryEnd => JSON.parse(line), null)
       if (parsed === null) isBroken = true
       else if (Array.isArray(parsed)) rows.push(parsed)
       else if ('error' in parsed) throw new QueryError(parsed.error)

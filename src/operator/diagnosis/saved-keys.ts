@@ -12,7 +12,7 @@ import { isWithin } from '../../base/util/is-within.js'
 import { tryParseJson } from '../../base/util/json.js'
 import { decodeSavedText } from '../../base/util/saved-text.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { errorCodeOf, orElse } from '../../base/util/thrown.js'
 import { contractPaths, keyFileOf, type NodeConfig, parseConfigText, parseSecretKey } from '../../config/index.js'
 import type { Integration } from '../../users/integrations/types.js'
 import type { DoctorCheck } from '../admin-api/index.js'
@@ -44,7 +44,7 @@ function findLoss(path: string, judge: Judge, mayBeRemoved = false): Loss | null
     return text.trim() === '' ? { what: 'is empty' } : judge(text)
   } catch (error) {
     if (!isAbsence(error)) return { what: `cannot be read (${errorCodeOf(error)})` }
-    const target = attempt(() => fs.readlinkSync(path))
+    const target = orElse(() => fs.readlinkSync(path), null)
     if (target !== null) return { what: `is a link to ${target}, which cannot be reached`, isMild: true }
     return { what: 'is gone', isMild: mayBeRemoved }
   } finally {
@@ -52,16 +52,8 @@ function findLoss(path: string, judge: Judge, mayBeRemoved = false): Loss | null
   }
 }
 
-function attempt<T>(work: () => T): T | null {
-  try {
-    return work()
-  } catch {
-    return null
-  }
-}
-
 const holdsKey = (text: string, { keys }: NodeConfig): boolean =>
-  attempt(() => parseSecretKey(text))?.publicKey === keys.publicKey
+  orElse(() => parseSecretKey(text), null)?.publicKey === keys.publicKey
 
 /** Finds what keeps the next start from getting the key in use. The operator may have moved it to another file since. */
 function findKeyLosses(config: NodeConfig): [string, Loss | null][] {
@@ -71,7 +63,7 @@ function findKeyLosses(config: NodeConfig): [string, Loss | null][] {
   let { keyFile } = config
   const isElsewhere = isGiven || keyFile !== undefined
   const ofConfig = findLoss(path, (text) => {
-    const values = attempt(() => parseConfigText(text))
+    const values = orElse(() => parseConfigText(text), null)
     if (values === null) {
       const isKeyLeft = text.toLowerCase().includes(Buffer.from(config.keys.secretKey).toString('hex'))
       return isElsewhere || isKeyLeft ? { what: 'is not valid JSON', isMild: true } : LACKS_KEY

@@ -4,6 +4,7 @@
  */
 import * as v from 'valibot'
 import { LOG_FILES, type LogSource } from '../../base/logs/index.js'
+import { orElse } from '../../base/util/thrown.js'
 import { AdminError } from '../admin-api/errors.js'
 import {
   FIELDS,
@@ -51,11 +52,7 @@ const SHORT_QUERY = v.pick(QUERY, ['sql', 'list', 'database', 'prefix', 'limit']
 const LEDGER_PATH = /^\/v1\/ledgers\/(.+)$/
 
 function isTimeZone(timeZone: string): boolean {
-  try {
-    return Boolean(new Intl.DateTimeFormat('en', { timeZone }))
-  } catch {
-    return false
-  }
+  return orElse(() => Boolean(new Intl.DateTimeFormat('en', { timeZone })), false)
 }
 
 const READS = new Map<string, Read>([

@@ -1,7 +1,7 @@
 /** How a user asks for an adapter: by `--adapter`, or in contract.json. */
 import { InvalidArgumentError, Option } from 'commander'
-import { orElse } from '../../../adapters/machine.js'
 import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, checkOption } from '../../../adapters/options.js'
+import { orElse } from '../../../base/util/thrown.js'
 import { isJsonObject, showValue, WrongValue } from '../../../config/specs.js'
 import { usageError } from '../../errors.js'
 
