@@ -1,9 +1,9 @@
 /** npm run generate:docs: writes the JSON schema, the tables of folders and the references from the source. */
 
 import { readFileSync, writeFileSync } from 'node:fs'
-import { createConfigSchema } from '../src/config/json-schema.js'
 import { TROUBLESHOOTING, withConditionTables } from './condition-tables.js'
 import { FOLDER_PAGES, withFolderTables } from './folder-tables.js'
+import { createConfigSchema } from './reference/config-schema.js'
 import { makeReferences } from './reference/index.js'
 
 const SCHEMA = new URL('../cfg/hp.cfg.schema.json', import.meta.url)

@@ -15,7 +15,6 @@ export {
 export { findOriginalRoot, isDeployed } from './deployed.js'
 export { ConfigError, type ConfigErrorCode, type ConfigProblem, variableOf } from './errors.js'
 export { findJsonProblem } from './json.js'
-export { createConfigSchema } from './json-schema.js'
 export { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from './key-groups.js'
 export {
   CONFIG_KEY_NAMES,

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it } from 'vitest'
 import { FOLDER_PAGES, withFolderTables } from '../../../scripts/folder-tables.js'
-import { CONFIG_KEY_NAMES, createConfigSchema, loadConfig, replaceKey } from '../../../src/config/index.js'
+import { createConfigSchema } from '../../../scripts/reference/config-schema.js'
+import { CONFIG_KEY_NAMES, loadConfig, replaceKey } from '../../../src/config/index.js'
 
 const CFG = fileURLToPath(new URL('../../../cfg', import.meta.url))
 const DOCS = fileURLToPath(new URL('../../../docs', import.meta.url))
