@@ -1,6 +1,7 @@
 /** Locates a mistake in JSON that was edited by hand. JSON.parse accepts repeated keys, and often names no position. */
 import { printParseErrorCode, visit } from 'jsonc-parser'
-import { showValue } from './specs.js'
+import { configError } from './errors.js'
+import { isJsonObject, showValue } from './specs.js'
 
 /** The position and cause of a JSON error. Line and column count from 1. */
 export interface JsonProblem {
@@ -59,4 +60,18 @@ export function findJsonProblem(text: string): JsonProblem | null {
     if (error instanceof Found) return error.problem
     throw error
   }
+}
+
+/** Throws `ConfigError` unless the text is a JSON object. The error names the `file`, and the place or an `example`. */
+export function parseJsonObject(text: string, file: string, example: string): Record<string, unknown> {
+  const problem = findJsonProblem(text)
+  if (problem !== null) {
+    const { key, reason, line, column } = problem
+    const where = `line ${line}, column ${column}`
+    if (key === undefined) throw configError('not-json', null, `${file} is not JSON: ${where}: ${reason}`)
+    throw configError('duplicate-key', key, `${file}: ${showValue(key)} ${reason} (${where})`)
+  }
+  const value: unknown = JSON.parse(text)
+  if (isJsonObject(value)) return value
+  throw configError('not-json', null, `${file} must hold one JSON object: ${example}`)
 }

@@ -9,15 +9,15 @@ import { exists, statOrNull, withOpen } from '../base/util/files.js'
 import { shellWord } from '../base/util/shell-word.js'
 import { errorCodeOf, messageOf } from '../base/util/thrown.js'
 import { ConfigError, ConfigProblems, configError, type Report, variableOf } from './errors.js'
-import { findJsonProblem } from './json.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey, DEFAULT_HP_PORT, type RawConfig } from './keys.js'
 import { nearestWord } from './nearest.js'
 import { contractPaths } from './paths.js'
-import { isJsonObject, showValue, WrongValue } from './specs.js'
+import { showValue, WrongValue } from './specs.js'
 
 const KEY_HINT = 'put it back, or if this node never had a key, `hp-p2p rekey <dir>` makes a key pair'
 const LOST_HINT = 'put a copy of it back, or `hp-p2p restore` a backup into a new folder and take its cfg/hp.cfg'
 
+import { parseJsonObject } from './json.js'
 import { explainWaiting } from './waiting-key.js'
 
 /** This limit is far above the size of any real hp.cfg. */
@@ -141,18 +141,8 @@ async function adviseReader(dir: string): Promise<string> {
   return `the directory belongs to user ${ofDir?.uid}: \`sudo -u '#${ofDir?.uid}' hp-p2p ...\``
 }
 
-/** Parses the text of an hp.cfg. Throws `ConfigError` with line and column unless the text is a JSON object. */
 export function parseConfigText(text: string): Record<string, unknown> {
-  const problem = findJsonProblem(text)
-  if (problem !== null) {
-    const { key, reason, line, column } = problem
-    const where = `line ${line}, column ${column}`
-    if (key === undefined) throw configError('not-json', null, `hp.cfg is not JSON: ${where}: ${reason}`)
-    throw configError('duplicate-key', key, `hp.cfg: ${showValue(key)} ${reason} (${where})`)
-  }
-  const value: unknown = JSON.parse(text)
-  if (isJsonObject(value)) return value
-  throw configError('not-json', null, 'hp.cfg must hold one JSON object: { "hotpocket": "0.1", ... }')
+  return parseJsonObject(text, 'hp.cfg', '{ "hotpocket": "0.1", ... }')
 }
 
 function reportUnknownKeys(value: Record<string, unknown>, report: Report): void {

@@ -10,11 +10,10 @@ import {
   ConfigError,
   type ConfigErrorCode,
   type ConfigProblem,
-  findJsonProblem,
-  isJsonObject,
   nearestWord,
   SETTING_KEYS
 } from '../../config/index.js'
+import { parseJsonObject } from '../../config/json.js'
 import { showValue, WrongValue } from '../../config/specs.js'
 import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
 import { readDataPaths } from './adapters/data.js'
@@ -143,21 +142,9 @@ function fail(code: ConfigErrorCode, message: string): never {
   throw new ConfigError([{ code, key: null, message }])
 }
 
-function parseObject(text: string, path: string): Record<string, unknown> {
-  const problem = findJsonProblem(text)
-  if (problem !== null) {
-    const { key, reason, line, column } = problem
-    const where = `line ${line}, column ${column}`
-    if (key === undefined) fail('not-json', `${path} is not JSON: ${where}: ${reason}`)
-    fail('duplicate-key', `${path}: ${showValue(key)} ${reason} (${where})`)
-  }
-  const value: unknown = JSON.parse(text)
-  return isJsonObject(value) ? value : fail('not-json', `${path} must hold one JSON object: { "binary": ... }`)
-}
-
 /** Throws a ConfigError with one line for each mistake. */
 export function parseContractJson(text: string, path: string, defaultName?: string): ContractJson {
-  const { $schema: _, ...given } = parseObject(text, path)
+  const { $schema: _, ...given } = parseJsonObject(text, path, '{ "binary": ... }')
   const problems: ConfigProblem[] = []
   const report = (code: ConfigErrorCode, key: string, words: string) =>
     problems.push({ code, key, message: `${path}: ${words}` })
