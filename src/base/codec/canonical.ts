@@ -88,12 +88,6 @@ export function writeHash(target: Buffer, at: number, hex: string, name: string)
   writeHex(target, at, hex, HASH_BYTES, name)
 }
 
-/** @throws CodecError 'malformed' unless `hex` is the lower-case hex of `length` bytes. */
-export function checkHex(hex: string, length: number, name: string): string {
-  if (typeof hex !== 'string' || hex.length !== length * 2 || !LOWER_HEX.test(hex)) throw notHex(length, name)
-  return hex
-}
-
 /**
  * Lower-case hex of exactly `length` bytes.
  *

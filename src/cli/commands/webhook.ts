@@ -1,16 +1,11 @@
 /** The subcommands of `hp-p2p integration` with which an operator gets a webhook past a fault. They need a running node. */
 
-import { type Command, InvalidArgumentError } from 'commander'
+import type { Command } from 'commander'
 import { adminPost, MAX_SEQ } from '../../operator/admin-api/index.js'
-import { type JsonOption, requireContractDir } from '../options.js'
+import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
 import { printLine, printNote, printValue } from '../terminal/output.js'
 
 type SkipOptions = JsonOption & { reply?: boolean }
-
-function parseLedger(text: string): number {
-  if (/^[1-9]\d*$/.test(text) && Number(text) <= MAX_SEQ) return Number(text)
-  throw new InvalidArgumentError("It must be a ledger's number, from 1.")
-}
 
 async function runSkip(
   dir: string,
@@ -48,7 +43,11 @@ export function addWebhookCommands(integration: Command): void {
   integration
     .command('resume <dir> <name>')
     .description('Retry a webhook now, or resend its events from a given ledger.')
-    .option('--from <ledger>', 'send the events from this ledger on, even if they were sent before', parseLedger)
+    .option(
+      '--from <ledger>',
+      'send the events from this ledger on, even if they were sent before',
+      wholeNumber(1, MAX_SEQ)
+    )
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p integration resume ./node1 erp --from 812')
     .action(runResume)

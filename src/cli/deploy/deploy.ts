@@ -88,19 +88,9 @@ const TAKES_UNSIGNED =
   'warning: contract.json sets "unsignedinputs": "off", but this network accepts unsigned inputs, and a deploy cannot change that. ' +
   "A node to which a user has connected can add inputs in that user's name. To rule that out, start a new network from this project"
 
-function describeProgram(dir: string, hash: Hash, signal?: AbortSignal): Promise<ProgramView> {
-  return adminPost(
-    dir,
-    '/v1/programs/describe',
-    { hash },
-    { timeoutMs: LONG_TASK_TIMEOUT_MS, ...(signal && { signal }) }
-  )
-}
-
-/** Makes the node fetch a program's files from its peers, without approving it. */
-async function fetchProgram(dir: string, hash: Hash, signal: AbortSignal): Promise<ProgramView> {
-  const options = { timeoutMs: LONG_TASK_TIMEOUT_MS, signal }
-  return await adminPost(dir, '/v1/programs/describe', { hash, fetch: true }, options)
+/** @param fetch makes the node fetch the program's files from its peers, without approving it */
+function describeProgram(dir: string, hash: Hash, signal?: AbortSignal, fetch?: boolean): Promise<ProgramView> {
+  return adminPost(dir, '/v1/programs/describe', { hash, fetch }, { timeoutMs: LONG_TASK_TIMEOUT_MS, signal })
 }
 
 export async function listDeployments(dir: string, options: JsonOption): Promise<void> {
@@ -144,7 +134,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       const target =
         known === null
           ? await prepare(named, { ...options, replaces: current, secretKeys, workDir, signal }, destination)
-          : { hash: known, program: await (options.dryRun ? fetchProgram : describeProgram)(dir, known, signal) }
+          : { hash: known, program: await describeProgram(dir, known, signal, options.dryRun) }
       const view = await show(target, inForce, current, options)
       if (options.dryRun && !options.json)
         await showTextChanges(dir, { hash: inForce, program: current }, target, workDir)
@@ -170,7 +160,8 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       if (outdated) throw new CliError(outdated)
       // A rollback must not wait, and the operators know a program that has run here.
       if (!hasRun(deployments, target.hash)) {
-        const findRoot = () => fetchProgram(dir, target.hash, signal).then(() => findStoredRoot(dir, target.hash))
+        const findRoot = () =>
+          describeProgram(dir, target.hash, signal, true).then(() => findStoredRoot(dir, target.hash))
         const next = target.ownArgs ? { args: target.ownArgs } : { args: target.program.args, findRoot }
         await confirmDefaults({ args: current.args, findRoot: async () => dir }, next, options)
         if (!options.dryRun && (await statOrNull(`${dir}/state/migrations.sums`)) !== null) {

@@ -15,6 +15,7 @@ import { type AdapterName, checkSessions, describeIdleOptions } from '../../adap
 import { checkLibraries } from '../../base/compat/old-libraries.js'
 import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/util/files.js'
 import { listSome } from '../../base/util/format.js'
+import { isWithin } from '../../base/util/is-within.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { toSettings } from '../../config/index.js'
 import { copyFiles, holds } from '../../governance/programs/files.js'
@@ -307,13 +308,11 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   return { name, description, sample, root, wantsSignedOnly: json.unsignedinputs === 'off', ...program }
 }
 
-const isInside = (path: string, folder: string): boolean => `${path}/`.startsWith(join(folder, '/'))
-
 /** Every peer may fetch a program, so links may lead only into `roots`, and to nothing that looks like a secret. */
 function list(source: string, roots: string[], signal?: AbortSignal, included?: string[]): Promise<Listing> {
   const checkPublishable = (real: string): string | null => {
     if (basename(real) === 'hp.cfg') return "holds a node's secret key: name only the program's own folder"
-    const root = roots.find((each) => isInside(real, each))
+    const root = roots.find((each) => isWithin(real, each))
     const copy = /^python/.test(basename(real))
       ? 'use `pip install --target bin`, not a virtual environment'
       : 'use a copy'
@@ -357,7 +356,7 @@ async function findInitialState(root: string, { state }: ContractJson, notes: st
     return null
   }
   const real = await realpath(place)
-  if (real !== root && isInside(real, root) && !hasSecretName(relative(root, real))) return await listInitialState(real)
+  if (real !== root && isWithin(real, root) && !hasSecretName(relative(root, real))) return await listInitialState(real)
   throw new CliError(
     `every node gets the initial state, so it must be an ordinary folder inside the project, not ${real}`
   )

@@ -6,6 +6,9 @@ import { printableJson } from '../../base/util/printable-json.js'
 import { toJsonLine } from '../../sdk/node/exact-json.js'
 import { terminalWidth, wrapText } from './terminal.js'
 
+/** All but the tab. Besides line breaks, the ranges hold those that make a terminal show a line in another order. */
+const CONTROLS = /(?!\t)[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
+
 export type Field = [name: string, value: string | string[]]
 
 /** All JSON that a command prints is made here. Without `indent`, it is one line. */
@@ -28,16 +31,7 @@ export function printNote(text: string): void {
 
 /** Escapes control characters, with which untrusted text could steer the terminal. */
 export function printable(text: string): string {
-  let result = ''
-  for (const character of text) {
-    const code = character.codePointAt(0) as number
-    // Besides line breaks, these ranges hold the controls that make a terminal show the rest of a line in another order.
-    const isUnicodeControl = (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069)
-    const control = code < 32 || (code >= 127 && code < 160) || isUnicodeControl
-    const isPlain = !control || character === '\t'
-    result += isPlain ? character : `\\x${code.toString(16).padStart(2, '0')}`
-  }
-  return result
+  return text.replace(CONTROLS, (control) => `\\x${control.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }
 
 /** Escapes control characters, but keeps line breaks. */

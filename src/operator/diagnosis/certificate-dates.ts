@@ -4,8 +4,8 @@
  */
 
 import { X509Certificate } from 'node:crypto'
+import { DAY_MS } from '../../base/util/duration.js'
 
-const DAY_MS = 86_400_000
 /**
  * A certificate is about to expire in the last tenth of its life, but at most 14 days before its end. Automatic renewal
  * happens much earlier.
