@@ -48,16 +48,11 @@ const NOT_CHECKED = [
   check('contract', 'note', 'not checked: only a running node executes it')
 ]
 
-/** What was read from the ledger store. */
-interface Stored {
-  networkId?: string
-}
-
 /** Examines a node directory whose node does not answer, and the machine. */
 export async function examineDirectory(dir: string, lastFailure = ''): Promise<DoctorReport> {
   const checks: DoctorCheck[] = []
   const config = await examineConfig(dir, checks)
-  const { running } = await examineLocked(dir, config, checks)
+  const running = await examineLocked(dir, config, checks)
   if (!running && lastFailure !== '') checks.unshift(reportFailure(lastFailure))
   checks.push(...NOT_CHECKED)
   checks.push(...(await tryFileSystem(await findDataDir(dir))), ...(await examineFilesAndMachine(dir)))
@@ -140,41 +135,36 @@ async function examineConfig(
   }
 }
 
-/** Runs the checks that need the directory's lock. `running` is true if a node holds the lock. */
-async function examineLocked(
-  dir: string,
-  config: NodeConfig | null,
-  checks: DoctorCheck[]
-): Promise<Stored & { running: boolean }> {
+/** Runs the checks that need the directory's lock. Returns true if a node holds the lock. */
+async function examineLocked(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<boolean> {
   try {
     return await withCommandLock(dir, async () => {
-      const stored = await examineStores(dir, config, checks)
+      await examineStores(dir, config, checks)
       const mayStart = checks.every(({ code }) => code !== 'ledgers-lost')
       const advice = mayStart ? 'start it with `hp-p2p run`; `doctor` checks more on a running node' : null
       checks.unshift(check('node', 'note', 'it does not run', advice))
-      return { ...stored, running: false }
+      return false
     })
   } catch (error) {
     if (isDiskFull(error)) {
       checks.unshift(raise('cannot-start', `it cannot start (${messageOf(error)})`, adviseOnFiles(error, dir)))
-      return { running: false }
+      return false
     }
     if (!(error instanceof DirectoryError)) throw error
     const isRunning = error.code === 'already-running'
     const found = isRunning ? 'it is running but does not answer' : error.message
     const advice = isRunning ? 'it may be starting: try again, and read its log if it still does not answer' : null
     checks.unshift(raise('cannot-start', found, advice))
-    return { running: isRunning }
+    return isRunning
   }
 }
 
-async function examineStores(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<Stored> {
+async function examineStores(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<void> {
   if (config !== null) await examinePorts(config, checks)
-  const stored = await examineStore(dir, config, checks)
-  if (config === null) return stored
-  if (stored.networkId !== undefined) checks.push(await examineJournal(dir, stored.networkId, config.keys.publicKey))
+  const networkId = await examineStore(dir, config, checks)
+  if (config === null) return
+  if (networkId !== null) checks.push(await examineJournal(dir, networkId, config.keys.publicKey))
   checks.push(...examineStoredSizes(config), ...(await trySandbox(config)))
-  return stored
 }
 
 async function examinePorts(config: NodeConfig, checks: DoctorCheck[]): Promise<void> {
@@ -186,34 +176,34 @@ async function examinePorts(config: NodeConfig, checks: DoctorCheck[]): Promise<
   }
 }
 
-/** Checks the ledger store. The result is empty if the store is empty or unreadable. */
-async function examineStore(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<Stored> {
+/** Checks the ledger store. Returns its network's id, or null if the store is empty or unreadable. */
+async function examineStore(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<string | null> {
   const { ledgers } = contractPaths(dir)
   const missing = await examineMissingStore(dir)
   checks.push(...missing)
-  if (missing.length > 0) return {}
+  if (missing.length > 0) return null
   // Opening a store that cannot be examined says what is wrong with it.
   if (!(await exists(ledgers).catch(() => true))) {
     checks.push(check('ledgers', 'note', 'there are none yet: the first start creates them'))
-    return {}
+    return null
   }
   try {
     return await withLedgerStore(dir, async (store) => {
       const genesis = store.getGenesis()
       if (genesis === null) {
         checks.push(check('ledgers', 'note', 'there are none yet'))
-        return {}
+        return null
       }
       const chain = await examineChain(store)
       const agreed = await store.configAt(store.tip().seq + 1)
       checks.push(chain, ...(await examineStoredOutputs(store)), ...examineGaps(store), ...examineRole(agreed, config))
       checks.push(...(await examineStoredChanges(store)))
-      return { networkId: networkIdOf(genesis) }
+      return networkIdOf(genesis)
     })
   } catch (error) {
     if (!(error instanceof LedgerStoreError)) throw error
     checks.push(raise('ledger-unreadable', error.message, adviseOnFiles(error, ledgers)))
-    return {}
+    return null
   }
 }
 
