@@ -55,7 +55,6 @@ export function toCodecError(cause: unknown, name: string): CodecError {
   return new CodecError(code, `${name}: ${(cause as Error).message}`, { cause })
 }
 
-const LOWER_HEX = /^[0-9a-f]*$/
 /** The value of each lower-case hex digit by its character code, and else -1. */
 const DIGITS = Int8Array.from({ length: 128 }, (_, code) => '0123456789abcdef'.indexOf(String.fromCharCode(code)))
 
