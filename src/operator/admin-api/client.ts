@@ -8,7 +8,6 @@ import { readFile } from 'node:fs/promises'
 import { type IncomingMessage, request } from 'node:http'
 import { resolve } from 'node:path'
 import { addAbortSignal } from 'node:stream'
-import { text } from 'node:stream/consumers'
 import { holdsLock, readNodePid } from '../../base/system/directory-lock.js'
 import { asOwnerOf, closedError } from '../../base/system/directory-owner.js'
 import type { Send } from '../../base/util/send.js'
@@ -67,11 +66,6 @@ interface CallOptions {
   signal?: AbortSignal
 }
 
-interface Answer {
-  status: number
-  text: string
-}
-
 /** Finds the live process that holds the directory. It does not try the lock, which a starting node may need. */
 async function findHolder(dir: string): Promise<number | null> {
   const pid = await readNodePid(dir)
@@ -104,54 +98,55 @@ async function connectError(dir: string, error: unknown): Promise<AdminError> {
   return new AdminError('not-reachable', `the node on ${where} cannot be reached (${messageOf(error)})`)
 }
 
-function fetchAnswer(socketPath: string, path: string, body: string | null, options: CallOptions): Promise<Answer> {
+/** Aborts `work` with the caller's reason, or after the timeout with an error that says that the node did not `verb`. */
+async function inTime<T>(verb: string, options: CallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => {
-      call.destroy(new AdminError('timeout', `the node did not answer within ${timeoutMs} ms`))
-    }, timeoutMs)
-    const posted = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body ?? '') }
-    const how = body === null ? { method: 'GET' } : { method: 'POST', headers: posted }
-    const call = request({ socketPath, path, agent: false, signal, ...how }, (response) => {
-      const chunks: Buffer[] = []
-      let size = 0
-      response.on('data', (chunk: Buffer) => {
-        size += chunk.length
-        if (size > MAX_ANSWER_BYTES) call.destroy(new AdminError('bad-answer', 'the node\u2019s answer is too long'))
-        else chunks.push(chunk)
-      })
-      response.on('error', reject)
-      response.on('end', () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }))
-    })
-    call.on('error', reject)
-    call.on('close', () => clearTimeout(timer))
-    call.end(body ?? undefined)
-  })
+  const overdue = new AbortController()
+  const expire = () => overdue.abort(new AdminError('timeout', `the node did not ${verb} within ${timeoutMs} ms`))
+  const timer = setTimeout(expire, timeoutMs)
+  try {
+    return await work(signal ? AbortSignal.any([overdue.signal, signal]) : overdue.signal)
+  } catch (error) {
+    throw signal?.reason ?? overdue.signal.reason ?? error
+  } finally {
+    clearTimeout(timer)
+  }
 }
 
-function readAnswer(answer: Answer): unknown {
-  let body: unknown
+async function readJson(response: IncomingMessage): Promise<unknown> {
+  const chunks: Buffer[] = []
+  let size = 0
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    size += chunk.length
+    if (size > MAX_ANSWER_BYTES) throw new AdminError('bad-answer', 'the node\u2019s answer is too long')
+    chunks.push(chunk)
+  }
   try {
-    body = JSON.parse(answer.text)
+    return JSON.parse(Buffer.concat(chunks).toString())
   } catch {
     throw new AdminError('bad-answer', 'the node\u2019s answer is not JSON')
   }
-  if (answer.status === 200) return body
-  const error = (body as { error?: { code?: unknown; message?: unknown } } | null)?.error
-  const known: AdminErrorCode[] = ['not-found', 'bad-request', 'refused', 'not-ready', 'failed']
-  const code = known.find((name) => name === error?.code) ?? 'bad-answer'
-  throw new AdminError(code, typeof error?.message === 'string' ? error.message : `the node answered ${answer.status}`)
 }
 
-async function exchange(dir: string, path: string, body: string | null, options: CallOptions): Promise<unknown> {
+/** Sends a POST, or a GET if there is no body. Returns only a successful response, and throws the node's error. */
+async function call(dir: string, path: string, body: unknown, signal?: AbortSignal): Promise<IncomingMessage> {
   const short = await shortSocketPath(adminSocketPath(dir))
-  return readAnswer(await fetchAnswer(short.path, path, body, options).finally(() => short.release()))
+  const how = body === undefined ? {} : { method: 'POST', headers: { 'content-type': 'application/json' } }
+  const sent = request({ socketPath: short.path, path, agent: false, signal, ...how })
+  // After the response has begun, a broken connection is an error of the response too.
+  sent.on('error', () => {}).end(JSON.stringify(body))
+  const [response] = (await once(sent, 'response').finally(() => short.release())) as [IncomingMessage]
+  if (response.statusCode === 200) return response
+  const error = ((await readJson(response)) as { error?: { code?: unknown; message?: unknown } } | null)?.error
+  const known: AdminErrorCode[] = ['not-found', 'bad-request', 'refused', 'not-ready', 'failed']
+  const message = typeof error?.message === 'string' ? error.message : `the node answered ${response.statusCode}`
+  throw new AdminError(known.find((name) => name === error?.code) ?? 'bad-answer', message)
 }
 
-function ask(dir: string, path: string, body: string | null, options: CallOptions): Promise<unknown> {
+function ask(dir: string, path: string, body: unknown, options: CallOptions): Promise<unknown> {
   return asOwnerOf(dir, async () => {
     try {
-      return await exchange(dir, path, body, options)
+      return await inTime('answer', options, async (signal) => readJson(await call(dir, path, body, signal)))
     } catch (error) {
       options.signal?.throwIfAborted()
       throw await connectError(dir, error)
@@ -168,7 +163,7 @@ export async function adminRequest<P extends keyof AdminAnswers>(
   path: P,
   options: { timeoutMs?: number } = {}
 ): Promise<AdminAnswers[P]> {
-  return (await ask(dir, path, null, options)) as AdminAnswers[P]
+  return (await ask(dir, path, undefined, options)) as AdminAnswers[P]
 }
 
 /** Posts an operation to the running node. Throws like `adminRequest`, and also 'refused'. */
@@ -178,27 +173,18 @@ export async function adminPost<P extends keyof AdminPosts>(
   body: AdminPosts[P]['body'],
   options: CallOptions = {}
 ): Promise<AdminPosts[P]['answer']> {
-  return (await ask(dir, path, JSON.stringify(body), options)) as AdminPosts[P]['answer']
+  return (await ask(dir, path, body, options)) as AdminPosts[P]['answer']
 }
 
-async function postForStream(dir: string, path: string, body: unknown, signal?: AbortSignal): Promise<IncomingMessage> {
-  const short = await shortSocketPath(adminSocketPath(dir))
-  const headers = { 'content-type': 'application/json' }
-  const call = request({ socketPath: short.path, path, agent: false, method: 'POST', headers, signal })
-  // After the response has begun, a broken connection is an error of the response too.
-  call.on('error', () => {}).end(JSON.stringify(body))
-  const [response] = (await once(call, 'response').finally(() => short.release())) as [IncomingMessage]
-  if (response.statusCode !== 200) readAnswer({ status: response.statusCode ?? 0, text: await text(response) })
-  return response
+function openStream(dir: string, path: string, body: unknown, signal?: AbortSignal): Promise<IncomingMessage> {
+  return call(dir, path, body, signal).catch(async (error: unknown) => {
+    throw await connectError(dir, error)
+  })
 }
 
 /** Asks the running node for its agreed state, which `importState` reads. Throws like `adminPost`. */
 export async function adminExportState(dir: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
-  try {
-    return addAbortSignal(signal, await asOwnerOf(dir, () => postForStream(dir, '/v1/state/export', {})))
-  } catch (error) {
-    throw await connectError(dir, error)
-  }
+  return addAbortSignal(signal, await asOwnerOf(dir, () => openStream(dir, '/v1/state/export', {})))
 }
 
 /**
@@ -209,25 +195,12 @@ export async function adminStreamFile<P extends '/v1/backup' | '/v1/export'>(
   path: P,
   body: Omit<AdminPosts[P]['body'], 'path'>,
   send: Send,
-  { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: CallOptions
+  options: CallOptions
 ): Promise<AdminPosts[P]['answer']> {
   const { receiveFile } = await import('./file-stream.js')
-  const overdue = new AbortController()
-  const timer = setTimeout(
-    () => overdue.abort(new AdminError('timeout', `the node did not finish within ${timeoutMs} ms`)),
-    timeoutMs
-  )
-  const stop = AbortSignal.any([overdue.signal, ...(signal ? [signal] : [])])
-  try {
-    const response = await postForStream(dir, `${path}/stream`, body, stop).catch(async (error: unknown) => {
-      throw await connectError(dir, error)
-    })
-    return (await receiveFile(response, send)) as AdminPosts[P]['answer']
-  } catch (error) {
-    throw stop.reason ?? error
-  } finally {
-    clearTimeout(timer)
-  }
+  const receive = async (signal: AbortSignal) =>
+    receiveFile(await openStream(dir, `${path}/stream`, body, signal), send)
+  return (await inTime('finish', options, receive)) as AdminPosts[P]['answer']
 }
 
 /**
@@ -235,8 +208,5 @@ export async function adminStreamFile<P extends '/v1/backup' | '/v1/export'>(
  * `adminPost`, and `QueryError`.
  */
 export async function adminQuery(dir: string, query: QueryRequest, reader: QueryReader): Promise<boolean> {
-  const response = await postForStream(dir, '/v1/state/query', query).catch(async (error: unknown) => {
-    throw await connectError(dir, error)
-  })
-  return await readQueryAnswer(response, reader)
+  return await readQueryAnswer(await openStream(dir, '/v1/state/query', query), reader)
 }
