@@ -1,6 +1,6 @@
 import { DEFAULT_LIMITS as DEFAULT_CONTRACT_LIMITS } from '../contract/limits.js'
 import { DEFAULT_SANDBOX } from '../contract/sandbox/types.js'
-import { integerKey, pathsKey, switchKey, wordKey } from './specs.js'
+import { bytesKey, integerKey, pathsKey, switchKey, wordKey } from './specs.js'
 
 const KIB = 1024
 const MIB = 1024 * KIB
@@ -14,11 +14,10 @@ export const contractKeys = {
     unit: 'a number of seconds',
     doc: 'Seconds of CPU time that one execution may use.'
   }),
-  contractmemory: integerKey({
+  contractmemory: bytesKey({
     min: MIB,
     max: 2 ** 48,
     fallback: DEFAULT_CONTRACT_LIMITS.memoryBytes,
-    unit: 'a number of bytes',
     doc: 'Bytes of memory for the contract and its child processes. The default is lower on a small machine, so give all nodes the same value.'
   }),
   contractfiles: integerKey({
@@ -35,18 +34,16 @@ export const contractKeys = {
     unit: 'a number of processes',
     doc: 'Processes that the contract may run at once.'
   }),
-  contractfilebytes: integerKey({
+  contractfilebytes: bytesKey({
     min: MIB,
     max: 2 ** 48,
     fallback: DEFAULT_CONTRACT_LIMITS.fileBytes,
-    unit: 'a number of bytes',
     doc: 'The largest file that the contract may write, in bytes.'
   }),
-  contractstatebytes: integerKey({
+  contractstatebytes: bytesKey({
     min: MIB,
     max: 2 ** 48,
     fallback: DEFAULT_CONTRACT_LIMITS.stateBytes,
-    unit: 'a number of bytes',
     doc: 'Bytes of disk space for the state and the contract’s private files.'
   }),
   sandbox: wordKey({
@@ -63,11 +60,10 @@ export const contractKeys = {
     max: 64,
     doc: 'Additional absolute paths that the contract may read in the sandbox.'
   }),
-  sandboxtmpbytes: integerKey({
+  sandboxtmpbytes: bytesKey({
     min: 64 * KIB,
     max: 1024 * 1024 * MIB,
     fallback: DEFAULT_CONTRACT_LIMITS.tmpBytes,
-    unit: 'a number of bytes',
     doc: 'The size of /tmp in the sandbox, in bytes. It is held in memory.'
   }),
   startahead: switchKey({
@@ -82,11 +78,10 @@ export const contractKeys = {
     fallback: false,
     doc: 'Run each read of a resident program in a new process too, and warn if the answers differ. This makes reads slow. `dev` sets it.'
   }),
-  contractlogbytes: integerKey({
+  contractlogbytes: bytesKey({
     min: 4 * KIB,
     max: 1024 * MIB,
     fallback: DEFAULT_CONTRACT_LIMITS.logBytes,
-    unit: 'a number of bytes',
     doc: 'The size at which a contract log is rotated, in bytes.'
   }),
   contractlogfiles: integerKey({

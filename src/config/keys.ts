@@ -15,9 +15,11 @@ import { readKeys } from './read-keys.js'
 import {
   addressKey,
   argumentsKey,
+  bytesKey,
   hashesKey,
   hexKey,
   historyKey,
+  type IntegerOptions,
   integerKey,
   type KeySpec,
   networksKey,
@@ -27,6 +29,7 @@ import {
   publicKeysKey,
   stunKey,
   switchKey,
+  type TextOptions,
   textKey,
   unlKey,
   versionKey,
@@ -46,9 +49,13 @@ export const DEFAULT_CONTRACT_ID = 'hotpocket'
 export const DEFAULT_HP_PORT = 8081
 
 /** Agreed numbers have the ranges and defaults that every node checks. */
-function agreed(range: ConfigRange): { min: number; max: number; fallback: number } {
-  return { min: range.min, max: range.max, fallback: range.default }
+function agreed({ min, max, default: fallback }: ConfigRange) {
+  return { min, max, fallback, scope: 'network' as const }
 }
+
+const connectionsKey = (options: Omit<IntegerOptions, 'unit'>) =>
+  integerKey({ ...options, unit: 'a number of connections' })
+const pathKey = (options: Pick<TextOptions, 'fallback' | 'doc'>) => textKey({ ...options, what: 'a path', max: 4096 })
 
 /** The keys that the first Hot Pocket, the prototype, already had. */
 const prototypeKeys = {
@@ -60,9 +67,7 @@ const prototypeKeys = {
     doc: 'The node’s secret key, in hex: the seed, then the public key. Whoever has it can vote as this node.'
   }),
   keytype: wordKey({ words: ['ed25519'], fallback: 'ed25519', doc: 'The signature algorithm. Only one is supported.' }),
-  binary: textKey({
-    what: 'a path',
-    max: 4096,
+  binary: pathKey({
     fallback: undefined,
     doc: 'The contract’s executable: an absolute path, a path relative to the node directory, or a name on PATH. Under the interface `hotpocket` it is the first `bin_path`, which is agreed and relative to state/.'
   }),
@@ -84,15 +89,13 @@ const prototypeKeys = {
   roundtime: integerKey({
     ...agreed(CONFIG_RANGES.roundtimeMs),
     unit: 'a number of milliseconds',
-    scope: 'network',
     doc: 'Time between ledgers while no user sends anything, in ms. `new` writes 45000 for an adapted program, and for a project that needs no idle ledgers.'
   }),
   pubport: portKey({ fallback: 8080, doc: 'The port for users, over WebSocket and HTTP. 0 or null disables it.' }),
-  pubmaxsize: integerKey({
+  pubmaxsize: bytesKey({
     min: 1,
     max: 64 * MIB,
     fallback: DEFAULT_USER_LIMITS.messageBytes,
-    unit: 'a number of bytes',
     doc: 'The largest message or HTTP body that a user may send, in bytes. A new hp.cfg sets 6 MiB.'
   }),
   pubmaxcpm: integerKey({
@@ -135,63 +138,48 @@ const networkKeys = {
   minroundtime: integerKey({
     ...agreed(CONFIG_RANGES.minRoundtimeMs),
     unit: 'a number of milliseconds',
-    scope: 'network',
     doc: 'Shortest time between ledgers, in ms. It must not exceed `roundtime`.'
   }),
   threshold: integerKey({
     ...agreed(CONFIG_RANGES.threshold),
     unit: 'a percentage',
-    scope: 'network',
     doc: 'Percentage of the validators that must vote to close a ledger, 67 to 100.'
   }),
-  ledgerbytes: integerKey({
+  ledgerbytes: bytesKey({
     ...agreed(CONFIG_RANGES.ledgerInputBytes),
-    unit: 'a number of bytes',
-    scope: 'network',
     doc: 'Maximum bytes of input per ledger. Further inputs wait for the next ledger.'
   }),
-  useroutputbytes: integerKey({
+  useroutputbytes: bytesKey({
     ...agreed(CONFIG_RANGES.userOutputBytes),
-    unit: 'a number of bytes',
-    scope: 'network',
     doc: 'Bytes that one execution may write to one user.'
   }),
-  outputbytes: integerKey({
+  outputbytes: bytesKey({
     ...agreed(CONFIG_RANGES.ledgerOutputBytes),
-    unit: 'a number of bytes',
-    scope: 'network',
     doc: 'Bytes that one execution may write to all users together.'
   }),
-  nplbytes: integerKey({
+  nplbytes: bytesKey({
     ...agreed(CONFIG_RANGES.nplBytes),
-    unit: 'a number of bytes',
-    scope: 'network',
     doc: 'Bytes that one node’s contract may send to the others in one execution, over the party line.'
   }),
   exectimeout: integerKey({
     ...agreed(CONFIG_RANGES.execTimeoutMs),
     unit: 'a number of milliseconds',
-    scope: 'network',
     doc: 'Time after which an execution is stopped and fails, in ms.'
   }),
   listeners: integerKey({
     ...agreed(CONFIG_RANGES.listeners),
     unit: 'a number of users',
-    scope: 'network',
     doc: 'How many connected users the contract can write to although they sent nothing. Each adds work to every ledger.'
   }),
   strictanswers: integerKey({
     ...agreed(CONFIG_RANGES.strictAnswers),
     unit: 'a switch',
-    scope: 'network',
     doc: 'With 1, answers stay final with as many dishonest validators as the ledgers do. With five, six or eight validators, each answer then waits for the next ledger.'
   })
 }
 
 const nodeKeys = {
-  seckeyfile: textKey({
-    what: 'a path',
-    max: 4096,
+  seckeyfile: pathKey({
     fallback: null,
     doc: 'A file with the node’s secret key, in place of `seckey`. `pubkey` may then be left out.'
   }),
@@ -200,25 +188,22 @@ const nodeKeys = {
     max: 64,
     doc: 'The addresses that other nodes are told to connect to, such as a forwarded port. By default the node names those on which it listens.'
   }),
-  peermaxconns: integerKey({
+  peermaxconns: connectionsKey({
     min: 1,
     max: 65_536,
     fallback: DEFAULT_PEER_LIMITS.maxConnections,
-    unit: 'a number of connections',
     doc: 'Maximum peer connections.'
   }),
-  peermaxaddrconns: integerKey({
+  peermaxaddrconns: connectionsKey({
     min: 1,
     max: 65_536,
     fallback: DEFAULT_PEER_LIMITS.maxConnectionsPerAddress,
-    unit: 'a number of connections',
     doc: 'Maximum peer connections from one IP address.'
   }),
-  peermaxpending: integerKey({
+  peermaxpending: connectionsKey({
     min: 1,
     max: 65_536,
     fallback: DEFAULT_PEER_LIMITS.maxPendingConnections,
-    unit: 'a number of connections',
     doc: 'Maximum concurrent peer handshakes.'
   }),
   restrict: switchKey({
@@ -270,11 +255,10 @@ const nodeKeys = {
     max: LIMITS.recoveries,
     doc: 'The hashes of the recoveries that this node accepts. `hp-p2p recover` writes them.'
   }),
-  historystate: integerKey({
+  historystate: bytesKey({
     min: 0,
     max: 2 ** 48,
     fallback: 64 * MIB,
-    unit: 'a number of bytes',
     doc: 'Bytes of disk space for copies of earlier states, from which `hp-p2p replay` starts.'
   }),
   shareresults: switchKey({
@@ -295,15 +279,11 @@ const nodeKeys = {
     fallback: null,
     doc: `The port for HotPocket 0.6 clients, over wss and ws. Under the interface hotpocket the default is ${DEFAULT_HP_PORT}. 0 disables it.`
   }),
-  pubcert: textKey({
-    what: 'a path',
-    max: 4096,
+  pubcert: pathKey({
     fallback: null,
     doc: 'A PEM file with a certificate chain, which turns on wss and https. The node loads a renewed file within a minute.'
   }),
-  pubkeyfile: textKey({
-    what: 'a path',
-    max: 4096,
+  pubkeyfile: pathKey({
     fallback: null,
     doc: 'A PEM file with the private key of `pubcert`.'
   }),
@@ -316,60 +296,52 @@ const nodeKeys = {
     max: 256,
     doc: 'The origins whose web pages may use the users’ ports. If the list is empty, all may, but only local pages may call a node as localhost.'
   }),
-  pubmaxconns: integerKey({
+  pubmaxconns: connectionsKey({
     min: 1,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.connections,
-    unit: 'a number of connections',
     doc: 'Maximum user connections.'
   }),
-  pubmaxaddrconns: integerKey({
+  pubmaxaddrconns: connectionsKey({
     min: 1,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.connectionsPerAddress,
-    unit: 'a number of connections',
     doc: 'Maximum user connections from one address.'
   }),
-  pubmaxconnrate: integerKey({
+  pubmaxconnrate: connectionsKey({
     min: 0,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.connectionsPerSecond,
-    unit: 'a number of connections',
     doc: 'Maximum new connections per second. Bursts of up to `pubmaxconns` are allowed. 0 means no limit.'
   }),
-  pubmaxaddrconnrate: integerKey({
+  pubmaxaddrconnrate: connectionsKey({
     min: 0,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.addressConnectionsPerSecond,
-    unit: 'a number of connections',
     doc: 'Maximum new connections per second from one address. Bursts of up to `pubmaxaddrconns` are allowed. 0 means no limit.'
   }),
-  pubmaxhandshakes: integerKey({
+  pubmaxhandshakes: connectionsKey({
     min: 1,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.pendingHandshakes,
-    unit: 'a number of connections',
     doc: 'Maximum unauthenticated connections. Beyond that, the oldest is closed.'
   }),
-  pubmaxuserconns: integerKey({
+  pubmaxuserconns: connectionsKey({
     min: 1,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.connectionsPerUser,
-    unit: 'a number of connections',
     doc: 'Maximum connections per user key.'
   }),
-  pubmaxbuffer: integerKey({
+  pubmaxbuffer: bytesKey({
     min: 1,
     max: 1024 * MIB,
     fallback: DEFAULT_USER_LIMITS.bufferedBytes,
-    unit: 'a number of bytes',
     doc: 'Maximum bytes buffered for a slow reader. Beyond that, the node disconnects the user.'
   }),
-  pubmaxallbuffers: integerKey({
+  pubmaxallbuffers: bytesKey({
     min: 1,
     max: 64 * 1024 * MIB,
     fallback: DEFAULT_USER_LIMITS.totalBufferedBytes,
-    unit: 'a number of bytes',
     doc: 'Bytes that the node buffers for all users, in both directions. Beyond that, it closes the connections that hold the most.'
   })
 }

@@ -86,6 +86,8 @@ export function integerKey(options: IntegerOptions): KeySpec<number> {
   })
 }
 
+export const bytesKey = (options: Omit<IntegerOptions, 'unit'>) => integerKey({ ...options, unit: 'a number of bytes' })
+
 /** A TCP port; null or 0 is off. */
 export function portKey(options: KeyOptions & { fallback: number | null }): KeySpec<number | null> {
   const json = { anyOf: [...(integerFragment(0, 65535).anyOf as JsonFragment[]), { type: 'null' }] }
