@@ -7,7 +7,7 @@
 import fs, { type BigIntStats } from 'node:fs'
 import { setImmediate as yieldToEvents } from 'node:timers/promises'
 import { findDifferingRanges } from '../util/differing-ranges.js'
-import { errorCodeOf } from '../util/thrown.js'
+import { errorCodeOf, orElse } from '../util/thrown.js'
 import { usesLinux } from './platform.js'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR, O_WRONLY } = fs.constants
@@ -63,11 +63,7 @@ export async function writeParts(dir: string, { name, size, parts }: FileWrites)
 
 /** Returns how many bytes it has read. Those that it could not read count as changed, and a write may even repair them. */
 function readOld(fd: number, into: Uint8Array, position: number): number {
-  try {
-    return fs.readSync(fd, into, 0, into.length, position)
-  } catch {
-    return 0
-  }
+  return orElse(() => fs.readSync(fd, into, 0, into.length, position), 0)
 }
 
 /** A sandboxed program may replace the file or `dir` itself by a symlink at any moment, so neither is looked up twice. */

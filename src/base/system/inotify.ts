@@ -7,8 +7,8 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import koffi from 'koffi'
-import { errnoName } from '../util/thrown.js'
 import { isOnLocalDisk } from './file-system-kind.js'
+import { systemError } from './libc/binding.js'
 
 export const IN = {
   MODIFY: 0x2,
@@ -63,8 +63,7 @@ let libc: ReturnType<typeof bindLibc>
 
 function checked(call: string, result: number): number {
   if (result >= 0) return result
-  const code = errnoName(koffi.errno())
-  throw Object.assign(new Error(`${call}: ${code}`), { code })
+  throw systemError(call, koffi.errno())
 }
 
 /** True if inotify can be relied on for `dir`. */

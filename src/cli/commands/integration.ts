@@ -1,7 +1,7 @@
 /** `hp-p2p integration` manages the users for whom a node acts. It works whether or not the node runs. */
 
 import { type Command, InvalidArgumentError } from 'commander'
-import { acquireNodeLock } from '../../base/system/directory-lock.js'
+import { withCommandLock } from '../../base/system/directory-lock.js'
 import { DAY_MS, durationMs } from '../../base/util/duration.js'
 import { formatCount } from '../../base/util/format.js'
 import { shellWord } from '../../base/util/shell-word.js'
@@ -118,8 +118,7 @@ async function operate<T>(
   return await orOffline(online, async () => {
     const done = await withLedgersIfAny(dir, use)
     if (done !== null) return done.result
-    const lock = await acquireNodeLock(dir, 'command')
-    return (await use().finally(() => lock.release())).result
+    return (await withCommandLock(dir, use)).result
   })
 }
 

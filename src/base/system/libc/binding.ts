@@ -20,15 +20,6 @@ export interface CLibrary {
 /** For each call of `Libc`, a factory that builds it from C functions. It throws if one of them is missing. */
 export type Binders = { [Name in keyof Libc]: (c: CLibrary) => Libc[Name] }
 
-/** Binds an optional function, and returns null if it is missing. */
-export function bindOptional<T>(bind: () => T): T | null {
-  try {
-    return bind()
-  } catch {
-    return null
-  }
-}
-
 export function bindFcntl(c: CLibrary): (fd: number, command: number, value: number) => number {
   // A fixed third argument is quicker, because koffi prepares a variadic function again for each call.
   if (c.system === 'linux') return c.func('int fcntl(int fd, int command, int value)')

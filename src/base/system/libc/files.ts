@@ -4,7 +4,8 @@
  */
 
 import { closeSync, existsSync, openSync, readdirSync, writeSync } from 'node:fs'
-import { type Binders, bindFcntl, bindOptional, type CLibrary, systemError } from './binding.js'
+import { orElse } from '../../util/thrown.js'
+import { type Binders, bindFcntl, type CLibrary, systemError } from './binding.js'
 import { POSIX } from './constants.js'
 
 // These constants of Linux are the same on every architecture that Node.js runs on.
@@ -79,7 +80,7 @@ export const files: Pick<
 
   protectDescriptors: (c) => {
     const fcntl = bindFcntl(c)
-    const closeRange = bindOptional(() => c.func('int close_range(unsigned int first, unsigned int last, int flags)'))
+    const closeRange = orElse(() => c.func('int close_range(unsigned int first, unsigned int last, int flags)'), null)
     return () => {
       // A single call suffices if the kernel (5.11) and the C library have close_range.
       if (closeRange?.(3, FD_MAX, CLOSE_RANGE_CLOEXEC) === 0 || !existsSync('/proc/self/fd')) return

@@ -3,7 +3,8 @@
  * the given descriptors, and reaps it. types.ts documents each call.
  */
 
-import { type Binders, bindFcntl, bindOptional, type CLibrary, systemError } from './binding.js'
+import { orElse } from '../../util/thrown.js'
+import { type Binders, bindFcntl, type CLibrary, systemError } from './binding.js'
 import { CONSTANTS, DARWIN, POSIX } from './constants.js'
 
 const { POSIX_SPAWN_SETSIGDEF, POSIX_SPAWN_SETSIGMASK, WNOHANG } = POSIX
@@ -19,7 +20,7 @@ export const processes: Pick<Binders, 'spawn' | 'adoptOrphans' | 'wait' | 'waitF
   readHardLimit: (c) => {
     // A limit has 64 bits everywhere, except in the plain function of a 32-bit glibc.
     const bind = (name: string) => c.func(`int ${name}(int resource, _Out_ uint8_t *limits)`)
-    const getrlimit = bindOptional(() => bind('getrlimit64')) ?? bind('getrlimit')
+    const getrlimit = orElse(() => bind('getrlimit64'), null) ?? bind('getrlimit')
     const resources = { ...POSIX, ...CONSTANTS[c.system] }
     return (resource) => {
       const limits = Buffer.alloc(16)
@@ -65,8 +66,9 @@ export const processes: Pick<Binders, 'spawn' | 'adoptOrphans' | 'wait' | 'waitF
     const close = c.func('int close(int fd)')
     const umask = c.func('unsigned short umask(unsigned int mask)')
     // glibc has it since 2.29, and macOS since 10.15.
-    const addChdir = bindOptional(() =>
-      c.func('int posix_spawn_file_actions_addchdir_np(void *actions, const char *path)')
+    const addChdir = orElse(
+      () => c.func('int posix_spawn_file_actions_addchdir_np(void *actions, const char *path)'),
+      null
     )
 
     const { F_DUPFD_CLOEXEC, POSIX_SPAWN_SETSID } = CONSTANTS[c.system]
