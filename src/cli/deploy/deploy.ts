@@ -165,7 +165,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
         const next = target.ownArgs ? { args: target.ownArgs } : { args: target.program.args, findRoot }
         await confirmDefaults({ args: current.args, findRoot: async () => dir }, next, options)
         if (!options.dryRun && (await statOrNull(`${dir}/state/migrations.sums`)) !== null) {
-          if (known !== null) await fetchProgram(dir, known, signal)
+          if (known !== null) await describeProgram(dir, known, signal, true)
           await refuseSkippedStep(dir, target, workDir, signal)
         }
       }
