@@ -6,7 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Hash } from '../../base/model/index.js'
 import { describeUndone } from '../../governance/deploy/undone-words.js'
-import { AdminError, adminRequest, type UndoneDeploy } from '../../operator/admin-api/index.js'
+import { findStatus, type UndoneDeploy } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'
 
@@ -20,10 +20,7 @@ const POLL_MS = 100
 export async function findUndone(dir: string, hash: Hash, afterSeq: number): Promise<UndoneDeploy | null> {
   for (const endMs = Date.now() + OWN_RUN_MS; ; await delay(POLL_MS)) {
     // The caller's next request reports a node that cannot be reached.
-    const status = await adminRequest(dir, '/v1/status').catch((error: unknown) => {
-      if (error instanceof AdminError) return null
-      throw error
-    })
+    const status = await findStatus(dir)
     const undone = status?.undoneDeploy
     if (undone?.hash !== hash || undone.seq <= afterSeq) return null
     if ((status?.lastExecution?.seq ?? 0) >= undone.seq || Date.now() > endMs) return undone

@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { LOG_FILES, readLastLines } from '../../base/logs/index.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
-import { AdminError, adminRequest, type NodeStatus } from '../../operator/admin-api/index.js'
+import { findStatus, type NodeStatus } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { ENDS_WITH_PARENT } from '../start/parent.js'
 import { formatLogLine, type NodeLogFile, openNodeLog } from '../terminal/log.js'
@@ -103,13 +103,8 @@ export class NodeProcess {
   }
 
   /** Returns null if the node does not answer. */
-  async status(): Promise<NodeStatus | null> {
-    try {
-      return await adminRequest(this.dir, '/v1/status', { timeoutMs: 5000 })
-    } catch (error) {
-      if (error instanceof AdminError) return null
-      throw error
-    }
+  status(): Promise<NodeStatus | null> {
+    return findStatus(this.dir, { timeoutMs: 5000 })
   }
 
   /** Waits until the node is synced and connected to a quorum. */

@@ -1,14 +1,11 @@
 /** Warns that a command's data comes from a node that is cut off. The note goes to stderr, which scripts do not parse. */
 import { describeSpan } from '../../base/util/duration.js'
-import { AdminError, adminRequest } from '../../operator/admin-api/index.js'
+import { findStatus } from '../../operator/admin-api/index.js'
 import { printNote } from '../terminal/output.js'
 
 export async function noteIfCutOff(dir: string): Promise<void> {
-  const status = await adminRequest(dir, '/v1/status').catch((error: unknown) => {
-    // The command itself deals with a node that does not answer.
-    if (error instanceof AdminError) return null
-    throw error
-  })
+  // The command itself deals with a node that does not answer.
+  const status = await findStatus(dir)
   if (status?.cutOff === undefined) return
   const { seq, ageMs, reason } = status.cutOff
   const age = describeSpan(ageMs)

@@ -2,8 +2,9 @@
  * Warnings about a program that is valid but probably not what its author meant: likely secrets among its files,
  * dependencies that nodes would not get, or a library that is too old for its settings.
  */
-import { readFile, stat } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { findTexts } from '../../base/util/file-texts.js'
 import { tryParseJson } from '../../base/util/json.js'
 import { isJsonObject } from '../../config/index.js'
 import { NO_NETWORK } from '../../contract/sandbox/hidden.js'
@@ -62,7 +63,6 @@ const OF_ANY_LIBRARY = 'must start this contract: try'
 /** Only libraries that can be resident have this one. */
 const OF_RESIDENT_LIBRARY = 'the state is not migrated yet'
 const LIBRARY_FILE = /\/(hp-contract\.mjs|hp_contract\.py|hp-p2p\/dist\/sdk\/contract\.js)$/
-const SEARCHED_BYTES = 64 * 1024 * 1024
 
 /** A resident program whose library cannot be resident fails every ledger, and a deploy should not be what shows it. */
 export async function adviseOnLibrary(command: ProgramCommand, { files, sources }: Listing): Promise<string | null> {
@@ -71,11 +71,9 @@ export async function adviseOnLibrary(command: ProgramCommand, { files, sources 
   for (const { path, link } of files) {
     const isNamed = [command.binary, ...command.args].includes(path) || LIBRARY_FILE.test(path)
     if (!isNamed || link !== undefined) continue
-    const source = sources.get(path) as string
-    if ((await stat(source)).size > SEARCHED_BYTES) continue
-    const bytes = await readFile(source)
-    if (bytes.includes(OF_RESIDENT_LIBRARY)) return null
-    if (!bytes.includes(OF_ANY_LIBRARY)) continue
+    const texts = await findTexts(sources.get(path) as string, [OF_ANY_LIBRARY, OF_RESIDENT_LIBRARY])
+    if (texts.has(OF_RESIDENT_LIBRARY)) return null
+    if (!texts.has(OF_ANY_LIBRARY)) continue
     note = `${path} comes from a template that cannot be resident: remove "resident" from contract.json`
   }
   return note

@@ -166,6 +166,14 @@ export async function adminRequest<P extends keyof AdminAnswers>(
   return (await ask(dir, path, undefined, options)) as AdminAnswers[P]
 }
 
+/** Returns null if the node gives no status, for a caller that can do without it. */
+export function findStatus(dir: string, options: { timeoutMs?: number } = {}): Promise<NodeStatus | null> {
+  return adminRequest(dir, '/v1/status', options).catch((error: unknown) => {
+    if (error instanceof AdminError) return null
+    throw error
+  })
+}
+
 /** Posts an operation to the running node. Throws like `adminRequest`, and also 'refused'. */
 export async function adminPost<P extends keyof AdminPosts>(
   dir: string,

@@ -3,7 +3,7 @@
  * transport and the JSON types. src/operator implements the answers.
  */
 
-export { adminExportState, adminPost, adminQuery, adminRequest, adminStreamFile } from './client.js'
+export { adminExportState, adminPost, adminQuery, adminRequest, adminStreamFile, findStatus } from './client.js'
 export * from './conditions.js'
 export { AdminError, type AdminErrorCode, rethrowAsAdminError } from './errors.js'
 export { answerProbe } from './health.js'
