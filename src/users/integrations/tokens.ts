@@ -17,14 +17,8 @@ import type { Integration } from './types.js'
 const HEX_RUN = /(?<![0-9a-f])[0-9a-f]{64,}/gi
 /** Also a token that is cut off, quoted, or sent with another scheme. */
 const MEANS_TOKEN = new RegExp(`(^|[\\s"'<])${TOKEN_PREFIX}`, 'i')
-/** What a script sends if its variable is empty or was never filled in, or holds the webhook's secret. */
-const LOST_TOKEN = /^bearer( +["']?(null|undefined|None|nil|token|whsec_.*|your[_-]\w*token\w*)?["']?)?$/i
-/** The placeholders of manuals, shells and templates. No bearer token may begin with these characters (RFC 6750). */
-const PLACEHOLDER = /^(bearer +)?["']?(\$[\w{(].*|<.*>|%.+|[#@]?\{.*\}|\[.*\]|!\w+!)["']?$/i
-/** API consoles in a browser send these too, and no working page does. */
-const PLACEHOLDER_OF_TOOLS = /^bearer +(<.*>|%\w+%|\{\{.*\}\}|(your_)?token)$/i
-/** Browsers send one of these with a page's calls. */
-const OF_PAGES = ['origin', 'referer', 'sec-fetch-site']
+/** A browser adds these to every call once its user has logged in at a proxy. */
+const FOR_PROXY = /^(basic|digest|negotiate) /i
 const FORM = 'send it once, and only as "Authorization: Bearer TOKEN"'
 
 export function badToken(reason: string): HttpError {
@@ -73,8 +67,11 @@ export class Tokens {
         `this request has an integration's token in the wrong place, or without its prefix ${TOKEN_PREFIX}: ${FORM}`
       )
     if (!isMeant) {
-      if (given === undefined || !this.#lacksToken(exchange, given)) return undefined
-      throw badToken(`Authorization has no token after "Bearer": an integration's token begins with ${TOKEN_PREFIX}`)
+      // Outside the API, an adapted server has tokens of its own.
+      if (given === undefined || !exchange.path.startsWith(API_PREFIX) || FOR_PROXY.test(given)) return undefined
+      throw badToken(
+        `Authorization has no token of an integration, which begins with ${TOKEN_PREFIX}: correct it, or leave the header out`
+      )
     }
     const [, token] = /^bearer +(\w+)$/i.exec(given) ?? []
     if (token === undefined) throw badToken(`this is an integration's token in the wrong form: ${FORM}`)
@@ -99,16 +96,5 @@ export class Tokens {
     if (holdsTokenForm(text)) return true
     const isOwn = (run: string) => this.store.findByToken(TOKEN_PREFIX + run.slice(-64).toLowerCase()) !== undefined
     return text.match(HEX_RUN)?.some(isOwn) ?? false
-  }
-
-  /** True if a caller has plainly meant to send a token. Such a call would otherwise run as a stranger. */
-  #lacksToken(exchange: Exchange, authorization: string): boolean {
-    if (!exchange.path.startsWith(API_PREFIX)) return false
-    // Many pages send "Bearer null" until their user signs in, and must not break when the node gets an integration.
-    const isPage = OF_PAGES.some((name) => exchange.header(name) !== undefined)
-    const isLost = isPage
-      ? PLACEHOLDER_OF_TOOLS.test(authorization)
-      : LOST_TOKEN.test(authorization) || PLACEHOLDER.test(authorization)
-    return this.store.list().some(({ publicKey }) => isLost || authorization.endsWith(publicKey))
   }
 }

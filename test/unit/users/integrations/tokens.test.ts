@@ -84,7 +84,9 @@ describe('a token', () => {
     expect(reached()).toEqual(
       others.map((value) => ({ user: expect.not.stringMatching(user), input: expect.stringContaining(value) }))
     )
-    expect((await ask('/v1/request', { body: 'b', headers: { Authorization: 'Bearer own' } })).status).toBe(200)
+    expect((await ask('/v1/request', { body: 'b', headers: { Authorization: `Basic ${btoa('a:b')}` } })).status).toBe(
+      200
+    )
   })
 
   it('leaves a server its own tokens with that prefix, at a node without integrations', async () => {
@@ -98,55 +100,22 @@ describe('a token', () => {
       for (const name of ['Authorization', 'Cookie']) expect(await send('/a', { [name]: `Bearer ${value}` })).toBe(401)
     expect([await send(`/a?own=${own}&key=${token}`, {}), reached()]).toEqual([401, []])
     for (const word of ['hpt_Zm9v', own])
-      for (const path of ['/v1/request', `/a?key=${word}`])
-        expect(await send(path, { Authorization: `Bearer ${word}`, Cookie: `key=${word}` })).toBe(200)
+      expect(await send(`/a?key=${word}`, { Authorization: `Bearer ${word}`, Cookie: `key=${word}` })).toBe(200)
     expect(reached().at(-1)?.input).toContain(`Bearer ${own}`)
   })
 
   it('that a script has lost does not run as a stranger, nor one beside a signature', async () => {
     const { ask, headers, user, node, store } = await startWithToken()
-    const lost = (word: string) => ask('/v1/request', { body: 'a', headers: { Authorization: `Bearer ${word}` } })
-    const placeholders = [
-      '<token>',
-      '<your token>',
-      '%TOKEN%',
-      '{{token}}',
-      '{{ a.b }}',
-      '{token}',
-      '$env:TOKEN',
-      '$(cat t)',
-      'YOUR_TOKEN',
-      '""'
-    ]
-    for (const word of [...placeholders, '', 'null', '$TOKEN', 'whsec_YQ==', user])
-      expect(faultOf(await lost(word))).toBe('401 bad_token refused')
+    const lost = (Authorization: string, more = {}) =>
+      ask('/v1/request', { body: 'a', headers: { ...more, Authorization } })
+    for (const value of ['Bearer abc', 'Bearer', 'Bearer null', 'Bearer $TOKEN', `Bearer ${user}`, 'Baerer abc', 'abc'])
+      for (const more of [{}, { Referer: 'http://a.example/' }])
+        expect(faultOf(await lost(value, more))).toBe('401 bad_token refused')
     const signed = signedAsk(['a'])
     expect((await ask('/v1/request', { ...signed, headers: { ...signed.headers, ...headers } })).status).toBe(400)
     expect(node.submitted).toEqual([])
     await store.remove('erp')
-    expect((await lost('null')).status).toBe(200)
-  })
-
-  it.each(['TOKEN', 'YOUR_TOKEN'])(
-    "is missed behind the placeholder %s, but only on the API's routes",
-    async (word) => {
-      const { ask } = await startAdapted()
-      for (const sign of [{}, { Referer: 'http://a.example/' }] as Record<string, string>[]) {
-        const headers = { ...sign, Authorization: `Bearer ${word}` }
-        expect((await ask('/v1/read?message=a', { headers })).status).toBe(401)
-        expect((await ask('/a', { body: 'b', headers })).status).toBe(200)
-      }
-    }
-  )
-
-  it('is not missed in the call of a page whose user has not signed in', async () => {
-    const { ask, user } = await startWithToken()
-    for (const sign of [{ Referer: 'http://a.example/' }, { 'Sec-Fetch-Site': 'same-origin' }]) {
-      const read = (word: string) =>
-        ask('/v1/read?message=a', { headers: { ...sign, Authorization: `Bearer ${word}` } })
-      const replies = await Promise.all(['', 'null', 'undefined', 'hpt_0', user, '{{token}}'].map(read))
-      expect(replies.map(({ status }) => status)).toEqual([200, 200, 200, 401, 401, 401])
-    }
+    expect((await lost('Bearer abc')).status).toBe(401)
   })
 
   it.each(['renew', 'remove'] as const)('ends its streams and unsent requests at %s, and no others', async (verb) => {
