@@ -181,25 +181,24 @@ export class HotPocketClient {
 
   /**
    * Runs a request on all nodes, and resolves with the agreed answer. The contract needs a library or an adapter. The
-   * request is signed if the network supports that, and then survives a lost connection.
+   * request is signed, and survives a lost connection.
    */
   request<Answer = unknown>(message: Message, options: RequestOptions & { receipt: true }): Promise<WithReceipt<Answer>>
   request<Answer = unknown>(message: Message, options?: RequestOptions): Promise<Answer>
   request(message: Message, options: RequestOptions = {}): Promise<unknown> {
     return this.#line.withDeadline(options, async (signal) => {
       const payload = copyMessage(message)
-      const { sign } = this.#options
-      const isSigned = sign === true || options.receipt === true || options.onTicket !== undefined
-      const unsigned = isSigned ? null : () => this.#sendUnsigned(payload, signal)
-      const executed = sign === false ? unsigned?.() : undefined
-      return resultOf(await (executed ?? this.#post(payload, false, unsigned, options, signal)), options)
+      const { sign = !this.#connector.connection?.socket.signsInputs } = this.#options
+      const isUnsigned = !sign && options.receipt !== true && options.onTicket === undefined
+      const executed = isUnsigned ? this.#sendUnsigned(payload, signal) : this.#post(payload, false, options, signal)
+      return resultOf(await executed, options)
     })
   }
 
   /** Runs a signed request whose input and output pass byte for byte. It works with any contract. */
   requestRaw(input: string | Uint8Array, options: RequestOptions = {}): Promise<RawAnswer> {
     return this.#line.withDeadline(options, async (signal) =>
-      rawResultOf(await this.#post(copyMessage(input), true, null, options, signal), options)
+      rawResultOf(await this.#post(copyMessage(input), true, options, signal), options)
     )
   }
 
@@ -213,21 +212,12 @@ export class HotPocketClient {
     return this.#outbox.outcome(ticket, options)
   }
 
-  #post(
-    payload: Uint8Array,
-    isRaw: boolean,
-    sendUnsigned: (() => Promise<Executed>) | null,
-    options: RequestOptions,
-    signal: Ending
-  ): Promise<Executed> {
+  #post(payload: Uint8Array, isRaw: boolean, options: RequestOptions, signal: Ending): Promise<Executed> {
     const { network, trust } = this.#options
     // With `trust`, it depends on the node that gets the batch whether it needs receipts.
     const wantsReceipt = options.receipt === true || (network !== undefined && trust === undefined)
     const { onTicket } = options
-    return this.#outbox.add(
-      { payload, isRaw, wantsReceipt, lifeMs: lifeOf(options, payload), sendUnsigned, onTicket },
-      signal
-    )
+    return this.#outbox.add({ payload, isRaw, wantsReceipt, lifeMs: lifeOf(options, payload), onTicket }, signal)
   }
 
   async #sendUnsigned(payload: Uint8Array, signal: Ending): Promise<Executed> {

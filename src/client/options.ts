@@ -29,8 +29,8 @@ export interface ClientOptions {
    */
   recoveries?: readonly string[] | undefined
   /**
-   * With true, a request fails if it cannot be signed. With false, none is signed. By default, the client signs if the
-   * network supports it.
+   * With true, a request expires by your own clock, and not by the node's. With false, requests go unsigned, so a node
+   * can alter or repeat them.
    */
   sign?: boolean | undefined
   /**

@@ -1,5 +1,5 @@
 /**
- * Unsigned requests, which a client uses if the network or its options rule out signed ones (see signed/outbox.ts).
+ * Unsigned requests, which a client sends only with the option `sign: false`.
  *
  * Such a request is an ordinary input that holds one frame with a random id, and its answer is the output frame with
  * the same id. If no answer comes, the node's notices say why. An unsigned request is never resent, because it could
@@ -51,10 +51,6 @@ export function sendRequest(sender: Sender, kind: 'request' | 'confirm', payload
   const challenge = sender.challenge as string
   return { id, kind, payload, challenge, ordinal, user: sender.publicKey, content, inputId: null }
 }
-
-/** The size of the input that carries a request unsigned. */
-export const unsignedBytesOf = (payload: Uint8Array): number =>
-  encodeFrame({ id: '0'.repeat(ID_DIGITS), kind: 'request', payload }).length
 
 /** See protocols/users.md, "Input ids". The node's own hash is machine code, which browsers cannot load. */
 export function hashInput(input: Pick<SentRequest, 'user' | 'challenge' | 'ordinal' | 'content'>): string {

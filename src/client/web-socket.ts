@@ -16,6 +16,8 @@ export interface WebSocketLike {
   terminate?(): void
   /** Why the proxy in `HTTPS_PROXY` has not helped to open it. */
   readonly proxyFailure?: string | undefined
+  /** @internal True for the command line's bridge to an `hpport`, which signs each input in HotPocket's way. */
+  readonly signsInputs?: boolean
 }
 
 /** Opens a socket to a node. The option `openWebSocket` takes such a function. */

@@ -61,6 +61,10 @@ class EitherSocket implements WebSocketLike {
     return this.#socket.proxyFailure
   }
 
+  get signsInputs(): boolean {
+    return this.#bridge !== null
+  }
+
   get readyState(): number {
     return this.#socket.readyState
   }

@@ -240,7 +240,7 @@ export class UserSession {
     const calls = LINES.get(this.client)?.calls
     const terms = calls ? Terms.of(calls) : null
     if (this.signing === 'always' || terms === null) return this.signing === 'always'
-    return terms.takesRequests && (this.signing === 'if-possible' || terms.signedOnly)
+    return this.signing === 'if-possible' || terms.signedOnly
   }
 
   async #sendSigned(content: Uint8Array, frameId: string | undefined): Promise<void> {

@@ -47,7 +47,7 @@ export class Calls {
 
   constructor(
     readonly url: string,
-    private readonly socket: WebSocketLike,
+    readonly socket: WebSocketLike,
     readonly tag: Uint8Array,
     readonly sent = new SentBytes()
   ) {}

@@ -77,8 +77,7 @@ export class BatchMaker {
     const { settings } = this
     // A node may name one network when the client connects, and then another.
     const networkId = bareIdOf(settings.network ?? network)
-    // Unless the application demands signatures, the node's clock is used. Such applications worked with a wrong local
-    // clock before requests were signed, and must keep working.
+    // A client that believes its node's answers believes its clock too, and so works with a wrong local one.
     const ownMs = settings.sign === true ? this.clock.nowMs(networkId) : nodeMs
     // The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works.
     const expiryMs = Math.min(ownMs, nodeMs) + lifeMs

@@ -2,9 +2,8 @@
  * Carries the requests of a `HotPocketClient` from the call to the outcome.
  *
  * A request waits in the `RequestQueue`, is signed in a batch with its neighbours, and then belongs to `Flights`, which
- * resends the batch until its outcome is known. If the node accepts no signed requests, a request that allows it is
- * sent unsigned instead. Every event leads to `#pump`, which does whatever has become possible. A watchdog fails over
- * to the next node if the oldest batch gets no outcome in time.
+ * resends the batch until its outcome is known. Every event leads to `#pump`, which does whatever has become possible.
+ * A watchdog fails over to the next node if the oldest batch gets no outcome in time.
  *
  * Invariants: requests are sent in the order of their calls, and a request whose batch may have been sent is never
  * signed again, because both batches could run. The exception is one whose receipt says that it was not run.
@@ -137,9 +136,6 @@ export class Outbox {
 
   add(request: Outgoing, ending: Ending): Promise<Executed> {
     this.checkRoom()
-    const { calls } = this.line
-    const isPlain = calls?.isUntrusted === false && Terms.of(calls)?.takesRequests !== true && this.#flights.size === 0
-    if (isPlain && request.sendUnsigned !== null && !this.hasUnsent) return request.sendUnsigned()
     return new Promise((resolve, reject) => {
       const caller: Sender = { request, isWanted: true, resolve, reject }
       this.#follow(caller, ending)
@@ -225,16 +221,13 @@ export class Outbox {
     const terms = Terms.of(calls)
     for (let head = this.#queue.head; head !== undefined; head = this.#queue.head) {
       if (calls.isUntrusted && this.#leavesBadTerms(terms, head.request)) break
-      const { payload, isRaw } = head.request
-      const sendUnsigned = calls.isUntrusted ? null : head.request.sendUnsigned
-      if (terms?.takesRequests !== true && sendUnsigned !== null) this.#queue.shift().resolve(sendUnsigned())
-      else if (terms === null) this.#queue.shift().reject(cannotSign(calls.url))
-      else if (sendUnsigned !== null && (isRaw ? !terms.signedOnly : terms.takesOnlyUnsigned(payload))) {
+      const { payload, isRaw, sendUnsigned } = head.request
+      if (sendUnsigned !== undefined && !calls.isUntrusted && terms?.signedOnly !== true) {
         // A ledger would run it before the batches under way.
         if (this.#flights.size > 0 && !this.#isOverdue) break
         this.#queue.shift().resolve(sendUnsigned())
-      } else if (batchBytesOf(payload) > terms.batchBytes)
-        this.#queue.shift().reject(tooLarge(payload, terms, calls.url))
+      } else if (terms === null) this.#queue.shift().reject(cannotSign(calls.url))
+      else if (batchBytesOf(payload) > terms.batchBytes) this.#queue.shift().reject(tooLarge(payload, terms, calls.url))
       else {
         // A closing client hands over all that it can.
         const window = this.#isFlushing ? terms.batchMessages : this.#window.roomBeside(this.#flights.underWay, terms)

@@ -57,18 +57,15 @@ export class QuorumSigner {
     witnesses: { client: object }[],
     ending: Ending
   ): Promise<Executed>[] | null {
-    const { sign } = this.settings
-    const mustSign = sign === true || request.wantsReceipt || request.onTicket !== undefined
-    if (sign === false && !mustSign) return null
+    const { sign = !witnesses.every(({ client }) => LINES.get(client)?.calls?.socket.signsInputs) } = this.settings
+    if (!sign && !request.wantsReceipt && request.onTicket === undefined) return null
     const carriers = this.#findCarriers(witnesses)
     if (carriers.length < this.agree) {
-      if (!mustSign) return null
       throw new HotPocketClientError(
         'unsupported',
         `fewer than ${this.agree} nodes of one network take signed requests`
       )
     }
-    if (!mustSign && carriers.every(({ terms }) => terms.takesOnlyUnsigned(request.payload))) return null
     const signed = this.#mutex.run(async () => {
       await this.#takeRoom(ending)
       // At least one honest node has reached this time, and slow clocks of the others cannot shorten the life.
@@ -118,7 +115,7 @@ export class QuorumSigner {
     const all = witnesses.flatMap(({ client }) => {
       const calls = LINES.get(client)?.calls
       const terms = calls ? Terms.of(calls) : null
-      return calls && terms?.takesRequests ? [{ calls, terms }] : []
+      return calls && terms ? [{ calls, terms }] : []
     })
     const groups = all.map(({ terms }) => all.filter((other) => other.terms.network === terms.network))
     return groups.sort((a, b) => b.length - a.length)[0] ?? []

@@ -18,8 +18,8 @@ export interface Outgoing {
   isRaw: boolean
   wantsReceipt: boolean
   lifeMs: number
-  /** Sends it without a signature. It is null if the request must be signed. */
-  sendUnsigned: (() => Promise<Executed>) | null
+  /** Only an input of `send` has this. It goes unsigned if the network takes that. */
+  sendUnsigned?: () => Promise<Executed>
   /** True if it was made before all that wait. */
   goesFirst?: boolean
   /** A request with this function shares no batch, so that its stored ticket can run no other request. */

@@ -66,7 +66,7 @@ export class Sends {
     this.checkSocket()
     if (sign === false) return this.write(input)
     if (this.#needsSignature) {
-      void this.#post({ payload: copyMessage(input), sendUnsigned: null }, this.#used + this.#waiting)
+      void this.#post({ payload: copyMessage(input) }, this.#used + this.#waiting)
       return this.#used++ + this.#waiting
     }
     if (this.#waiting > 0 || (keepOrder && outbox().isBusy)) return this.#hold(input)
@@ -133,7 +133,7 @@ export class Sends {
     // Only a receipt can prove the input's output.
     if (this.options.connection()?.calls.isUntrusted) return true
     const terms = this.line.calls && Terms.of(this.line.calls)
-    return terms?.signedOnly === true && terms.takesRequests
+    return terms?.signedOnly === true
   }
 
   #hold(input: string | Uint8Array): number {
@@ -147,7 +147,7 @@ export class Sends {
       this.#waiting--
       const ordinal = this.write(typeof input === 'string' ? input : payload)
       const { challenge } = this.#connection
-      // A request before it went unsigned after all and took the number, or the connection is another one.
+      // An input before it was dropped and has left its number, or the connection is another one.
       if (ordinal !== promised.ordinal || challenge !== promised.challenge) {
         const idOf = (place: typeof promised) => hashInput({ user, content: payload, ...place })
         this.#renamed.set(idOf({ challenge, ordinal }), idOf(promised))
@@ -168,13 +168,13 @@ export class Sends {
     if (!this.#needsSignature || early.length === 0) return
     this.#repeated = early.length
     for (const [ordinal, payload] of [...early.entries()].reverse()) {
-      void this.#post({ payload, sendUnsigned: null, goesFirst: true }, ordinal)
+      void this.#post({ payload, goesFirst: true }, ordinal)
     }
   }
 
   async #post(input: Pick<Outgoing, 'payload' | 'sendUnsigned' | 'goesFirst'>, ordinal: number): Promise<void> {
     const { emitter, outbox } = this.options
-    const mayWait = input.sendUnsigned !== null
+    const mayWait = input.sendUnsigned !== undefined
     const add = (ending: Ending) =>
       outbox().add({ ...input, isRaw: true, wantsReceipt: false, lifeMs: lifeOf({}, input.payload) }, ending)
     try {

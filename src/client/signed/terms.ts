@@ -7,12 +7,8 @@ import { bareIdOf } from '../../base/model/network-id.js'
 import type { Calls } from '../calls/calls.js'
 import { HotPocketClientError } from '../errors.js'
 import type { Notice } from '../messages.js'
-import { unsignedBytesOf } from '../requests.js'
 
 const NETWORK_ID = /^[0-9a-f]{64}$/
-
-/** A node keeps this much of its largest message for the call around a batch. */
-const CALL_BYTES = 86
 
 const isWhole = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
 
@@ -20,8 +16,6 @@ const isWhole = (value: unknown): value is number => Number.isSafeInteger(value)
 export class Terms {
   static readonly #known = new WeakMap<Calls, Terms | null>()
   readonly network: string
-  /** False until the network has changed to a wire version with signed requests. */
-  readonly takesRequests: boolean
   readonly signedOnly: boolean
   readonly batchBytes: number
   readonly batchMessages: number
@@ -29,9 +23,8 @@ export class Terms {
   fits: number | null = null
   #heard = { nodeMs: 0, wallMs: 0, steadyMs: 0 }
 
-  private constructor({ network, timeMs, takesRequests, signedOnly, batchBytes, batchMessages, fits }: Notice) {
+  private constructor({ network, timeMs, signedOnly, batchBytes, batchMessages, fits }: Notice) {
     this.network = network as string
-    this.takesRequests = takesRequests === true
     this.signedOnly = signedOnly === true
     this.batchBytes = batchBytes as number
     this.batchMessages = Math.max(1, Math.min(batchMessages as number, REQUEST_BATCH.messages))
@@ -59,13 +52,6 @@ export class Terms {
     return Math.floor(nodeMs + Math.max(Date.now() - wallMs, performance.now() - steadyMs))
   }
 
-  /** True if the request is too large for a batch, but may pass unsigned, which adds fewer bytes to it. */
-  takesOnlyUnsigned(payload: Uint8Array): boolean {
-    const signedBytes = REQUEST_BATCH.headBytes + REQUEST_BATCH.lengthBytes + payload.length
-    if (this.signedOnly || signedBytes <= this.batchBytes) return false
-    return unsignedBytesOf(payload) <= this.batchBytes + CALL_BYTES
-  }
-
   hearFits(fits: unknown): void {
     if (isWhole(fits)) this.fits = Math.max(1, fits)
   }
@@ -86,6 +72,6 @@ export function checkNetwork(offer: Notice, network: string, url: string): void 
 }
 
 export function cannotSign(url: string): HotPocketClientError {
-  const message = `${url} takes no signed requests: use the pubport of a current node, in a network whose validators are all updated`
+  const message = `${url} takes no signed requests: use the pubport of a current node`
   return new HotPocketClientError('unsupported', message, { url })
 }

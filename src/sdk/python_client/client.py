@@ -333,8 +333,6 @@ class Client:
         def attempt(node: _Node, wait: float) -> list[Any]:
             nonlocal batch, may_run
             info = node.info(self.network, wait)
-            if not info.takes_requests:
-                raise _Retry(ClientError("unsupported", f"the validators of {node.url} are not all updated"), False)
             if batch is None:
                 assert sign is not None
                 batch = sign(node, info)

@@ -20,7 +20,6 @@ _KINDS = {"application/json": "json", "text/plain": "text"}
 class _Info(NamedTuple):
     network: bytes
     lead_ms: int
-    takes_requests: bool
     batch_bytes: int
     until: float
 
@@ -78,7 +77,7 @@ def _parse_info(reply: bytes) -> _Info:
     fields = json.loads(reply)
     (network,) = struct.unpack("32s", bytes.fromhex(fields["network"]))
     lead_ms, batch_bytes = int(fields["timeMs"] - time.time() * 1000), int(fields["limits"]["batchBytes"])
-    return _Info(network, lead_ms, fields["takesRequests"] is True, batch_bytes, time.monotonic() + 10)
+    return _Info(network, lead_ms, batch_bytes, time.monotonic() + 10)
 
 
 def _parse_error(reply: bytes) -> tuple[str, str, str]:

@@ -257,21 +257,26 @@ describe('a client that knows its network', () => {
     const options = { network: nodes.network.firstId }
     expect(await codeOf(connect([other], options))).toBe('wrong_network')
     expect(await codeOf(connect([old], options))).toBe('unsupported')
-    expect(await codeOf((await connect([old], { sign: true })).request('a'))).toBe('unsupported')
     expect(await (await connect([other, old, await nodes.start()], options)).request('a')).toBe('A')
     expect(old.taken).toEqual([])
   })
 })
 
-it.each([
-  [false, undefined],
-  [true, false]
-])('a request goes unsigned if the network signs: %s, and the option sign is %s', async (takesRequests, sign) => {
-  const node = await new PaperNodes().start(undefined, { takesRequests })
-  const client = await connect([node], { sign })
+it('a request goes unsigned with sign: false', async () => {
+  const node = await new PaperNodes().start()
+  const client = await connect([node], { sign: false })
   const call = codeOf(client.request('a'))
   await client.close()
   expect([await call, node.taken.length, node.got.length]).toEqual(['closed', 1, 0])
+})
+
+it('a node that claims to know no signed requests gets no unsigned one', async () => {
+  const old = await startServer()
+  onTestFinished(() => old.server.stop())
+  const quorum = await QuorumClient.connect([old.url])
+  onTestFinished(() => quorum.close())
+  for (const client of [await connect([old]), quorum]) expect(await codeOf(client.request('a'))).toBe('unsupported')
+  expect(old.taken).toEqual([])
 })
 
 describe('a QuorumClient', () => {

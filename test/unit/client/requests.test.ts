@@ -23,7 +23,7 @@ async function startNode(contract: Contract = () => undefined): Promise<{ server
 }
 
 async function connect(urls: string | string[], options: ClientOptions = {}): Promise<HotPocketClient> {
-  const client = await HotPocketClient.connect(urls, { minDelayMs: 5, ...options })
+  const client = await HotPocketClient.connect(urls, { minDelayMs: 5, sign: false, ...options })
   onTestFinished(() => client.close())
   return client
 }
@@ -131,7 +131,10 @@ describe('a user who trusts no single node', () => {
     const nodes = await Promise.all(
       texts.map((_, index) => startNode((request, user) => execute(index === 0 ? carry(request) : request, user)))
     )
-    const client = await QuorumClient.connect(nodes.map(({ url }) => url))
+    const client = await QuorumClient.connect(
+      nodes.map(({ url }) => url),
+      { sign: false }
+    )
     onTestFinished(() => client.close())
     await waitUntil('all connections', () => nodes.every(({ server }) => server.users().length === 1))
     await new Promise(setImmediate)
@@ -165,7 +168,7 @@ describe('a user who trusts no single node', () => {
     await expect(QuorumClient.connect([...urls, `${urls[1]}/`])).rejects.toThrow(/twice/)
     await expect(QuorumClient.connect(urls, { agree: 4 })).rejects.toThrow(/from 1 to 3/)
     await expect(QuorumClient.connect(urls, { agree: 3 })).rejects.toThrow(/fewer than 3 nodes/)
-    const client = await QuorumClient.connect(urls)
+    const client = await QuorumClient.connect(urls, { sign: false })
     expect(await client.request('a')).toBe('x')
     await client.close()
   })

@@ -1,8 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { encodeFrame, isFrame, splitFrames } from '../../../src/base/codec/frames.js'
-import { inputIdOf } from '../../../src/base/codec/input-id.js'
 import { type ClientOptions, HotPocketClient, type SubscribeOptions, webKeyTools } from '../../../src/client/node.js'
-import { unsignedBytesOf } from '../../../src/client/requests.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { connect, PaperNodes, silence } from './paper-nodes.js'
 
@@ -120,57 +117,13 @@ describe('send after a request', () => {
     await until(() => notices.length > 0)
     expect(notices).toMatchObject([{ notice: 'input_refused', input }])
   })
-
-  it('is named by the number that it returned, also if the request went unsigned', async () => {
-    const nodes = new PaperNodes()
-    const node = await nodes.start(nodes.run, { takesRequests: false })
-    const client = await connect([node], { notices: ['inputs_settled'] })
-    const heard: unknown[] = []
-    client.on('notice', ({ ids }) => heard.push(ids))
-    client.request('a').catch(() => {})
-    const number = client.send('b')
-    await until(() => node.taken.length === 2)
-    const idOf = (ordinal: number) => inputIdOf(client.publicKey, client.challenge!, ordinal, Buffer.from('b'))
-    node.server.notify(client.publicKey, { notice: 'inputs_settled', seq: 1, status: 'ok', ids: [idOf(1)] })
-    await until(() => heard.length > 0)
-    expect([textsOf(node)[1], heard]).toEqual(['b', [[idOf(number)]]])
-  })
 })
 
-describe('a request that fits into a message only without a signature', () => {
-  // Its frame takes the rest of the node's 65,536 bytes.
-  const LARGEST = 'x'.repeat(65_536 - unsignedBytesOf(Buffer.alloc(60_000)) + 60_000)
-
-  it('goes unsigned, after the outcome of earlier requests', async () => {
-    const nodes = new PaperNodes()
-    const takenMeanwhile: number[] = []
-    const node = await nodes.start(async (submission) => {
-      await new Promise((resolve) => setTimeout(resolve, 20))
-      takenMeanwhile.push(node.taken.length)
-      return nodes.run(submission)
-    })
-    const client = await connect([node])
-    const [, large] = [client.request('a'), client.request(LARGEST)]
-    await until(() => node.taken.length === 1)
-    const { content } = node.taken[0]!
-    expect([content.length, takenMeanwhile, nodes.executed]).toEqual([65_536, [0], [['a']]])
-    const { id } = splitFrames(content).find(isFrame)!
-    node.server.deliver(client.publicKey, encodeFrame({ id, kind: 'text', payload: Buffer.from('got it') }))
-    expect(await large).toBe('got it')
-  })
-
-  it.each([
-    ['it has one byte more', `${LARGEST}x`, {}, {}, false],
-    ['the client must sign', LARGEST, { sign: true }, {}, false],
-    ['a receipt is wanted', LARGEST, {}, { receipt: true }, false],
-    ['the network takes no unsigned inputs', LARGEST, {}, {}, true]
-  ])('is refused if %s', async (_, message, options, requestOptions, signedOnly) => {
-    const nodes = new PaperNodes()
-    const node = await nodes.start(nodes.run, { signedOnly })
-    const client = await connect([node], options)
-    await expect(client.request(message, requestOptions)).rejects.toThrow('this node takes at most')
-    expect([await client.request('a'), node.taken]).toEqual(['A', []])
-  })
+it('a request that fits into a message only without a signature is refused', async () => {
+  const node = await new PaperNodes().start()
+  const client = await connect([node])
+  await expect(client.request('x'.repeat(65_450))).rejects.toThrow('this node takes at most')
+  expect([await client.request('a'), node.taken]).toEqual(['A', []])
 })
 
 it('a signed answer comes only as the result of its request', async () => {

@@ -7,6 +7,7 @@ import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { blake3Hex, createKeyPair, Signer, verifySignature } from '../../../../src/base/crypto/index.js'
+import { connectQuorum, connectUser } from '../../../../src/cli/user/connect.js'
 import { Audience } from '../../../../src/users/hotpocket/audience.js'
 import { bsonCodec } from '../../../../src/users/hotpocket/bson-codec.js'
 import { serverProofBytes } from '../../../../src/users/hotpocket/handshake.js'
@@ -24,9 +25,9 @@ import { RawUser, startServer } from '../../../unit/users/helpers.js'
 
 const tls = createSelfSigned()
 
-async function start(limits: Partial<UserLimits> = {}, isCrowded = () => false) {
+async function start(limits: Partial<UserLimits> = {}, isCrowded = () => false, backend = echoBackend) {
   const audience = new Audience(() => {})
-  const protocol = createHotPocketProtocol(echoBackend, audience)
+  const protocol = createHotPocketProtocol(backend, audience)
   const started = await startServer({ limits, isCrowded, hotPocket: { port: 0, tls, protocol } })
   onTestFinished(() => started.server.stop())
   return { ...started, audience, hpUrl: started.server.status().hotPocketAddress as string }
@@ -47,6 +48,18 @@ async function logIn(url: string, fields: object = {}) {
   const message = (index: number) => waitUntil(`message ${index}`, () => messages[index])
   return { socket, line: (await upgraded)[0].socket, closed, messages, send, message }
 }
+
+it("the command line's requests become signed inputs", async () => {
+  const submit = vi.fn(echoBackend.submit)
+  const url = (await start({}, undefined, { ...echoBackend, submit })).hpUrl.replace('wss', 'ws')
+  for (const client of [await connectUser(url), await connectQuorum([url], {})]) {
+    submit.mockClear()
+    const request = client.request('a').catch((error) => error.code)
+    await waitUntil('the input', () => submit.mock.calls.length === 1)
+    await client.close()
+    expect(await request).not.toBe('unsupported')
+  }
+})
 
 describe('the handshake', () => {
   it.each(['wss', 'ws'])("proves the node's key over %s, and a user who leaves is forgotten", async (scheme) => {
