@@ -44,7 +44,7 @@ export class SealError extends Error {
 
 /** The options of `seal`. */
 export interface SealOptions {
-  /** What the data belongs to, such as `order/7`. `share` must name the same. It is not secret. */
+  /** What the data belongs to, such as `order/7`. Only data with a subject can be shared. It is not secret. */
   subject?: string
 }
 
@@ -133,13 +133,14 @@ export async function share(
   sealed: Blob | Uint8Array | ArrayBuffer | string,
   keyPairs: KeyPair | readonly KeyPair[],
   users: string | readonly string[],
-  options: SealOptions & UnsealOptions = {}
+  options: { subject: string } & UnsealOptions
 ): Promise<string> {
+  if (typeof options?.subject !== 'string') throw new TypeError('`share` needs the `subject` that `seal` got')
   const encrypter = encrypterFor(users)
   const { fileKey, stanzas } = await open(sealed, keyPairs, options.shares ?? [])
   const subjects = stanzas.filter(({ args }) => args[0] === SUBJECT).map(({ body }) => body)
-  if (String(subjects) !== String(options.subject === undefined ? [] : hashOf(options.subject)))
-    throw new SealError('bad_data', 'this was sealed for another subject, and may be a copy of other data')
+  if (String(subjects) !== String(hashOf(options.subject)))
+    throw new SealError('bad_data', 'this was sealed for another subject or none, and may be a copy of other data')
   return armor.encode(await encrypter.encrypt(fileKey))
 }
 

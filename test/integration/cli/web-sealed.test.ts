@@ -44,7 +44,7 @@ async function start() {
   await nora.request('enrol "North"')
   await eve.request('enrol "East"')
   const sealAs = async (user: typeof nora) =>
-    seal(new Blob(['terms']), (await user.request<{ keys: string[] }>('readers')).keys)
+    seal(new Blob(['terms']), (await user.request<{ keys: string[] }>('readers')).keys, { subject: 'order/1' })
   return { nora, sam, eve, sealAs }
 }
 
@@ -55,7 +55,7 @@ it('only a reader shares a file, and only with people who may read it', async ()
   await sam.request('enrol "South"')
   await nora.upload(file, 'attach')
   expect(await sam.read('describe')).toMatchObject({ waiting: [{ key: sam.key }], withoutReader: ['South'] })
-  const input = { version: 1, keys: [sam.key], share: await share(file, nora.keyPair, sam.key) }
+  const input = { version: 1, keys: [sam.key], share: await share(file, nora.keyPair, sam.key, { subject: 'order/1' }) }
   const shareAs = (user: typeof nora, change = {}) => user.request(`share ${JSON.stringify({ ...input, ...change })}`)
   await expect(shareAs(sam)).rejects.toThrow('Only somebody who can open')
   await expect(shareAs(nora, { keys: [eve.key] })).rejects.toThrow('readers have changed')

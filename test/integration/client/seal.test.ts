@@ -130,22 +130,26 @@ describe('a share', () => {
   })
 
   it('can be made only by a reader, and a false one hides no true one', async () => {
-    const sealed = await seal('terms', ada.publicKey)
-    const other = await share(await seal('other', eve.publicKey), eve, [eve.publicKey, bob.publicKey])
-    const shares = ['', await seal('no key', bob.publicKey), other, await share(sealed, ada, bob.publicKey)]
-    await expect(share(sealed, eve, eve.publicKey, { shares })).rejects.toMatchObject({ code: 'not_for_you' })
+    const sealed = await seal('terms', ada.publicKey, { subject })
+    const other = await share(await seal('other', eve.publicKey, { subject }), eve, bob.publicKey, { subject })
+    const shares = [
+      '',
+      await seal('no key', bob.publicKey),
+      other,
+      await share(sealed, ada, bob.publicKey, { subject })
+    ]
+    await expect(share(sealed, eve, eve.publicKey, { subject, shares })).rejects.toMatchObject({ code: 'not_for_you' })
     expect(await unseal(sealed, bob, { shares })).toBe('terms')
   })
 
-  it('can be made for a file that release 0.12 has sealed', async () => {
+  it('is refused for a file that release 0.12 has sealed without a subject, which still opens', async () => {
     const keys = fromRecoveryPhrase(`${'abandon '.repeat(23)}art`)
     const sealed = Buffer.from(
       'YWdlLWVuY3J5cHRpb24ub3JnL3YxCi0+IFgyNTUxOSByWlZUVW1SU1pGWHhCMWUzbjBFbEUwNThmS1RZbTg4bjFCYlp2Y1k4aG1VCmtKcnlyWWYwcytlZVhnbW82bjF3Zk5WZDFyT3dHUU1OZ2RtaGwwWncwS1UKLS0tIGVaS3JXcUxGeVF1eVNkWUkyT1FzRzg3d0ZHSjJGdURlMGxIK0ZrWmhvaUUKPQhltERi70hjM9WqdjRmSOlnHddQs0GOQz+dZVgKEy8L+YMUMQ==',
       'base64'
     )
-    const shares = [await share(sealed, keys, bob.publicKey)]
-    for (const reader of [keys, bob])
-      expect(Buffer.from(await unseal(sealed, reader, { shares })).toString()).toBe('terms')
+    await expect(share(sealed, keys, bob.publicKey, {} as never)).rejects.toThrow('needs the `subject`')
+    expect(Buffer.from(await unseal(sealed, keys)).toString()).toBe('terms')
   })
 
   it('is refused for a copy that is passed off as something else', async () => {
@@ -155,7 +159,6 @@ describe('a share', () => {
     const altered = Buffer.from(Buffer.from(bound).toString('latin1').replace(lineOf(bound), wanted), 'latin1')
     for (const copy of [bound, unbound, altered])
       await expect(share(copy, ada, eve.publicKey, { subject: 'order/8' })).rejects.toMatchObject({ code: 'bad_data' })
-    await expect(share(bound, ada, eve.publicKey)).rejects.toThrow('another subject')
   })
 })
 
