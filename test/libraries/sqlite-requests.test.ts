@@ -224,11 +224,11 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
       it('lets no array or object among the values shift the others, and checks text inside the SQL', async () => {
         const select = (values: string) => `return Object.values(db.prepare("select ?, ? + 0, '?'").get(${values}))`
         const answers = await start().run(
-          ...['1, 2', '[1, 2]', '1, []', '[], 2', '{}, 2', '[1]', '[1, [2]]'].map(select),
+          ...['1, 2', '[1, 2]', '1, []', '[], 2', '{}, 2', '[1]', '[1, [2]]', '1, [2]', '[], [1, 2]'].map(select),
           `return db.prepare('select ?1 + ?1 as a').get(${name === 'node:sqlite' ? '[2]' : '{ 1: 2 }'}).a`,
           `db.prepare("select '\\ud800'").get()`
         )
-        expect(answers).toEqual([[1, 2, '?'], [1, 2, '?'], ...Array(5).fill(FAILED), 4, FAILED])
+        expect(answers).toEqual([[1, 2, '?'], [1, 2, '?'], ...Array(7).fill(FAILED), 4, FAILED])
       })
 
       it("has the driver's own calls, and serves later ledgers through what the program keeps", async () => {

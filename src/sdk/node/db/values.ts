@@ -34,15 +34,15 @@ function toValue(value: unknown, link: Link): unknown {
 
 const isPlain = (value: unknown): boolean => value !== Object(value) || ArrayBuffer.isView(value)
 
-/** `node:sqlite` would skip a user's `[]` or `{}`, move the later values to the left, and store NULL for the last `?`. */
+/** `node:sqlite` would skip a user's `{}`, move the later values to the left, and store NULL for the last `?`. */
 function checkCount(sql: string, values: unknown[]): void {
-  const count = values.flat().filter(isPlain).length
+  const count = values.filter(isPlain).length
   if (sql.split('?').length - 1 <= count) return
   const marks = [...tokensOf(sql)].filter(({ text, end }) => text === '?' && !/\d/.test(sql.charAt(end)))
   if (marks.length > count) throw new RangeError('too few parameters: SQLite cannot hold an array or an object')
 }
 
-/** Throws if something else would come back. Looks into arrays and sets of named parameters. */
+/** Throws if something else would come back. Looks into lists and sets of named parameters. */
 export function toParameters(sql: string, values: unknown[], link: Link): unknown[] {
   if (values.every(Number.isFinite)) return values
   if (values.every(isPlain)) return values.map((value) => toValue(value, link))
@@ -50,7 +50,8 @@ export function toParameters(sql: string, values: unknown[], link: Link): unknow
   const given: unknown[] = values.length === 1 && Array.isArray(values[0]) ? values[0] : values
   const checked = given.map((value) => {
     if (isPlain(value)) return toValue(value, link)
-    if (given === values && Array.isArray(value)) return value.map((part) => toValue(part, link))
+    // better-sqlite3 would take the items of a user's array for values.
+    if (Array.isArray(value)) throw new TypeError('SQLite cannot hold an array: make text of it, or spread it')
     const named = Object.entries(value as object)
     const kind = Object(value).constructor?.name ?? 'Object'
     // `node:sqlite` would take a Date or a Map for an empty set of named parameters, and store NULL.
