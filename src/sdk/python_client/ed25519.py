@@ -5,6 +5,7 @@ client needs no package.
 from __future__ import annotations
 
 import hashlib
+import os
 from collections.abc import Callable
 
 
@@ -41,9 +42,10 @@ def _add_points(one: tuple[int, ...], other: tuple[int, ...]) -> tuple[int, int,
 
 
 def _times_base(scalar: int) -> bytes:
-    """Does the same additions for every scalar, and returns the encoded point."""
+    """Returns the encoded point. The time of Python's integers depends on their values, so the scalar is blinded."""
+    scalar += int.from_bytes(os.urandom(24), "little") * _ORDER
     total, power = (0, 1, 1, 0), (*_BASE, 1, _BASE[0] * _BASE[1] % _PRIME)
-    for bit in range(255):
+    for bit in range(446):
         total, power = (total, _add_points(total, power))[scalar >> bit & 1], _add_points(power, power)
     inverse = pow(total[2], _PRIME - 2, _PRIME)
     return (total[1] * inverse % _PRIME | (total[0] * inverse % _PRIME & 1) << 255).to_bytes(32, "little")
