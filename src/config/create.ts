@@ -88,6 +88,8 @@ function newConfig(options: CreateOptions, keys: KeyPair, isOutside: boolean): R
     restrict: true,
     // The key is part of the genesis, so a newer default would change the id of every network whose hp.cfg lacks it.
     wireversion: WIRE.newest,
+    // So is this one. A caller that names the version brings the genesis of an existing network.
+    ...(!Object.hasOwn(options.extra ?? {}, 'wireversion') && { strictanswers: 1 }),
     ip: '::',
     pubmaxsize: Math.min(NEW_MESSAGE_BYTES, Number(options.extra?.ledgerbytes) || NEW_MESSAGE_BYTES),
     tcpport: options.tcpport ?? 0,

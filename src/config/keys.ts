@@ -174,7 +174,7 @@ const networkKeys = {
   strictanswers: integerKey({
     ...agreed(CONFIG_RANGES.strictAnswers),
     unit: 'a switch',
-    doc: 'With 1, answers stay final with as many dishonest validators as the ledgers do. With five, six or eight validators, each answer then waits for the next ledger.'
+    doc: 'With 1, answers stay final with as many dishonest validators as the ledgers do. `new` writes 1. With 0, some networks answer one ledger sooner, such as those of five or six validators.'
   })
 }
 

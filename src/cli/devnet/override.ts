@@ -69,7 +69,7 @@ export function translateOverride(override: Keys): Override {
   }
   if (unused.length > 0) notes.push(`without effect here: ${unused.join(', ')}`)
   // HotPocket's clients give an input ten ledgers, so only HotPocket's pace lets it live as long as they expect.
-  const pace = { minroundtime: own.roundtime ?? keys.roundtime, wireversion: WIRE.newest }
+  const pace = { minroundtime: own.roundtime ?? keys.roundtime, wireversion: WIRE.newest, strictanswers: 1 }
   return { keys: { ...keys, ...pace, ...own }, notes }
 }
 

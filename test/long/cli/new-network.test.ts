@@ -44,7 +44,18 @@ it.for([
   expect(JSON.parse(await run('id', dir, '--json'))).toMatchObject({ networkId })
 })
 
-it('a new network of five answers without a second ledger', async () => {
+it('a network of five with strict answers gives each one only after the next ledger', async () => {
+  const cluster = await Cluster.start({ nodes: 5, contract: 'counter', config: { strictanswers: 1 } })
+  const { client } = await cluster.connect(0)
+  let lastSeq = Number.NEGATIVE_INFINITY
+  for (let count = 0; count < 10; count++) {
+    const { seq } = await client.requestRaw('add 1\n')
+    expect(seq).toBeGreaterThan(lastSeq + 1)
+    lastSeq = seq
+  }
+}, 300_000)
+
+it('a network of five without strict answers needs no second ledger', async () => {
   const cluster = await Cluster.start({ nodes: 5, contract: 'counter' })
   const { client } = await cluster.connect(0)
   // Each request follows the last answer. If that answer took a second ledger, no two requests could be in adjacent ledgers.

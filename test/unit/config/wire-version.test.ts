@@ -1,8 +1,7 @@
-import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { WIRE } from '../../../src/base/model/wire.js'
-import { agreedKeysOf, contractPaths, createContractDir, loadConfig } from '../../../src/config/index.js'
+import { agreedKeysOf, createContractDir, loadConfig } from '../../../src/config/index.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
 async function create(options: { unl?: string[]; extra?: Record<string, unknown> } = {}): Promise<string> {
@@ -11,16 +10,14 @@ async function create(options: { unl?: string[]; extra?: Record<string, unknown>
   return dir
 }
 
-it('a new network begins with the newest wire version', async () => {
-  expect((await loadConfig(await create())).consensus.wireVersion).toBe(WIRE.newest)
+it('a new network begins with the newest wire version, and with strict answers', async () => {
+  expect((await loadConfig(await create())).consensus).toMatchObject({ wireVersion: WIRE.newest, strictAnswers: 1 })
 })
 
 it.each([{}, { unsignedinputs: 'off' }, { strictanswers: 1 }])(
   'an hp.cfg with %j and no wireversion keeps its genesis, also at a node that joins',
   async (extra) => {
-    const dir = await create({ extra })
-    const path = contractPaths(dir).config
-    await writeFile(path, JSON.stringify({ ...JSON.parse(await readFile(path, 'utf8')), wireversion: undefined }))
+    const dir = await create({ extra: { ...extra, wireversion: undefined } })
     const { consensus } = await loadConfig(dir)
     expect(consensus.wireVersion).toBe('strictanswers' in extra ? WIRE.strictAnswers : undefined)
     const joined = await create({ unl: consensus.unl, extra: agreedKeysOf(consensus) })
