@@ -26,7 +26,6 @@ export type { RequestOptions } from './requests/client.js'
 export type { HandlerOptions, RequestHandler } from './requests/server.js'
 export { PENALTIES, type ScoreRule } from './scores.js'
 export type {
-  Ban,
   GossipHandler,
   GossipValidation,
   HelloInfo,

@@ -23,7 +23,6 @@ import type { RequestOptions } from './requests/client.js'
 import type { HandlerOptions, RequestHandler } from './requests/server.js'
 import type { ScoreRule } from './scores.js'
 import type {
-  Ban,
   GossipHandler,
   NetworkEvents,
   NetworkOptions,
@@ -257,13 +256,6 @@ export class Network {
   /** The time since this validator's link ended. By default, that since any validator's did, or since the start. */
   sinceLossMs(validator?: PublicKey): number {
     return this.#parts.losses.ageMs(validator)
-  }
-
-  bans(): Ban[] {
-    const nowMs = Date.now()
-    return this.#parts.scores.bans().map(({ publicKey, leftMs, reason }) => {
-      return { publicKey, peerId: toPeerId(publicKey).toString(), until: Math.round(nowMs + leftMs), reason }
-    })
   }
 
   /** Whether others can dial this node, and how it is reached otherwise. */

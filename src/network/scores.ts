@@ -21,9 +21,7 @@ export const PENALTIES = {
   'oversized-request': 10,
   'bad-request': 10,
   /** An answer that is provably not what was asked for. */
-  'wrong-answer': 34,
-  /** A key, address list or status that cannot be right. */
-  'bad-hello': 50
+  'wrong-answer': 34
 } as const
 
 export type ScoreRule = keyof typeof PENALTIES

@@ -43,9 +43,6 @@ export class SelfInfo {
   constructor(parts: SelfInfoParts) {
     this.#parts = parts
     this.#suffix = withPeerId('', parts.self).toString()
-    parts.events.on('self:addresses', () => {
-      if (!parts.tasks.signal.aborted) parts.events.emit('reachability', this.reachability())
-    })
   }
 
   /** The full multiaddrs at which other nodes can dial this node. */

@@ -167,14 +167,6 @@ export interface PeerInfo {
   banReason: string | null
 }
 
-export interface Ban {
-  publicKey: PublicKey
-  peerId: string
-  /** ms since the epoch. */
-  until: number
-  reason: string
-}
-
 export interface RelayInfo {
   publicKey: PublicKey
   peerId: string
@@ -243,8 +235,6 @@ export interface NetworkEvents {
   'peer:banned': { publicKey: PublicKey; reason: string }
   /** The peer is connected directly now, after it was through a relay. */
   'peer:direct': { publicKey: PublicKey; address: string }
-  /** Relays, port mappings or the answer to whether others can dial this node have changed. */
-  reachability: ReachabilityInfo
 }
 
 /** The node that a network serves. */

@@ -142,7 +142,6 @@ describe('gossip from a hostile peer', { timeout: 60_000 }, () => {
     expect(network.connected()).toEqual([honest.friend.network.publicKey])
     expect(network.subscribers('consensus')).toEqual([honest.friend.network.publicKey])
     expect(network.peer(attacker.publicKey)).toMatchObject({ connected: false, banReason: 'wrong-answer' })
-    expect(network.bans()).toMatchObject([{ publicKey: attacker.publicKey, reason: 'wrong-answer' }])
   })
 })
 

@@ -160,7 +160,7 @@ describe('scores', () => {
   it('keep a long ban however many strangers are banned for a while', () => {
     const scores = new PeerScores({ ...DEFAULT_LIMITS, maxKnownPeers: 3 })
     scores.ban('a', 24 * 3600 * 1000, 'banned by the operator')
-    for (const stranger of ['b', 'c', 'd', 'e']) scores.ban(stranger, DEFAULT_LIMITS.banMs, 'bad-hello')
+    for (const stranger of ['b', 'c', 'd', 'e']) scores.ban(stranger, DEFAULT_LIMITS.banMs, 'garbage')
     expect(scores.bans().map(({ publicKey }) => publicKey)).toEqual(['a', 'd', 'e'])
   })
 
