@@ -1,5 +1,6 @@
 /** The errors for a contract that could not be started, with advice for the operator on each common system error. */
 
+import { CodedError } from '../base/util/coded-error.js'
 import { errorCodeOf, messageOf } from '../base/util/thrown.js'
 import { checkShebang } from './shebang.js'
 
@@ -13,14 +14,8 @@ export type ContractErrorCode =
   | 'stopped'
 
 /** The contract could not be run at all. This is a fault of this node, and not a result of the execution. */
-export class ContractError extends Error {
-  readonly code: ContractErrorCode
-
-  constructor(code: ContractErrorCode, message: string) {
-    super(message)
-    this.name = 'ContractError'
-    this.code = code
-  }
+export class ContractError extends CodedError<ContractErrorCode> {
+  override readonly name = 'ContractError'
 }
 
 const REMEDIES: Record<string, string> = {

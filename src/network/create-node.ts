@@ -159,14 +159,10 @@ async function checkPort(host: string, port: number): Promise<void> {
   } catch (error) {
     const code = errorCodeOf(error)
     if (code === 'EADDRINUSE') {
-      throw new NetworkError('port-in-use', `port ${port} on ${host} is in use by another process`, { host, port })
+      throw new NetworkError('port-in-use', `port ${port} on ${host} is in use by another process`)
     }
     const words = code === 'EADDRNOTAVAIL' ? 'the address does not belong to this machine' : String(code ?? error)
-    throw new NetworkError('listen-failed', `cannot listen on ${host} port ${port}: ${words}`, {
-      host,
-      port,
-      cause: error
-    })
+    throw new NetworkError('listen-failed', `cannot listen on ${host} port ${port}: ${words}`, { cause: error })
   }
   await new Promise<void>((resolve) => server.close(() => resolve()))
 }

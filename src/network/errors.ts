@@ -2,6 +2,7 @@
  * The errors of the network layer: `NetworkError` for its own operations, and `RequestError` for a request to a peer.
  */
 
+import { CodedError } from '../base/util/coded-error.js'
 import { messageOf } from '../base/util/thrown.js'
 
 export type NetworkErrorCode =
@@ -18,19 +19,8 @@ export type NetworkErrorCode =
   | 'unreachable'
 
 /** An error of the network layer; `code` says which, the message is a sentence for the operator. */
-export class NetworkError extends Error {
+export class NetworkError extends CodedError<NetworkErrorCode> {
   override readonly name = 'NetworkError'
-  readonly code: NetworkErrorCode
-  /** Set for 'port-in-use' and 'listen-failed'. */
-  readonly host?: string
-  readonly port?: number
-
-  constructor(code: NetworkErrorCode, message: string, where: { host?: string; port?: number; cause?: unknown } = {}) {
-    super(message, where.cause === undefined ? undefined : { cause: where.cause })
-    this.code = code
-    if (where.host !== undefined) this.host = where.host
-    if (where.port !== undefined) this.port = where.port
-  }
 }
 
 const REQUEST_ERROR_CODES = [

@@ -155,8 +155,7 @@ export function publicFirst(addresses: readonly string[]): string[] {
 
 export function listenAddress(host: string, port: number, kind: 'ws' | 'tcp'): string {
   const family = isIP(host)
-  if (family === 0)
-    throw new NetworkError('bad-address', `${JSON.stringify(host)} is not an IP address to listen on`, { host })
+  if (family === 0) throw new NetworkError('bad-address', `${JSON.stringify(host)} is not an IP address to listen on`)
   return `/ip${family}/${host}/tcp/${port}${kind === 'ws' ? '/ws' : ''}`
 }
 

@@ -5,6 +5,8 @@
  * `not-proven`: the given ledgers do not follow from the genesis. `io`: a disk operation failed. `unmerged`: damage
  * prevents writes until the next start repairs it. `closed`: the store was used after `close`.
  */
+import { CodedError } from '../../base/util/coded-error.js'
+
 export type LedgerStoreErrorCode =
   | 'locked'
   | 'damaged'
@@ -18,14 +20,8 @@ export type LedgerStoreErrorCode =
   | 'unmerged'
   | 'closed'
 
-export class LedgerStoreError extends Error {
+export class LedgerStoreError extends CodedError<LedgerStoreErrorCode> {
   override readonly name = 'LedgerStoreError'
-  readonly code: LedgerStoreErrorCode
-
-  constructor(code: LedgerStoreErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options)
-    this.code = code
-  }
 }
 
 /** What an operator can do about a broken store. */

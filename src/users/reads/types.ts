@@ -2,7 +2,9 @@
  * The interface through which the user protocols run reads. A read is a query that runs the contract on this node
  * alone, without consensus and without changing the state. `src/users/reads/service` implements it.
  */
+
 import type { PublicKey } from '../../base/model/index.js'
+import { CodedError } from '../../base/util/coded-error.js'
 
 /**
  * - `off`: this node serves no reads.
@@ -13,14 +15,8 @@ import type { PublicKey } from '../../base/model/index.js'
 export type ReadErrorCode = 'off' | 'busy' | 'unavailable' | 'failed'
 
 /** Why a read has no answer. The message is for the user, and names no local paths. */
-export class ReadError extends Error {
+export class ReadError extends CodedError<ReadErrorCode> {
   override readonly name = 'ReadError'
-  readonly code: ReadErrorCode
-
-  constructor(code: ReadErrorCode, message: string) {
-    super(message)
-    this.code = code
-  }
 }
 
 /** The mark on the data of a node that is cut off from its network. */

@@ -3,9 +3,11 @@
  * emits sockets, requests and upgrades to `Listener`. A port can accept both TLS and plain connections, which it
  * distinguishes by their first byte.
  */
+
 import { createServer, type Server as HttpServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
+import { CodedError } from '../../base/util/coded-error.js'
 import { internalsOf } from '../../base/util/internals.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { hasBody } from '../http/body.js'
@@ -43,14 +45,8 @@ export interface PortEvents {
 }
 
 /** Why the server could not listen; `message` names the address and the remedy. */
-export class ListenError extends Error {
+export class ListenError extends CodedError<string> {
   override readonly name = 'ListenError'
-  readonly code: string
-
-  constructor(code: string, message: string) {
-    super(message)
-    this.code = code
-  }
 }
 
 /** Browsers send all cookies of a host, to each of its ports and with WebSockets too. */

@@ -114,13 +114,13 @@ describe('a node', { timeout: 60_000 }, () => {
     for (const listen of [{ wsPort: port }, { tcpPort: port }]) {
       const error = await startNode(createKeyPair(), { listen }).catch((reason: unknown) => reason)
       expect(error).toBeInstanceOf(NetworkError)
-      expect(error).toMatchObject({ code: 'port-in-use', host: '127.0.0.1', port })
+      expect(error).toMatchObject({ code: 'port-in-use', message: expect.stringContaining(`${port} on 127.0.0.1`) })
     }
     expect(
       await startNode(createKeyPair(), { listen: { host: '203.0.113.7', wsPort: 4 } }).catch((e) => e)
     ).toMatchObject({
       code: 'listen-failed',
-      host: '203.0.113.7'
+      message: expect.stringContaining('203.0.113.7')
     })
   })
 
