@@ -7,52 +7,37 @@ import type { PublicKey } from '../../base/model/index.js'
 import type { FailedDial } from '../dial-outcome.js'
 
 /** A node to reach, by key, or by a configured address whose key we do not know yet. */
-export interface Target {
+export class Target {
   /** The key, or the transport while the key is unknown. */
-  id: string
-  key: PublicKey | null
-  failures: number
+  readonly id: string
+  readonly key: PublicKey | null
+  failures = 0
   /** How often a due dial has waited for a connection that was under way. */
-  yields: number
+  yields = 0
   /**
    * No dial starts before this time, for example during a ban. All times here are by performance.now(), except `atMs`.
    */
-  notBeforeMs: number
-  timer: NodeJS.Timeout | null
-  dialling: boolean
+  notBeforeMs = 0
+  timer: NodeJS.Timeout | null = null
+  dialling = false
   /** The addresses tried in the running attempt. A fixed `current` address is not aborted for a better one. */
-  tried: Set<string>
+  readonly tried = new Set<string>()
   /** Its addresses at which another node has been met since the peer was lost. */
-  taken: Set<string>
-  current: { transport: string; turn: AbortController; isFixed: boolean } | null
+  readonly taken = new Set<string>()
+  current: { transport: string; turn: AbortController; isFixed: boolean } | null = null
   /** When the peer went out of reach. */
-  lostMs: number
+  lostMs = performance.now()
   /** When the period of quick retries began. */
-  eagerMs: number
+  eagerMs = performance.now()
   /** When a newly reported address last reset the backoff. */
-  newsMs: number
-  lastError: { text: string; atMs: number } | null
+  newsMs = 0
+  lastError: { text: string; atMs: number } | null = null
   /** The last failure of each address since the peer was connected, oldest first. */
-  failedDials: FailedDial[]
-}
+  failedDials: FailedDial[] = []
 
-export function createTarget(id: string, key: PublicKey | null): Target {
-  return {
-    id,
-    key,
-    failures: 0,
-    yields: 0,
-    notBeforeMs: 0,
-    timer: null,
-    dialling: false,
-    tried: new Set(),
-    taken: new Set(),
-    current: null,
-    lostMs: performance.now(),
-    eagerMs: performance.now(),
-    newsMs: 0,
-    lastError: null,
-    failedDials: []
+  constructor(id: string, key: PublicKey | null) {
+    this.id = id
+    this.key = key
   }
 }
 

@@ -24,7 +24,7 @@ import { backoffMs, maxConcurrentDials, type Rank, rankOf } from './backoff.js'
 import { dialOnce } from './dial-once.js'
 import { type Candidate, DialOrder, MAX_UNCONFIRMED_IN_A_ROW } from './dial-order.js'
 import { DialQueue } from './dial-queue.js'
-import { createTarget, explainNoAddress, NO_ADDRESS, type Target } from './dial-target.js'
+import { explainNoAddress, NO_ADDRESS, Target } from './dial-target.js'
 import { shouldYield, type TurnParts, Turns } from './turns.js'
 
 export interface DialerParts extends TurnParts {
@@ -245,7 +245,7 @@ export class Dialer {
     let target = this.#targets.get(id)
     if (target === undefined) {
       if (this.#targets.size >= this.#parts.limits.maxKnownPeers) this.#evictOldest()
-      target = createTarget(id, key)
+      target = new Target(id, key)
       this.#targets.set(id, target)
     }
     return target
@@ -387,7 +387,7 @@ export class Dialer {
     const { peers, book } = this.#parts
     const isKnown = target.taken.has(transport) || peers.findByAddress(transport) !== null
     if (isKnown || target.key === null || !this.#isTrusted(target) || relayOf(transport) !== null) return true
-    const stranger = createTarget(transport, null)
+    const stranger = new Target(transport, null)
     const met = await dialOnce(this.#parts, this.#targets, stranger, multiaddr(transport))
     if (met.self) book.tradedWith(target.key)
     const isRefused = stranger.notBeforeMs > performance.now()

@@ -28,56 +28,40 @@ export interface Peer {
   ready: boolean
 }
 
-export interface Link {
-  connection: Connection
-  publicKey: PublicKey
+export class Link {
+  readonly connection: Connection
+  readonly publicKey: PublicKey
   /** Every byte goes through a relay. */
-  relayed: boolean
+  readonly relayed: boolean
   /** Both times are of `activeNow`. */
-  openedMs: number
-  verifiedMs: number | null
+  readonly openedMs = activeNow()
+  verifiedMs: number | null = null
   /** The shortest round trip of a ping. */
   minLatencyMs?: number
-  helloStarted: boolean
+  helloStarted = false
   /** The connection is being closed, and nothing more is accepted from it. */
-  isLeaving: boolean
+  isLeaving = false
   /** Counts the streams that the peer opened before hello was complete. */
-  earlyStreams: number
-  clockOffsetMs: number
+  earlyStreams = 0
+  clockOffsetMs = 0
+  settle!: (key: PublicKey | null) => void
   /** Resolves with the peer's key once hello has succeeded, or with null if the link closes first. */
-  admitted: Promise<PublicKey | null>
-  settle: (key: PublicKey | null) => void
-  /** True if this node's hello on the link reported no other working connection. */
-  saidAlone: boolean
-  /** The status that this node sent in its hello on the link, until a status request replaces it. */
-  greeting: PeerStatus | null
-  /** The field `observed` of the peer's hello on this link. */
-  observed: string
-  /** Cancels the hello timeout. */
-  cancelTimer: () => void
-}
-
-export function createLink(connection: Connection, publicKey: PublicKey): Link {
-  let settle!: Link['settle']
-  const admitted = new Promise<PublicKey | null>((resolve) => {
-    settle = resolve
+  readonly admitted = new Promise<PublicKey | null>((resolve) => {
+    this.settle = resolve
   })
-  return {
-    connection,
-    publicKey,
-    relayed: isRelayed(connection.remoteAddr.toString()),
-    openedMs: activeNow(),
-    verifiedMs: null,
-    helloStarted: false,
-    isLeaving: false,
-    earlyStreams: 0,
-    clockOffsetMs: 0,
-    admitted,
-    settle,
-    saidAlone: false,
-    greeting: null,
-    observed: '',
-    cancelTimer: () => {}
+  /** True if this node's hello on the link reported no other working connection. */
+  saidAlone = false
+  /** The status that this node sent in its hello on the link, until a status request replaces it. */
+  greeting: PeerStatus | null = null
+  /** The field `observed` of the peer's hello on this link. */
+  observed = ''
+  /** Cancels the hello timeout. */
+  cancelTimer = (): void => {}
+
+  constructor(connection: Connection, publicKey: PublicKey) {
+    this.connection = connection
+    this.publicKey = publicKey
+    this.relayed = isRelayed(connection.remoteAddr.toString())
   }
 }
 

@@ -19,7 +19,7 @@ import type { PeerScores, ScoreRule } from '../scores.js'
 import type { HelloInfo, PeerStatus } from '../types.js'
 import { silenceOf } from './delay.js'
 import { sayGoodbye } from './goodbye.js'
-import { createLink, type Link, type Peer, statusOf } from './link.js'
+import { Link, type Peer, statusOf } from './link.js'
 import { PeerNotes } from './peer-notes.js'
 
 export interface PeersParts extends Context {
@@ -178,7 +178,7 @@ export class Peers {
 
   /** Registers a new connection, which is aborted unless it passes hello in time. */
   open(connection: Connection, publicKey: PublicKey): Link {
-    const link = createLink(connection, publicKey)
+    const link = new Link(connection, publicKey)
     link.cancelTimer = setActiveTimeout(() => {
       this.notes.remember(publicKey, 'the peer did not complete hello in time')
       this.#parts.log.info({ peer: publicKey }, 'a peer did not complete the handshake in time, and is disconnected')

@@ -104,17 +104,17 @@ export interface ScanOptions {
   normalise: 'nothing' | 'modes' | 'all'
 }
 
-export interface ScanStats {
-  entries: number
-  bytes: number
+export class ScanStats {
+  entries = 0
+  bytes = 0
   /** Entries whose stat data were read. */
-  checkedEntries: number
+  checkedEntries = 0
   /** Files whose content was read. */
-  hashedFiles: number
-  hashedBytes: number
+  hashedFiles = 0
+  hashedBytes = 0
   /** The part of those files and bytes that was read because of the node's own writes. */
-  patchedFiles: number
-  patchedBytes: number
+  patchedFiles = 0
+  patchedBytes = 0
 }
 
 const { S_IFMT, S_IFREG, S_IFDIR, S_IFLNK } = fs.constants
@@ -170,15 +170,7 @@ const KINDS: ReadonlyMap<number, string> = new Map([
 
 /** One walk over a directory tree. Reads only what changed since `options.last`. */
 export class Scanner {
-  readonly stats: ScanStats = {
-    entries: 0,
-    bytes: 0,
-    checkedEntries: 0,
-    hashedFiles: 0,
-    hashedBytes: 0,
-    patchedFiles: 0,
-    patchedBytes: 0
-  }
+  readonly stats = new ScanStats()
   readonly foreign: ForeignEntry[] = []
   /** The latest ctime that an entry had before the scan could normalise it. */
   newestCtimeNs = 0n
