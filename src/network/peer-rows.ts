@@ -96,7 +96,7 @@ export function describePeer(key: PublicKey, sources: PeerRowSources): PeerInfo 
     isResponsive: peers.isResponsive(key),
     connections: peer?.links.length ?? 0,
     ...(peer === undefined ? { ...describeAbsence(key, dialer), ...sightings.get(key) } : describeConnection(peer)),
-    lastWireVersion: peers.notes.wireVersion(key),
+    lastWireVersion: peers.notes.wireVersions.get(key) ?? null,
     addresses: contacts.of(key),
     score: Math.round(scores.get(key)),
     bytesIn: bytes.in,

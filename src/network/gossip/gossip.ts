@@ -49,6 +49,7 @@ export class Gossip implements Startable {
   /** The key of each peer id. */
   readonly #keys = new Map<string, PublicKey>()
   #pubsub: Pubsub
+  /** gossipsub's `publish` takes a few microtasks, in which a later message must not overtake. */
   readonly #sending = new Mutex()
   /** The wall clock minus the monotonic clock. */
   #clockAheadMs = Date.now() - performance.now()
@@ -96,13 +97,13 @@ export class Gossip implements Startable {
       throw new NetworkError('too-large', `a gossip message may have ${max} bytes; this one has ${content.byteLength}`)
     }
     const data = encodeMessage(topic, content, resend)
-    await this.#inOrder(() => this.#pubsub.publish(this.#topics[topic], data))
+    await this.#sending.run(() => this.#pubsub.publish(this.#topics[topic], data))
   }
 
   /** Sends a published message to a subscriber that came too late for it. */
   repeatTo(peer: PublicKey, topic: Topic, content: Uint8Array): void {
     const data = encodeMessage(topic, content, false)
-    void this.#inOrder(() => this.#sendTo([peer], topic, data))
+    void this.#sending.run(() => this.#sendTo([peer], topic, data))
   }
 
   /** Returns false if the peer has no gossip stream. The peer's node emits 'peer:tip'. */
@@ -222,11 +223,6 @@ export class Gossip implements Startable {
     })
     // The peer may have reset our stream as well.
     this.followPrimary(from.peer.publicKey)
-  }
-
-  /** gossipsub's `publish` takes a few microtasks, in which a later message must not overtake. */
-  async #inOrder(send: () => unknown): Promise<void> {
-    await this.#sending.run(send)
   }
 
   /** gossipsub has no call that sends to chosen peers. */

@@ -142,9 +142,9 @@ export function findDifferences(ours: Genesis, theirs: Genesis): string[] {
   return found.length === 0 ? ['network id'] : found
 }
 
-function sentence(whose: string, things: string[]): string {
+function sayDiffering(things: string[]): string {
   const list = things.length === 1 ? things[0] : `${things.slice(0, -1).join(', ')} and ${things.at(-1)}`
-  return `${whose} ${list} ${things.length === 1 ? 'differs' : 'differ'}`
+  return `your ${list} ${things.length === 1 ? 'differs' : 'differ'}`
 }
 
 /** Returns the refusal for a peer with an incompatible version or of another network, or null. */
@@ -155,7 +155,7 @@ export function judgeHello(ours: HelloInfo, theirs: HelloInfo): HelloDecision | 
   if (gap !== null) return { accepted: false, code: 'version', reason: gap }
   const differences = findDifferences(ours, theirs)
   if (differences.length === 0) return null
-  return { accepted: false, code: 'other-network', reason: sentence('your', differences) }
+  return { accepted: false, code: 'other-network', reason: sayDiffering(differences) }
 }
 
 /** Why hello failed, in words for the operator of this node. */

@@ -20,13 +20,14 @@ export class PeerNotes {
   /** The counters survive a reconnect. */
   readonly #bytes: BoundedMap<PublicKey, { in: number; out: number }>
   readonly #lastErrors: BoundedMap<PublicKey, LastError>
-  readonly #wireVersions: BoundedMap<PublicKey, number>
+  /** The newest wire version that each peer spoke in its last hello. */
+  readonly wireVersions: BoundedMap<PublicKey, number>
   readonly #loggedReasons = new BoundedMap<string, true>(MAX_TOLD_REASONS)
 
   constructor(max: number) {
     this.#bytes = new BoundedMap(max)
     this.#lastErrors = new BoundedMap(max)
-    this.#wireVersions = new BoundedMap(max)
+    this.wireVersions = new BoundedMap(max)
   }
 
   bytes(peer: PublicKey): { in: number; out: number } {
@@ -63,15 +64,6 @@ export class PeerNotes {
 
   forgetError(peer: PublicKey): void {
     this.#lastErrors.delete(peer)
-  }
-
-  /** The newest wire version that the peer spoke in its last hello. */
-  wireVersion(peer: PublicKey): number | null {
-    return this.#wireVersions.get(peer) ?? null
-  }
-
-  rememberWireVersion(peer: PublicKey, version: number): void {
-    this.#wireVersions.set(peer, version)
   }
 
   /** Returns true only the first time, so that a warning is logged once. */

@@ -155,7 +155,7 @@ export class Greeter {
         publicKey,
         (ours, theirs) => {
           link.clockOffsetMs = theirs.timeMs - Date.now()
-          this.#parts.peers.notes.rememberWireVersion(theirs.publicKey, newestOf(theirs))
+          this.#parts.peers.notes.wireVersions.set(theirs.publicKey, newestOf(theirs))
           // Any other refusal would tell a stranger how its guesses about the network differ from the truth.
           return isStranger ? RESTRICTED : this.#decide(ours, theirs, remoteOf(link.connection))
         },

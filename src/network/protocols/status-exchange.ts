@@ -9,10 +9,10 @@
  * one is followed by a full status.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import { bytesToHex, checkInteger } from '../../base/codec/canonical.js'
 import { Status } from '../../base/codec/pb/network.js'
 import type { PublicKey } from '../../base/model/index.js'
+import { pause } from '../../base/util/pause.js'
 import { PeerRates } from '../../base/util/rates/peer-rates.js'
 import type { Context } from '../context.js'
 import type { Liveness } from '../dialing/liveness.js'
@@ -280,7 +280,7 @@ export class StatusExchange {
         if (this.#parts.tasks.signal.aborted) return
         log.debug({ err: error, peer }, 'a peer did not take our status')
       }
-      await delay(limits.statusIntervalMs, undefined, { signal: this.#parts.tasks.signal }).catch(() => {})
+      await pause(limits.statusIntervalMs, this.#parts.tasks.signal)
       if (this.#parts.tasks.signal.aborted) return
     }
   }

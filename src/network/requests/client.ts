@@ -137,7 +137,8 @@ export class RequestClient {
       finished = true
     } catch (error) {
       const failure = toRequestError(error, whole, opening)
-      if (failure.code === 'bad-response' || failure.code === 'too-large') this.#reportAnswer(peer, name, failure)
+      const isWrong = (failure.code === 'bad-response' || failure.code === 'too-large') && failure.cause !== REMOTE
+      if (isWrong) this.#parts.peers.report(peer, 'wrong-answer', `${name}: ${failure.message}`)
       throw failure
     } finally {
       opening.clear()
@@ -147,11 +148,6 @@ export class RequestClient {
         else stream.abort(new Error('the request was given up'))
       }
     }
-  }
-
-  #reportAnswer(peer: PublicKey, name: string, failure: RequestError): void {
-    const remote = failure.cause === REMOTE
-    if (!remote) this.#parts.peers.report(peer, 'wrong-answer', `${name}: ${failure.message}`)
   }
 
   /**
