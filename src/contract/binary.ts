@@ -3,6 +3,7 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import { basename, dirname, isAbsolute, resolve } from 'node:path'
 import { adviseOnNotExecutable, findInPath } from '../base/util/executable.js'
+import { orElse } from '../base/util/thrown.js'
 import { ContractError } from './errors.js'
 
 /**
@@ -14,7 +15,8 @@ export function resolveBinary(dir: string, binary: string, searchPath: string): 
     throw new ContractError('binary-missing', 'no contract binary is named: set "binary" in hp.cfg')
   }
   const own = isAbsolute(binary) ? binary : resolve(dir, binary)
-  const found = isFile(own) ? own : binary.includes('/') ? null : findInPath(binary, searchPath)
+  const isFile = orElse(() => statSync(own).isFile(), false)
+  const found = isFile ? own : binary.includes('/') ? null : findInPath(binary, searchPath)
   if (found === null) {
     throw new ContractError(
       'binary-missing',
@@ -30,14 +32,6 @@ export function resolveBinary(dir: string, binary: string, searchPath: string): 
     )
   }
   return found
-}
-
-function isFile(path: string): boolean {
-  try {
-    return statSync(path).isFile()
-  } catch {
-    return false
-  }
 }
 
 /** A shell exits with these codes when it cannot execute or find a command. */

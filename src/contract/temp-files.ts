@@ -6,7 +6,6 @@ import {
   existsSync,
   fstatSync,
   openSync,
-  readSync,
   unlinkSync,
   writeSync,
   writevSync
@@ -15,6 +14,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { measureDisk, measureSizedDisk } from '../base/system/disk-room.js'
 import { type BoundLibc, hasCalls, type Libc } from '../base/system/libc.js'
+import { readAtSync } from '../base/util/file-io.js'
+import { withFd } from '../base/util/files.js'
 import { errorCodeOf } from '../base/util/thrown.js'
 
 /** O_TMPFILE of Linux (a file without a name), which node:fs does not list. O_DIRECTORY has another value on ARM64. */
@@ -134,23 +135,12 @@ export function readWhole(fd: number, size = fstatSync(fd).size): Uint8Array {
   } catch (error) {
     if (errorCodeOf(error) !== 'EINVAL') throw error
   }
-  const own = openAgain(fd)
-  try {
-    return readFirst(own, size)
-  } finally {
-    closeSync(own)
-  }
+  return withFd(openAgain(fd), (own) => readFirst(own, size))
 }
 
 function readFirst(fd: number, size: number): Uint8Array {
   const content = Buffer.allocUnsafeSlow(size)
-  let offset = 0
-  while (offset < size) {
-    const count = readSync(fd, content, offset, size - offset, offset)
-    if (count === 0) break
-    offset += count
-  }
-  return content.subarray(0, offset)
+  return content.subarray(0, readAtSync(fd, content, 0))
 }
 
 export function closeQuietly(fd: number): void {

@@ -1,5 +1,5 @@
 /** Small file operations that many parts need. durable-file.ts has the writes that survive a power cut. */
-import type { Stats } from 'node:fs'
+import fs, { type Stats } from 'node:fs'
 import { type FileHandle, lchown, lstat, mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { errorCodeOf } from './thrown.js'
@@ -15,6 +15,15 @@ export async function withOpen<Resource extends { close(): Promise<void> }, T>(
     return await use(resource)
   } finally {
     await resource.close()
+  }
+}
+
+/** Like `withOpen`, for synchronous work on a descriptor. */
+export function withFd<T>(fd: number, use: (fd: number) => T): T {
+  try {
+    return use(fd)
+  } finally {
+    fs.closeSync(fd)
   }
 }
 

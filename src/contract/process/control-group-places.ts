@@ -6,7 +6,7 @@
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { BoundLibc } from '../../base/system/libc.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { errorCodeOf, orElse } from '../../base/util/thrown.js'
 import { withSpareDescriptor } from './spare-descriptor.js'
 
 export interface ControlGroupRoots {
@@ -60,13 +60,8 @@ export function findPlaces(
 
 /** Returns the non-empty lines of a file, or none if it cannot be read. */
 export function readLines(path: string): string[] {
-  try {
-    return withSpareDescriptor(() => readFileSync(path, 'latin1'))
-      .split('\n')
-      .filter((line) => line !== '')
-  } catch {
-    return []
-  }
+  const text = orElse(() => withSpareDescriptor(() => readFileSync(path, 'latin1')), '')
+  return text.split('\n').filter((line) => line !== '')
 }
 
 /** True when the directory is there afterwards. */

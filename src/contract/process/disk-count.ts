@@ -2,7 +2,6 @@
 
 import {
   chmodSync,
-  closeSync,
   constants,
   type Dir,
   type Dirent,
@@ -17,7 +16,8 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { usesLinux } from '../../base/system/platform.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { withFd } from '../../base/util/files.js'
+import { errorCodeOf, orElse } from '../../base/util/thrown.js'
 
 /** These folders hold the program and the node's own files. */
 const NOT_COUNTED = new Set(['bin', 'cfg', 'hist', 'log'])
@@ -88,24 +88,15 @@ function openUp(dir: string): void {
     return
   }
   // The mode is set through a descriptor, because the contract could swap in a symlink.
-  const fd = openSync(dir, O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW)
-  try {
+  withFd(openSync(dir, O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW), (fd) => {
     if (isClosed(fstatSync(fd))) chmodSync(`/proc/self/fd/${fd}`, 0o700)
-  } finally {
-    closeSync(fd)
-  }
+  })
 }
 
 const isClosed = ({ mode }: Stats): boolean => (mode & 0o500) !== 0o500
 
 /** Null at the end, and where it cannot be read further. */
-function readNext(dir: Dir): Dirent | null {
-  try {
-    return dir.readSync()
-  } catch {
-    return null
-  }
-}
+const readNext = (dir: Dir): Dirent | null => orElse(() => dir.readSync(), null)
 
 function blocksOf(path: string): number {
   try {
@@ -116,12 +107,8 @@ function blocksOf(path: string): number {
 }
 
 function* countUnlinked(pids: readonly number[], dir: string): Generator<void, Counted> {
-  let device: number
-  try {
-    device = statSync(dir).dev
-  } catch {
-    return { bytes: 0, isWhole: true }
-  }
+  const device = orElse(() => statSync(dir).dev, null)
+  if (device === null) return { bytes: 0, isWhole: true }
   const files = new Map<number, number>()
   let isWhole = true
   let entriesSeen = 0

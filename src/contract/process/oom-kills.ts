@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { usesLinux } from '../../base/system/platform.js'
+import { orElse } from '../../base/util/thrown.js'
 
 /**
  * Counts the processes that the kernel's OOM killer has killed, in any control group of the machine. An unchanged count
@@ -8,10 +9,6 @@ import { usesLinux } from '../../base/system/platform.js'
  */
 export function countOomKills(): number | null {
   if (!usesLinux()) return null
-  try {
-    const count = /^oom_kill (\d+)$/m.exec(readFileSync('/proc/vmstat', 'latin1'))?.[1]
-    return count === undefined ? null : Number(count)
-  } catch {
-    return null
-  }
+  const count = /^oom_kill (\d+)$/m.exec(orElse(() => readFileSync('/proc/vmstat', 'latin1'), ''))?.[1]
+  return count === undefined ? null : Number(count)
 }

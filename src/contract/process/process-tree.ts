@@ -3,9 +3,11 @@
  * and kills contracts polls these functions, so they are cheap, and tolerate a process that exits meanwhile.
  */
 
-import { closeSync, openSync, readdirSync, readSync } from 'node:fs'
+import { openSync, readdirSync, readSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { usesLinux } from '../../base/system/platform.js'
+import { withFd } from '../../base/util/files.js'
+import { orElse } from '../../base/util/thrown.js'
 import { withSpareDescriptor } from './spare-descriptor.js'
 
 /** Linux gives CPU times in /proc in units of USER_HZ, which is 100 on every architecture that Node runs on. */
@@ -177,48 +179,28 @@ function pageBytes(): number {
 
 /** The kernel walks the pages of every mapping that is read, so the whole file would take milliseconds. */
 function readFirstMapping(): string {
-  try {
-    return withSpareDescriptor(() => {
-      const fd = openSync('/proc/self/smaps', 'r')
-      try {
-        const bytes = Buffer.alloc(MAPPING_BYTES_MAX)
-        return bytes.toString('latin1', 0, readSync(fd, bytes))
-      } finally {
-        closeSync(fd)
-      }
-    })
-  } catch {
-    return ''
-  }
+  return (
+    readProc('/proc/self/smaps', (fd) => {
+      const bytes = Buffer.alloc(MAPPING_BYTES_MAX)
+      return bytes.toString('latin1', 0, readSync(fd, bytes))
+    }) ?? ''
+  )
 }
 
-function readProc(path: string): string | null {
-  try {
-    return withSpareDescriptor(() => readLines(path))
-  } catch {
-    return null
-  }
+function readProc(path: string, read = readLines): string | null {
+  return orElse(() => withSpareDescriptor(() => withFd(openSync(path, 'r'), read)), null)
 }
 
 /** The kernel fills a page with whole entries for each read, so a read of less than half a page was the last. */
-function readLines(path: string): string {
-  const fd = openSync(path, 'r')
-  try {
-    let text = ''
-    for (;;) {
-      const bytes = readSync(fd, page)
-      text += page.toString('latin1', 0, bytes)
-      if (bytes < page.length / 2) return text
-    }
-  } finally {
-    closeSync(fd)
+function readLines(fd: number): string {
+  let text = ''
+  for (;;) {
+    const bytes = readSync(fd, page)
+    text += page.toString('latin1', 0, bytes)
+    if (bytes < page.length / 2) return text
   }
 }
 
 function readDir(path: string): string[] {
-  try {
-    return withSpareDescriptor(() => readdirSync(path))
-  } catch {
-    return []
-  }
+  return orElse(() => withSpareDescriptor(() => readdirSync(path)), [])
 }

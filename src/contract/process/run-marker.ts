@@ -1,6 +1,8 @@
 import { closeSync, constants, openSync, readFileSync, readlinkSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { withFd } from '../../base/util/files.js'
+import { orElse } from '../../base/util/thrown.js'
 import { openOwnFile } from '../log-files.js'
 import { GONE_WAIT_MS, sendKill } from './kill.js'
 import { ProcessGroup } from './process-group.js'
@@ -73,18 +75,9 @@ export class RunMarker {
   }
 
   #read(): { pid: number; startTicks: number; scope: string | null } | null {
-    let text: string
-    try {
-      // Never waits for a named pipe that a contract has put there.
-      const fd = openSync(this.#path, constants.O_RDONLY | constants.O_NONBLOCK)
-      try {
-        text = readFileSync(fd, 'latin1')
-      } finally {
-        closeSync(fd)
-      }
-    } catch {
-      return null
-    }
+    // Never waits for a named pipe that a contract has put there.
+    const open = () => openSync(this.#path, constants.O_RDONLY | constants.O_NONBLOCK)
+    const text = orElse(() => withFd(open(), (fd) => readFileSync(fd, 'latin1')), '')
     const match = /^(\d{1,10}) (\d{1,20})(?: ([\w:[\]-]{1,64}))? *$/.exec(text)
     const pid = Number(match?.[1])
     return match === null || pid <= 1 ? null : { pid, startTicks: Number(match[2]), scope: match[3] ?? null }

@@ -1,5 +1,5 @@
 import { closeSync, openSync } from 'node:fs'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { errorCodeOf, orElse } from '../../base/util/thrown.js'
 
 /** Null before the first use, and while it cannot be reopened. */
 let spare: number | null = null
@@ -25,9 +25,5 @@ export function withSpareDescriptor<T>(read: () => T): T {
 }
 
 function openSpare(): number | null {
-  try {
-    return openSync('/dev/null', 'r')
-  } catch {
-    return null
-  }
+  return orElse(() => openSync('/dev/null', 'r'), null)
 }

@@ -1,7 +1,8 @@
 /** Detects a resident program that could change the state unnoticed through mmap. Such a program is not kept alive. */
 
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { openSync, readFileSync } from 'node:fs'
 import { lacksSharedWritableMapping } from '../../base/system/shared-mappings.js'
+import { withFd } from '../../base/util/files.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 
 const WRITABLE_AND_SHARED = /^\S+ .w.s .*\/state\//m
@@ -15,13 +16,10 @@ const BUT_NO_INDEX = /^\S+ .w.s .*\/state\/.*(?<!-shm)$/m
  */
 export function mapsStateForWriting(pid: number, resetsIndexes = false): boolean {
   try {
-    const fd = openSync(`/proc/${pid}/maps`, 'r')
-    try {
+    return withFd(openSync(`/proc/${pid}/maps`, 'r'), (fd) => {
       if (lacksSharedWritableMapping(fd)) return false
       return (resetsIndexes ? BUT_NO_INDEX : WRITABLE_AND_SHARED).test(readFileSync(fd, 'latin1'))
-    } finally {
-      closeSync(fd)
-    }
+    })
   } catch (error) {
     return errorCodeOf(error) !== 'ENOENT' && errorCodeOf(error) !== 'ESRCH'
   }

@@ -6,6 +6,7 @@
 
 import { readdirSync, realpathSync, statSync } from 'node:fs'
 import { countPathChanges, watchPath } from '../../base/system/path-watch.js'
+import { orElse } from '../../base/util/thrown.js'
 import { kindOf } from './system-paths.js'
 
 type Question = (path: string) => string | null
@@ -80,11 +81,7 @@ export class HostFiles {
 }
 
 export function realPathOrNull(path: string): string | null {
-  try {
-    return realpathSync.native(path)
-  } catch {
-    return null
-  }
+  return orElse(() => realpathSync.native(path), null)
 }
 
 const joinNames = (dir: string): string => readdirSync(dir).join('/')
@@ -92,10 +89,6 @@ const joinNames = (dir: string): string => readdirSync(dir).join('/')
 const systemIdentityOf: Question = (path) => identityOf(path)
 
 function identityOf(path: string): string | null {
-  try {
-    const stat = statSync(path, { throwIfNoEntry: false })
-    return stat === undefined ? null : `${stat.dev} ${stat.ino}`
-  } catch {
-    return null
-  }
+  const stat = orElse(() => statSync(path, { throwIfNoEntry: false }), undefined)
+  return stat === undefined ? null : `${stat.dev} ${stat.ino}`
 }

@@ -1,6 +1,7 @@
 /** What an operator must do on this machine, after the system has refused bubblewrap its namespaces. */
 
 import { existsSync, readFileSync } from 'node:fs'
+import { orElse } from '../../base/util/thrown.js'
 
 /** What the machine shows of the causes. A setting that it lacks is null. */
 export interface NamespaceFacts {
@@ -25,13 +26,7 @@ const BARRIERS: [name: string, value: string, remedy: string][] = [
 function readMachine(): NamespaceFacts {
   return {
     isContainer: ['/.dockerenv', '/run/.containerenv'].some(existsSync) || 'KUBERNETES_SERVICE_HOST' in process.env,
-    sysctl(name) {
-      try {
-        return readFileSync(`/proc/sys/${name.replace('.', '/')}`, 'utf8').trim()
-      } catch {
-        return null
-      }
-    }
+    sysctl: (name) => orElse(() => readFileSync(`/proc/sys/${name.replace('.', '/')}`, 'utf8').trim(), null)
   }
 }
 

@@ -3,10 +3,12 @@
  * here gets mounted, so nothing that the contract itself can write may name a path.
  */
 
-import { closeSync, openSync, readSync, realpathSync } from 'node:fs'
+import { openSync, readSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { findInPath, isExecutable } from '../../base/util/executable.js'
+import { withFd } from '../../base/util/files.js'
 import { isWithin } from '../../base/util/is-within.js'
+import { orElse } from '../../base/util/thrown.js'
 
 const SHEBANG_BYTES = 256
 /** A script's interpreter may be a script. */
@@ -34,11 +36,7 @@ export function findMissingProgram(command: string[], dir: string, searchPath: s
 }
 
 function realPathOf(path: string): string {
-  try {
-    return realpathSync(path)
-  } catch {
-    return path
-  }
+  return orElse(() => realpathSync(path), path)
 }
 
 /**
@@ -87,17 +85,7 @@ function startedByEnv(args: string[]): string | undefined {
 /** Returns the words of a script's shebang line. */
 export function interpreterOf(file: string): string[] {
   const head = Buffer.alloc(SHEBANG_BYTES)
-  let size = 0
-  try {
-    const fd = openSync(file, 'r')
-    try {
-      size = readSync(fd, head, 0, head.length, 0)
-    } finally {
-      closeSync(fd)
-    }
-  } catch {
-    return []
-  }
+  const size = orElse(() => withFd(openSync(file, 'r'), (fd) => readSync(fd, head, 0, head.length, 0)), 0)
   const line = /^#![ \t]*(\/[^\n]*)/.exec(head.toString('utf8', 0, size))?.[1]
   return line === undefined ? [] : line.trim().split(/[ \t]+/)
 }

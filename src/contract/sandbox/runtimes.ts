@@ -8,6 +8,7 @@ import { homedir } from 'node:os'
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path'
 import { isExecutable } from '../../base/util/executable.js'
 import { isWithin } from '../../base/util/is-within.js'
+import { orElse } from '../../base/util/thrown.js'
 import { realPathOrNull } from './host-files.js'
 import { isInState, STEPS_BACK } from './programs.js'
 import { isShownToAll, kindOf } from './system-paths.js'
@@ -122,11 +123,5 @@ function holdsHome(path: string): boolean {
   return homes.some((home) => isWithin(home, real)) || dirname(real) === realPathOrNull('/home')
 }
 
-function ownHome(): string {
-  try {
-    return homedir()
-  } catch {
-    // A container may run the node under a user id without an entry.
-    return ''
-  }
-}
+/** A container may run the node under a user id without an entry. */
+const ownHome = (): string => orElse(homedir, '')

@@ -1,6 +1,7 @@
 /** The host's system folders and the files of /etc that every sandbox mounts read-only. */
 
 import { lstatSync, readdirSync, readlinkSync } from 'node:fs'
+import { orElse } from '../../base/util/thrown.js'
 
 /** The folders of programs and libraries. On many systems the others are symlinks into /usr. */
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32', '/nix/store', '/gnu/store']
@@ -53,21 +54,13 @@ export function isShownToAll(path: string): boolean {
 
 /** A system-wide Java keeps its settings in /etc/java*, and does not start without them. */
 function javaSettings(): string[] {
-  try {
-    return readdirSync('/etc')
-      .filter((name) => /^java(-[\w.-]+)?$/.test(name))
-      .map((name) => `/etc/${name}`)
-  } catch {
-    return []
-  }
+  const names = orElse(() => readdirSync('/etc'), [])
+  return names.filter((name) => /^java(-[\w.-]+)?$/.test(name)).map((name) => `/etc/${name}`)
 }
 
 export function kindOf(path: string): 'directory' | 'symlink' | 'other' | null {
-  try {
-    const stat = lstatSync(path)
-    if (stat.isSymbolicLink()) return 'symlink'
-    return stat.isDirectory() ? 'directory' : 'other'
-  } catch {
-    return null
-  }
+  const stat = orElse(() => lstatSync(path), null)
+  if (stat === null) return null
+  if (stat.isSymbolicLink()) return 'symlink'
+  return stat.isDirectory() ? 'directory' : 'other'
 }

@@ -2,17 +2,14 @@
 
 import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
+import { orElse } from '../../base/util/thrown.js'
 
 const SKIPS_MAX = 63
 
 /** Returns whether a core will be free once this thread sleeps. */
 export function hasIdleCore(): boolean {
-  try {
-    const [, , , runnable = ''] = readFileSync('/proc/loadavg', 'latin1').split(' ')
-    return Number.parseInt(runnable, 10) <= availableParallelism()
-  } catch {
-    return false
-  }
+  const [, , , runnable = ''] = orElse(() => readFileSync('/proc/loadavg', 'latin1'), '').split(' ')
+  return Number.parseInt(runnable, 10) <= availableParallelism()
 }
 
 /**

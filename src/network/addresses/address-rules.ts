@@ -11,6 +11,7 @@
 import type { MultiaddrResolver } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { PublicKey } from '../../base/model/index.js'
+import { orElse } from '../../base/util/thrown.js'
 import { type DialAddress, ipOf, isLoopback, parseAddress } from './addresses.js'
 import { isPublicIp } from './ip.js'
 import { toPeerId } from './peer-id.js'
@@ -35,11 +36,7 @@ function mayName({ isTrusted, isLocal }: AddressSource, { transport }: DialAddre
 
 /** A peer may run a newer version with kinds of addresses that we do not know. */
 function parseOrNull(text: string, maxLength: number): DialAddress | null {
-  try {
-    return parseAddress(text, maxLength)
-  } catch {
-    return null
-  }
+  return orElse(() => parseAddress(text, maxLength), null)
 }
 
 /** Returns the transports of at most `max` addresses of the node `about`, from those that `source` may name. */

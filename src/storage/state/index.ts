@@ -21,7 +21,6 @@ export {
 export { type ChunkAnswer, type FetchChunks, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './copy/fetcher.js'
 export { dropFetched, type SyncOptions, type SyncProgress, syncState } from './copy/sync.js'
 export { INTERFERENCE, isInterference, isStateError, StateError, type StateErrorCode } from './disk/errors.js'
-export { readAtSync } from './disk/file-io.js'
 export { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
 export { EXECUTABLE_MODE, FILE_MODE, OPEN_READ, syncPaths } from './disk/files.js'
 export { BLOCK_BYTES, DEFAULT_LIMITS, PATH_BYTES_MAX, type StateLimits } from './disk/limits.js'

@@ -1,7 +1,7 @@
 /** Copies large state files cheaply, with reflinks where the file system has them, and without filling their holes. */
 
 import fs from 'node:fs'
-import { readAt, writeAt } from './file-io.js'
+import { readAt, writeAt } from '../../../base/util/file-io.js'
 import { OPEN_CREATE, OPEN_READ } from './files.js'
 
 const { COPYFILE_EXCL, COPYFILE_FICLONE, COPYFILE_FICLONE_FORCE } = fs.constants

@@ -9,6 +9,7 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
+import { orElse } from '../../../base/util/thrown.js'
 
 const RENEWAL_MS = 1000
 const LEASE_MS = 2 * RENEWAL_MS
@@ -75,9 +76,5 @@ export function hasEntryAfter(file: string, timeNs: bigint): boolean {
 }
 
 function readTime(file: string): number | undefined {
-  try {
-    return fs.lstatSync(file).mtimeMs
-  } catch {
-    return undefined
-  }
+  return orElse(() => fs.lstatSync(file).mtimeMs, undefined)
 }

@@ -9,6 +9,7 @@ import path from 'node:path'
 import { isOnLocalDisk } from '../../../base/system/file-system-kind.js'
 import { zeroThroughMapping } from '../../../base/system/mapped-write.js'
 import { usesLinux } from '../../../base/system/platform.js'
+import { withFd } from '../../../base/util/files.js'
 import { trustAt } from './tracked.js'
 
 /** The trials set the file's mtime to this time first, so that none has to wait for the clock to tick. */
@@ -59,11 +60,6 @@ function isNoticed(file: string, write: (fd: number) => boolean): boolean {
   const before = fs.lstatSync(file, { bigint: true })
   // A program must not be able to hide a write by setting the times back.
   if (!isRecent(before.ctimeNs) || isRecent(before.mtimeNs)) return false
-  const fd = fs.openSync(file, 'r+')
-  try {
-    if (!write(fd)) return false
-  } finally {
-    fs.closeSync(fd)
-  }
+  if (!withFd(fs.openSync(file, 'r+'), write)) return false
   return isRecent(fs.lstatSync(file, { bigint: true }).mtimeNs)
 }

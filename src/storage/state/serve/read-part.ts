@@ -1,8 +1,8 @@
 /** Reads a byte range of a snapshot file. The file may be changing, so the caller verifies the bytes by their hash. */
 
 import fs from 'node:fs'
+import { readAt } from '../../../base/util/file-io.js'
 import { isNotAFile } from '../disk/errors.js'
-import { readAt } from '../disk/file-io.js'
 import { OPEN_READ } from '../disk/files.js'
 
 /** Reads up to this size are faster without the thread pool. */

@@ -18,7 +18,7 @@ import { type FileLoss, WatchedFile } from '../../../base/system/watched-file.js
 import { replaceFile } from '../../../base/util/durable-file.js'
 import { errorCodeOf } from '../../../base/util/thrown.js'
 import { isUnreadable, toStateError } from '../disk/errors.js'
-import { readAtSync, writeAt } from '../disk/file-io.js'
+import { readAtSync, writeAt } from '../../../base/util/file-io.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import type { Operation } from '../tree/changes.js'
 import {

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import type { Hash } from '../../../base/model/index.js'
 import { Pacer } from '../../../base/util/pacer.js'
-import { readAt, writeAt } from '../disk/file-io.js'
+import { readAt, writeAt } from '../../../base/util/file-io.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { type ChunkWant, isChunk } from '../tree/chunks.js'
 

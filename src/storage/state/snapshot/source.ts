@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { blake3Hex } from '../../../base/crypto/index.js'
+import { readAt, readAtSync } from '../../../base/util/file-io.js'
 import { isNotAFile, isUnreadable } from '../disk/errors.js'
-import { readAt, readAtSync } from '../disk/file-io.js'
 import { OPEN_READ } from '../disk/files.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { blockHash, blockLength, type FileNode } from '../tree/tree.js'
