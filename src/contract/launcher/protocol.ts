@@ -65,12 +65,7 @@ export function encodeSetup(setup: Setup): Uint8Array[] {
 }
 
 export function encodeOrder({ fdCount, openFilesLimit, isAhead, restMs }: Order): Uint8Array {
-  const order = Buffer.allocUnsafe(16)
-  order.writeUInt32LE(fdCount, 0)
-  order.writeUInt32LE(openFilesLimit, 4)
-  order.writeUInt32LE(Number(isAhead), 8)
-  order.writeUInt32LE(restMs, 12)
-  return order
+  return new Uint8Array(Uint32Array.of(fdCount, openFilesLimit, Number(isAhead), restMs).buffer)
 }
 
 export function decodeReport(bytes: Buffer, offset: number): Report {

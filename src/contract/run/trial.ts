@@ -1,4 +1,5 @@
 import type { Execution } from '../types.js'
+import { adapterOf } from './agreed-world.js'
 
 /**
  * Returns HP_TRIAL=1 for an adapter during the trial execution of a newly deployed program. An adapter normally starts
@@ -10,7 +11,7 @@ export function trialVariables(
   { config, program }: Execution,
   original: { settings?: string[] | undefined }
 ): Record<string, string> {
-  const isAdapter = (program ?? original).settings?.some((setting) => setting.startsWith('adapter=')) === true
+  const isAdapter = adapterOf(program ?? original) !== null
   // Only during a trial does the config name a program to fall back to.
   const isOnTrial = config?.fallback !== undefined
   return isAdapter && isOnTrial ? { HP_TRIAL: '1' } : {}

@@ -14,8 +14,7 @@ import { isInSystem } from './system-paths.js'
 
 /** These folders of a node directory belong to the node. */
 export const NODE_FOLDERS: readonly string[] = ['cfg', 'hist', 'log']
-const DEVICES = ['/dev/null', '/dev/zero', '/dev/full', '/dev/random', '/dev/urandom']
-export const SANDBOX_DEVICES: readonly string[] = DEVICES
+export const SANDBOX_DEVICES: readonly string[] = ['/dev/null', '/dev/zero', '/dev/full', '/dev/random', '/dev/urandom']
 /** These paths are symlinks to /tmp, and show nothing of the host. */
 const LINKS = ['/var/tmp', '/dev/shm']
 /** At most this many of the contract's own entries are mounted singly, because bwrap takes only 9,000 arguments. */
@@ -101,7 +100,7 @@ export function buildLayout(options: LayoutOptions): Layout {
   const given = [
     ...system,
     ...['--proc', '/proc', ...size, '--tmpfs', '/tmp'],
-    ...DEVICES.flatMap((path) => ['--dev-bind', path, path]),
+    ...SANDBOX_DEVICES.flatMap((path) => ['--dev-bind', path, path]),
     ...['--symlink', '/proc/self/fd', '/dev/fd'],
     ...LINKS.flatMap((path) => ['--symlink', '/tmp', path]),
     ...['stdin', 'stdout', 'stderr'].flatMap((name, fd) => ['--symlink', `/proc/self/fd/${fd}`, `/dev/${name}`]),

@@ -3,9 +3,8 @@
  * command starts from them.
  */
 
-import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { listIfThere } from '../../base/util/files.js'
 
 /** A copy of the state on which ledger `seq` was executed, as an ordinary directory. That ledger's root proves it. */
 export interface Checkpoint {
@@ -24,10 +23,7 @@ export function checkpointAt(dir: string, seq: number, bytes: number): Checkpoin
 
 /** Lists the checkpoints of a node directory, oldest first. */
 export async function listCheckpoints(dir: string): Promise<Checkpoint[]> {
-  const names = await readdir(checkpointsDir(dir)).catch((error: unknown) => {
-    if (errorCodeOf(error) === 'ENOENT') return []
-    throw error
-  })
+  const names = await listIfThere(checkpointsDir(dir))
   return names
     .flatMap((name) => {
       const match = /^(\d{1,15})-(\d{1,15})$/.exec(name)

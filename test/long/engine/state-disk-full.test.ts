@@ -92,7 +92,7 @@ describe('a full disk', { ...needs('root, to mount a file system', isAllowed), t
   async function expectState(root: string): Promise<void> {
     expect(store.committedRoot).toBe(root)
     expect((await hashState(stateDir())).root).toBe(root)
-    expect((await hashState(store.reader.dir)).root).toBe(root)
+    expect((await hashState(store.snapshotDir)).root).toBe(root)
   }
 
   /** Room in KiB, from none to enough. */

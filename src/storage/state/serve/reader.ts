@@ -19,7 +19,6 @@ import { type ChunkWant, chunkOfNode, isChunk, ROOT_LEVEL } from '../tree/chunks
 import {
   blockCount,
   blockHash,
-  blockLength,
   type DirNode,
   encodeRootChunk,
   type FileNode,
@@ -82,17 +81,7 @@ export class SnapshotReader {
     return this.#snapshot.tree
   }
 
-  /** The snapshot's files, which hold the last agreed state after the store's `writeBack`. */
-  get dir(): string {
-    return this.#snapshot.dir
-  }
-
-  /** Returns the verified chunk, or undefined if this node does not have it. */
-  async readChunk(root: Hash, want: ChunkWant): Promise<Uint8Array | undefined> {
-    return (await this.readChunks(root, [want]))[0]
-  }
-
-  /** Like `readChunk` for several chunks of one root. Adjacent blocks are read with one system call. */
+  /** Returns each verified chunk, or undefined if this node lacks it. Adjacent blocks are read with one system call. */
   readChunks(root: Hash, wants: readonly ChunkWant[], copier = SELF): Promise<(Uint8Array | undefined)[]> {
     const work = this.#readChunks(root, wants, copier).finally(() => this.#reading.delete(work))
     this.#reading.add(work)
@@ -105,19 +94,6 @@ export class SnapshotReader {
     const { root } = this.#snapshot
     const tree = await this.#findTree(root, copier)
     return tree === undefined ? undefined : encodeRootChunk(tree)
-  }
-
-  /** Block `index` of the file at `path` of the last agreed state. */
-  async readBlock(file: string, index: number): Promise<Uint8Array | undefined> {
-    const node = findNode(this.#snapshot.tree, file)
-    if (node?.kind !== 'file' || !(index >= 0 && index < blockCount(node.size))) return undefined
-    return this.readChunk(this.root, {
-      path: file,
-      level: 0,
-      index,
-      hash: blockHash(node, index),
-      bytes: blockLength(node.size, index)
-    })
   }
 
   /** Only for the store's `pin`, which ensures that the files hold the committed state and are not being written. */

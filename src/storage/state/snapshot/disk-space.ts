@@ -8,6 +8,7 @@ import path from 'node:path'
 import { type DiskRoom, measureDisk, measureSizedDisk } from '../../../base/system/disk-room.js'
 import { causesOf, isOverQuota } from '../../../base/util/thrown.js'
 import { changedBytes, largeChanges, planChanges } from '../tree/changes.js'
+import { measureTree } from '../tree/measure.js'
 import { type DirNode, findNode, type TreeNode } from '../tree/tree.js'
 import { isFinalUpload } from '../tree/uploads.js'
 
@@ -72,10 +73,8 @@ export async function checkRoomForCommit(from: DirNode, to: DirNode, stateDir: s
 }
 
 function sizeOf(node: TreeNode): number {
-  if (node.kind !== 'dir') return node.kind === 'file' ? node.size : 0
-  let bytes = 0
-  for (const child of node.children.values()) bytes += sizeOf(child)
-  return bytes
+  if (node.kind === 'dir') return measureTree(node).bytes
+  return node.kind === 'file' ? node.size : 0
 }
 
 /** A smaller fraction of free inodes counts as none, because cleaning up after the failure frees a few. */

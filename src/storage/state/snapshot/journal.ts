@@ -16,9 +16,9 @@ import { promisify } from 'node:util'
 import type { Hash } from '../../../base/model/index.js'
 import { type FileLoss, WatchedFile } from '../../../base/system/watched-file.js'
 import { replaceFile } from '../../../base/util/durable-file.js'
+import { readAtSync, writeAt } from '../../../base/util/file-io.js'
 import { errorCodeOf } from '../../../base/util/thrown.js'
 import { isUnreadable, toStateError } from '../disk/errors.js'
-import { readAtSync, writeAt } from '../../../base/util/file-io.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import type { Operation } from '../tree/changes.js'
 import {
@@ -68,9 +68,9 @@ export class SnapshotJournal {
   /** The offset of the last group that was committed since the file was opened. */
   lastStart = HEADER_BYTES
   /** The end of the last committed group. */
-  #end: number
+  #end = HEADER_BYTES
   /** Where the next frame of the open group goes. */
-  #at: number
+  #at = HEADER_BYTES
   readonly #pending = Buffer.allocUnsafeSlow(WRITE_BYTES + 2 * (FRAME_HEAD_BYTES + FRAME_BYTES_MAX))
   #pendingBytes = 0
   /** The offset in `#pending` of the unfinished frame to which runs are being added. */
@@ -85,13 +85,11 @@ export class SnapshotJournal {
   #isReplaced = false
   #isLost = false
 
-  private constructor(file: string, fd: number, salt: Buffer, root: Hash, end: number) {
+  private constructor(file: string, fd: number, salt: Buffer, root: Hash) {
     this.#file = file
     this.#fd = fd
     this.#salt = salt
     this.root = root
-    this.#end = end
-    this.#at = end
   }
 
   /**
@@ -120,7 +118,7 @@ export class SnapshotJournal {
   static async #load(file: string, fd: number): Promise<SnapshotJournal | undefined> {
     const header = readHeader(fd)
     if (header === undefined) return undefined
-    const journal = new SnapshotJournal(file, fd, header.salt, header.root, HEADER_BYTES)
+    const journal = new SnapshotJournal(file, fd, header.salt, header.root)
     for await (const { entries, end } of journal.#frames(HEADER_BYTES)) {
       for (const entry of entries) journal.steps += stepsOf(entry)
       journal.#readUntil = end
@@ -139,7 +137,7 @@ export class SnapshotJournal {
   static async create(file: string, root: Hash): Promise<SnapshotJournal> {
     const { salt, bytes } = createHeader(root)
     await replaceFile(file, bytes)
-    return new SnapshotJournal(file, fs.openSync(file, 'r+'), salt, root, HEADER_BYTES)
+    return new SnapshotJournal(file, fs.openSync(file, 'r+'), salt, root)
   }
 
   /** True if the file, when it was opened, had bytes after its last valid frame. */

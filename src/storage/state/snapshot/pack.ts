@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import type { Hash } from '../../../base/model/index.js'
-import { Pacer } from '../../../base/util/pacer.js'
 import { readAt, writeAt } from '../../../base/util/file-io.js'
+import { Pacer } from '../../../base/util/pacer.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { type ChunkWant, isChunk } from '../tree/chunks.js'
 
@@ -39,15 +39,6 @@ export class ChunkPack {
       pack.discard()
       throw error
     }
-  }
-
-  /** The number of chunks. They may belong to several states if a copy has moved on to a newer root. */
-  get count(): number {
-    return this.#places.size
-  }
-
-  get bytes(): number {
-    return this.#end
   }
 
   has(hash: Hash): boolean {

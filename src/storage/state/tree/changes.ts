@@ -24,9 +24,7 @@ export type Change =
 
 /** A change cut into pieces of bounded size; `block` belongs to the last `file`. */
 export type Operation =
-  | { kind: 'remove'; path: string }
-  | { kind: 'dir'; path: string }
-  | { kind: 'link'; path: string; target: string }
+  | Exclude<Change, { kind: 'file' }>
   | {
       kind: 'file'
       path: string

@@ -30,7 +30,7 @@ it('brings a snapshot from any state on the way to the last root of the journal,
           const { root } = await store.scan()
           await store.commit(root)
           saved.push(path.join(box.dir, `snapshot${round}`))
-          copyTree(store.reader.dir, saved[round]!)
+          copyTree(store.snapshotDir, saved[round]!)
           roots.push(root)
         }
         // What the disk may hold: the journal to its end, the snapshot of any commit since the journal was emptied.
@@ -58,7 +58,7 @@ it('takes a journal that is cut or damaged anywhere for one of its roots', async
     const { root: empty } = await store.scan()
     const roots = [empty]
     const before = path.join(box.dir, 'before')
-    copyTree(store.reader.dir, before)
+    copyTree(store.snapshotDir, before)
     for (let i = 0; i < 3; i++) {
       box.write(`f${i}`, makeBytes(1000 + i, i))
       const { root } = await store.scan()
@@ -95,7 +95,7 @@ it('keeps a complete snapshot whichever bit of its journal is wrong', async () =
       root = (await store.scan()).root
       await store.commit(root)
     }
-    const expected = listTree(store.reader.dir)
+    const expected = listTree(store.snapshotDir)
     const journal = fs.readFileSync(path.join(box.metaDir, 'journal'))
     const crashed = path.join(box.dir, 'crashed')
     const stateDir = path.join(box.dir, 'other')
@@ -122,7 +122,7 @@ it('takes no content of files for the rest of a group that led to an older state
     const old = (await store.scan()).root
     await store.commit(old)
     const before = path.join(box.dir, 'before')
-    copyTree(store.reader.dir, before)
+    copyTree(store.snapshotDir, before)
     box.write('file', 'two')
     const { root } = await store.scan()
     await store.commit(root)

@@ -236,7 +236,7 @@ describe('a snapshot that lags', () => {
       const node = findNode(store.committedTree, 'a')
       const hash = node?.kind === 'file' ? blockHash(node, 0) : ''
       const want = { path: 'a', level: 0, index: 0, hash, bytes: content.length }
-      return async () => String(await store.reader.readChunk(root, want))
+      return async () => String((await store.reader.readChunks(root, [want]))[0])
     }
     const readFirst = await readerOf('first')
     await machine.agree({ a: 'second' })

@@ -2,7 +2,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { hashState, type StateStore, type SyncOptions, syncState } from '../../../../src/storage/state/index.js'
+import type { SyncOptions } from '../../../../src/storage/state/copy/sync.js'
+import { hashState, type StateStore, syncState } from '../../../../src/storage/state/index.js'
 import { IS_LONG } from '../../../helpers/long.js'
 import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.js'
 
@@ -129,7 +130,7 @@ describe('unusual states', { timeout: 240_000 }, () => {
     const outside = path.join(to.dir, 'outside')
     fs.mkdirSync(path.join(outside, 'sub'), { recursive: true })
     fs.writeFileSync(path.join(outside, 'precious'), 'precious')
-    for (const dir of [to.stateDir, target.reader.dir]) {
+    for (const dir of [to.stateDir, target.snapshotDir]) {
       fs.symlinkSync(outside, path.join(dir, 'dir'))
       fs.symlinkSync(path.join(outside, 'precious'), path.join(dir, 'file'))
     }

@@ -89,7 +89,7 @@ describe('state store, any sequence of changes', () => {
               expect(listTree(box.stateDir)).toEqual(agreed)
             }
             expect(store.isIntact).toBe(true)
-            expect(listTree(store.reader.dir)).toEqual(agreed)
+            expect(listTree(store.snapshotDir)).toEqual(agreed)
           }
         })
       }),

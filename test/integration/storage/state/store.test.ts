@@ -100,14 +100,14 @@ describe('state store', { timeout: 60_000 }, () => {
     const bytes = makeBytes(20 * 1024 * 1024, 7)
     box.write('db', bytes)
     await store.commit((await store.scan()).root)
-    const inode = fs.statSync(path.join(store.reader.dir, 'db')).ino
+    const inode = fs.statSync(path.join(store.snapshotDir, 'db')).ino
     const fd = fs.openSync(box.path('db'), 'r+')
     fs.writeSync(fd, 'changed', 1_000_000)
     fs.closeSync(fd)
     await store.commit((await store.scan()).root)
-    expect(fs.statSync(path.join(store.reader.dir, 'db')).ino).toBe(inode)
+    expect(fs.statSync(path.join(store.snapshotDir, 'db')).ino).toBe(inode)
     expect(fs.statSync(path.join(box.metaDir, 'journal')).size).toBeLessThan(100_000)
-    expect(fs.readFileSync(path.join(store.reader.dir, 'db')).equals(fs.readFileSync(box.path('db')))).toBe(true)
+    expect(fs.readFileSync(path.join(store.snapshotDir, 'db')).equals(fs.readFileSync(box.path('db')))).toBe(true)
   })
 
   it('gives hard links files of their own and leaves what is outside alone', async () => {
@@ -291,14 +291,14 @@ describe('state store', { timeout: 60_000 }, () => {
     await store.commit(root)
     await store.close()
 
-    fs.writeFileSync(path.join(store.reader.dir, 'd/b'), 'X')
-    fs.rmSync(path.join(store.reader.dir, 'a'))
+    fs.writeFileSync(path.join(store.snapshotDir, 'd/b'), 'X')
+    fs.rmSync(path.join(store.snapshotDir, 'a'))
     store = await box.open()
     expect(store.isIntact).toBe(false)
     await expect(store.rollback()).rejects.toMatchObject({ code: 'snapshot-damaged' })
     expect(await store.recover(root)).toBe('restored')
     expect(store.isIntact).toBe(true)
-    expect(listTree(store.reader.dir)).toEqual(listTree(box.stateDir))
+    expect(listTree(store.snapshotDir)).toEqual(listTree(box.stateDir))
     await store.close()
 
     box.write('a', 'damage')
@@ -314,7 +314,7 @@ describe('state store', { timeout: 60_000 }, () => {
     const store = await box.open()
     box.write('a', 'content')
     await store.commit((await store.scan()).root)
-    fs.writeFileSync(path.join(store.reader.dir, 'a'), 'CONTENT')
+    fs.writeFileSync(path.join(store.snapshotDir, 'a'), 'CONTENT')
     box.write('a', 'changed')
     await expect(store.rollback()).rejects.toMatchObject({ code: 'snapshot-damaged', path: 'a' })
   })

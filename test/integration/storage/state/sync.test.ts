@@ -2,10 +2,11 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { blake3Hex } from '../../../../src/base/crypto/index.js'
-import type { ChunkWant, FetchChunks, StateStore, SyncOptions } from '../../../../src/storage/state/index.js'
-import { ROOT_LEVEL, syncState } from '../../../../src/storage/state/index.js'
+import type { SyncOptions } from '../../../../src/storage/state/copy/sync.js'
+import type { ChunkWant, FetchChunks, StateStore } from '../../../../src/storage/state/index.js'
+import { syncState } from '../../../../src/storage/state/index.js'
 import { BlockHashes } from '../../../../src/storage/state/tree/block-hashes.js'
-import { rootWant } from '../../../../src/storage/state/tree/chunks.js'
+import { ROOT_LEVEL, rootWant } from '../../../../src/storage/state/tree/chunks.js'
 import { encodeRootChunk, rootOf } from '../../../../src/storage/state/tree/tree.js'
 import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.js'
 
@@ -32,7 +33,7 @@ describe('copying a state', { timeout: 60_000 }, () => {
     (root: string, name = 'peer'): FetchChunks =>
     async (wants) => ({
       source: name,
-      chunks: await Promise.all(wants.map((want) => source.reader.readChunk(root, want)))
+      chunks: await source.reader.readChunks(root, wants)
     })
 
   const copy = (root: string, extra: Partial<SyncOptions> = {}) =>
@@ -215,7 +216,7 @@ describe('copying a state', { timeout: 60_000 }, () => {
   it('serves a root for a while after newer ones', async () => {
     fill()
     const root = await commitSource()
-    expect(await source.reader.readChunk(root, rootWant(root))).toBeDefined()
+    expect((await source.reader.readChunks(root, [rootWant(root)]))[0]).toBeDefined()
     from.write('small', 'other')
     from.write('big', makeBytes(4_000_000, 9))
     fs.rmSync(from.path('dir'), { recursive: true })

@@ -3,7 +3,7 @@ import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { hashState, type StateStore, syncState } from '../../../../src/storage/state/index.js'
 import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { listTree, log, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { listTree, log, makeBytes, readBlock, Sandbox } from '../../../unit/storage/state/helpers.js'
 
 describe('files that somebody else changes', { timeout: 60_000 }, () => {
   let box: Sandbox
@@ -43,23 +43,23 @@ describe('files that somebody else changes', { timeout: 60_000 }, () => {
   ]
   const expectRepaired = async () => {
     expect(listTree(box.stateDir)).toEqual(before)
-    expect(listTree(store.reader.dir)).toEqual(before)
+    expect(listTree(store.snapshotDir)).toEqual(before)
     expect(store.isIntact).toBe(true)
     expect(await store.recover(root)).toBe('clean')
-    expect((await hashState(store.reader.dir)).root).toBe(root)
+    expect((await hashState(store.snapshotDir)).root).toBe(root)
   }
 
   it.each(damages)('repairs the state and the snapshot under a running store: %s', async (_name, damage) => {
     damage(box.stateDir)
     expect(await store.recover(root)).toBe('restored')
     await expectRepaired()
-    damage(store.reader.dir)
+    damage(store.snapshotDir)
     expect(await store.recover(root)).toBe('restored')
     await expectRepaired()
   })
 
   it.each(damages)('repairs the state and the snapshot of a stopped store: %s', async (_name, damage) => {
-    for (const dir of [box.stateDir, store.reader.dir]) {
+    for (const dir of [box.stateDir, store.snapshotDir]) {
       await store.close()
       damage(dir)
       store = await box.open()
@@ -74,7 +74,7 @@ describe('files that somebody else changes', { timeout: 60_000 }, () => {
       fs.cpSync(box.stateDir, other.stateDir, { recursive: true, verbatimSymlinks: true })
       const source = await other.open()
       await source.commit((await source.scan()).root)
-      for (const dir of [box.stateDir, store.reader.dir]) patch(path.join(dir, 'dir/b'), 100_000)
+      for (const dir of [box.stateDir, store.snapshotDir]) patch(path.join(dir, 'dir/b'), 100_000)
       expect(await store.recover(root)).toBe('unknown')
       expect(store.isIntact).toBe(false)
       const { fetchedBytes } = await copyFrom(source)
@@ -99,14 +99,14 @@ describe('files that somebody else changes', { timeout: 60_000 }, () => {
     root = (await store.scan()).root
     await store.commit(root)
     before = listTree(box.stateDir)
-    for (const dir of [box.stateDir, store.reader.dir]) patch(path.join(dir, 'dir/c'), 70_000)
+    for (const dir of [box.stateDir, store.snapshotDir]) patch(path.join(dir, 'dir/c'), 70_000)
     expect(await store.recover(root)).toBe('restored')
     await expectRepaired()
   })
 
   it('finds damage of the snapshot when it reads it, and does not forget it over a restart', async () => {
     box.write('dir/b', 'changed')
-    patch(path.join(store.reader.dir, 'dir/b'), 1000)
+    patch(path.join(store.snapshotDir, 'dir/b'), 1000)
     await expect(store.rollback()).rejects.toMatchObject({ code: 'snapshot-damaged' })
     expect(store.isIntact).toBe(false)
     await expect(store.rollback()).rejects.toMatchObject({ code: 'snapshot-damaged' })
@@ -117,25 +117,25 @@ describe('files that somebody else changes', { timeout: 60_000 }, () => {
   })
 
   it('serves no damaged block, the others still, and repairs it at the next check', async () => {
-    patch(path.join(store.reader.dir, 'dir/b'), 1000)
-    expect(await store.reader.readBlock('dir/b', 0)).toBeUndefined()
-    expect(await store.reader.readBlock('dir/b', 1)).toEqual(makeBytes(200_000, 1).subarray(65_536, 131_072))
+    patch(path.join(store.snapshotDir, 'dir/b'), 1000)
+    expect(await readBlock(store, 'dir/b', 0)).toBeUndefined()
+    expect(await readBlock(store, 'dir/b', 1)).toEqual(makeBytes(200_000, 1).subarray(65_536, 131_072))
     expect(store.isIntact).toBe(false)
     expect(await store.recover(root)).toBe('restored')
     await expectRepaired()
-    expect(await store.reader.readBlock('dir/b', 0)).toEqual(makeBytes(200_000, 1).subarray(0, 65_536))
+    expect(await readBlock(store, 'dir/b', 0)).toEqual(makeBytes(200_000, 1).subarray(0, 65_536))
   })
 
   it('notices that a file of the snapshot is gone which a peer asked for', async () => {
-    fs.rmSync(path.join(store.reader.dir, 'dir/b'))
-    expect(await store.reader.readBlock('dir/b', 0)).toBeUndefined()
+    fs.rmSync(path.join(store.snapshotDir, 'dir/b'))
+    expect(await readBlock(store, 'dir/b', 0)).toBeUndefined()
     expect(await store.recover(root)).toBe('restored')
     await expectRepaired()
   })
 
   it('reads everything again when asked', async () => {
     expect(await store.recover(root, { reread: true })).toBe('clean')
-    patch(path.join(store.reader.dir, 'dir/b'), 1000)
+    patch(path.join(store.snapshotDir, 'dir/b'), 1000)
     expect(await store.recover(root, { reread: true })).toBe('restored')
     await expectRepaired()
   })

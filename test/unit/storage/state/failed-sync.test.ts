@@ -148,7 +148,7 @@ it(
       await expect(ChunkPack.open(file)).rejects.toThrow('EIO')
       expect(countOpen()).toBe(before)
       const next = await ChunkPack.open(file)
-      expect(next.count).toBe(0)
+      expect(next.has('00'.repeat(32))).toBe(false)
       next.close()
       expect(read).toHaveBeenCalledTimes(1)
     } finally {

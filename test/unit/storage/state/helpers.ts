@@ -3,9 +3,10 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { type Logger, pino } from 'pino'
 import { makeUniqueDirSync } from '../../../../src/base/util/unique-dir.js'
-import type { StateStoreOptions } from '../../../../src/storage/state/index.js'
 import { hasTrueTimes } from '../../../../src/storage/state/scan/file-times.js'
+import type { StateStoreOptions } from '../../../../src/storage/state/store.js'
 import { StateStore } from '../../../../src/storage/state/store.js'
+import { blockHash, blockLength, type FileNode, findNode } from '../../../../src/storage/state/tree/tree.js'
 
 export const log: Logger = pino({ level: 'silent' })
 
@@ -84,3 +85,10 @@ export function makeBytes(size: number, seed: number): Buffer {
 /** The path at which the libraries keep a part of an upload, or its record. */
 export const uploadPath = (id: number, part: number | 'json' = 0): string =>
   `hp-files/00/${id.toString(16).padStart(32, '0')}.${part}`
+
+/** Asks for one block of a file of the committed state, as a peer would. */
+export async function readBlock({ reader }: StateStore, file: string, index: number): Promise<Uint8Array | undefined> {
+  const node = findNode(reader.tree, file) as FileNode
+  const want = { path: file, level: 0, index, hash: blockHash(node, index), bytes: blockLength(node.size, index) }
+  return (await reader.readChunks(reader.root, [want]))[0]
+}

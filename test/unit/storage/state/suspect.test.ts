@@ -14,7 +14,7 @@ vi.mock('../../../../src/storage/state/disk/copy-file.js', async (original) => {
   }
 })
 const { StateStore } = await import('../../../../src/storage/state/store.js')
-const { log, makeBytes, Sandbox } = await import('./helpers.js')
+const { log, makeBytes, readBlock, Sandbox } = await import('./helpers.js')
 
 it('carries no older change out after a large file that was committed while a peer met damage', async () => {
   const box = new Sandbox()
@@ -30,7 +30,7 @@ it('carries no older change out after a large file that was committed while a pe
     const served = path.join(store.snapshotDir, 'served')
     onCopy = async () => {
       fs.writeFileSync(served, 'FIRST')
-      expect(await store.reader.readBlock('served', 0)).toBeUndefined()
+      expect(await readBlock(store, 'served', 0)).toBeUndefined()
       fs.writeFileSync(served, 'first')
     }
     await store.commit(root)

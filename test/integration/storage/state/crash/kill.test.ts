@@ -38,7 +38,7 @@ class CrashBox extends Sandbox {
       expect(store.isIntact).toBe(true)
       // Read from scratch, without anything that the store remembers.
       expect((await hashState(this.stateDir)).root).toBe(root)
-      expect((await hashState(store.reader.dir)).root).toBe(root)
+      expect((await hashState(store.snapshotDir)).root).toBe(root)
       return root
     } finally {
       await store.close()
