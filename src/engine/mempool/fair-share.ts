@@ -9,19 +9,9 @@ import type { PendingInput } from './types.js'
  * Limits what a proposal takes beyond each user's first input, while several users send. A fuller ledger takes longer,
  * so the heaviest sender would otherwise set everybody's pace.
  */
-export interface FairShare {
-  userInputs: number
-  userBytes: number
-  inputs: number
-  bytes: number
-}
+export const FAIR_SHARE = { userInputs: 32, userBytes: 32 * 1024, inputs: 256, bytes: 128 * 1024 }
 
-export const FAIR_SHARE: Readonly<FairShare> = {
-  userInputs: 32,
-  userBytes: 32 * 1024,
-  inputs: 256,
-  bytes: 128 * 1024
-}
+export type FairShare = typeof FAIR_SHARE
 
 /** Returns a filter that passes each user's first input, and further inputs within `factor` times the share. */
 export function createShareFilter(share: FairShare, factor: number): (input: PendingInput) => boolean {

@@ -9,9 +9,10 @@ import { copyFile, lstat, open, readdir } from 'node:fs/promises'
 import { dirname, join, posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { createHasher } from '../../base/crypto/index.js'
+import { readAtSync } from '../../base/util/file-io.js'
 import { ifThere, readRange, takeOverCopy, withOpen } from '../../base/util/files.js'
 import { Pacer } from '../../base/util/pacer.js'
-import { OPEN_READ, readAtSync } from '../../storage/state/index.js'
+import { OPEN_READ } from '../../storage/state/index.js'
 import { byPath, type ContractFile, linkEntry, PIECE_BYTES, targetOf } from './manifest.js'
 
 /** Thousands of small files would otherwise wait for the thread pool one call at a time. */
