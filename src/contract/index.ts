@@ -9,13 +9,11 @@
  * - `party-line` lets the contracts of all nodes exchange messages while they execute the same ledger.
  */
 
-export { resolveBinary } from './binary.js'
-export { ContractError, type ContractErrorCode } from './errors.js'
-export { type ContractLimits, checkLimits, DEFAULT_LIMITS, NPL_MESSAGE_BYTES_MAX } from './limits.js'
-export { CONTRACT_PATH } from './process/command.js'
+export { ContractError } from './errors.js'
+export { type ContractLimits, DEFAULT_LIMITS } from './limits.js'
 export { budgetOf } from './run/marks.js'
 export { ContractRunner } from './runner.js'
-export { DEFAULT_SANDBOX, type SandboxFact, type SandboxMode, type SandboxOptions } from './sandbox/types.js'
+export type { SandboxFact, SandboxMode } from './sandbox/types.js'
 export { findSandboxLack } from './sandbox-lack.js'
 export type {
   DeployedProgram,
@@ -23,12 +21,10 @@ export type {
   ExecutionOutcome,
   ExecutionUser,
   NplMessage,
-  PartyLineUse,
   PartyLineWait,
   PeerChanges,
   ProcessBound,
   ReceivedNplMessage,
-  RunnerCapabilities,
   RunnerOptions,
   StoppedRequests
 } from './types.js'

@@ -10,37 +10,22 @@ export { parseAddress } from './addresses/addresses.js'
 export { groupOf } from './addresses/eviction.js'
 export { toPeerId, toPublicKey } from './addresses/peer-id.js'
 export type { DialOutcome, FailedDial } from './dial-outcome.js'
-export {
-  isRequestErrorCode,
-  NetworkError,
-  type NetworkErrorCode,
-  RequestError,
-  type RequestErrorCode
-} from './errors.js'
-export { DEFAULT_LIMITS, type NetworkLimits } from './limits.js'
+export { NetworkError, RequestError } from './errors.js'
+export { DEFAULT_LIMITS } from './limits.js'
 export type { Network } from './network.js'
 export type { NonVotingReason } from './non-voting-reasons.js'
 export { DUPLICATE_KEY_ADVICE } from './peers/duplicate-keys.js'
 export { OLD_RELEASE } from './peers/versions.js'
 export type { RequestOptions } from './requests/client.js'
-export type { HandlerOptions, RequestHandler } from './requests/server.js'
-export { PENALTIES, type ScoreRule } from './scores.js'
+export type { RequestHandler } from './requests/server.js'
 export type {
-  GossipHandler,
   GossipValidation,
   HelloInfo,
-  NetworkEvents,
   NetworkOptions,
   PeerInfo,
-  PeerStatus,
-  PortMappingInfo,
-  PublishOptions,
   ReachabilityInfo,
-  RelayInfo,
   RelayUse,
-  Role,
   SelfDescription,
-  Topic,
-  TransportName
+  Topic
 } from './types.js'
-export { Deadline, withDeadline } from './wire/deadline.js'
+export { withDeadline } from './wire/deadline.js'

@@ -18,13 +18,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { type Logger, pino } from 'pino'
 import { describe, expect, it } from 'vitest'
 import type { BoundLibc } from '../../src/base/system/libc.js'
-import {
-  type ContractLimits,
-  ContractRunner,
-  DEFAULT_LIMITS,
-  type ExecutionOutcome,
-  type SandboxOptions
-} from '../../src/contract/index.js'
+import { type ContractLimits, ContractRunner, DEFAULT_LIMITS, type ExecutionOutcome } from '../../src/contract/index.js'
+import type { SandboxOptions } from '../../src/contract/sandbox/types.js'
 import { useBundledScript } from '../helpers/bundled-script.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { MINIMAL_LIBC } from '../helpers/minimal-libc.js'

@@ -10,20 +10,13 @@
  */
 
 export { type Checkpoint, checkpointAt, checkpointsDir, listCheckpoints } from './checkpoint-files.js'
-export {
-  type Difference,
-  type DifferenceKind,
-  type DiffOptions,
-  diffState,
-  type EntrySummary,
-  type StateDiff
-} from './copy/diff.js'
+export { type DiffOptions, diffState, type StateDiff } from './copy/diff.js'
 export { type ChunkAnswer, type FetchChunks, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './copy/fetcher.js'
-export { dropFetched, type SyncOptions, type SyncProgress, syncState } from './copy/sync.js'
-export { INTERFERENCE, isInterference, isStateError, StateError, type StateErrorCode } from './disk/errors.js'
+export { dropFetched, type SyncProgress, syncState } from './copy/sync.js'
+export { INTERFERENCE, isInterference, isStateError, StateError } from './disk/errors.js'
 export { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
 export { EXECUTABLE_MODE, FILE_MODE, OPEN_READ, syncPaths } from './disk/files.js'
-export { BLOCK_BYTES, DEFAULT_LIMITS, PATH_BYTES_MAX, type StateLimits } from './disk/limits.js'
+export { BLOCK_BYTES, DEFAULT_LIMITS, PATH_BYTES_MAX } from './disk/limits.js'
 export { LINKED_STATE } from './disk/places.js'
 export { diskFullError } from './disk-full.js'
 export {
@@ -36,14 +29,13 @@ export {
   roomForReplicas,
   roomOfReader
 } from './replica.js'
-export { type HashedState, hashState } from './scan/hash-state.js'
+export { hashState } from './scan/hash-state.js'
 export type { PinnedState } from './serve/pinned-state.js'
-export type { SnapshotReader } from './serve/reader.js'
 export { explainNoRoom } from './snapshot/disk-space.js'
 export { listFiles, type StateCopy, type Verifier } from './snapshot/verifier.js'
 export { TreeWriter } from './snapshot/writer.js'
-export type { ScanResult, SharedState, StateStore, StateStoreOptions } from './store.js'
-export { type ChunkWant, isChunk, ROOT_LEVEL, rootWant } from './tree/chunks.js'
+export type { SharedState, StateStore } from './store.js'
+export { type ChunkWant, isChunk, rootWant } from './tree/chunks.js'
 export { findLargestFile, measureTree } from './tree/measure.js'
 export {
   blockCount,
@@ -54,7 +46,6 @@ export {
   type DirNode,
   EMPTY_ROOT,
   type FileNode,
-  type LinkNode,
   rootOf,
   rootOfChunk,
   type TreeNode

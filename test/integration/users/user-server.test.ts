@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { ListenError } from '../../../src/users/index.js'
+import { ListenError } from '../../../src/users/server/port.js'
 import { needs } from '../../helpers/needs.js'
 import {
   createCertificate,

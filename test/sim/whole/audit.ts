@@ -1,5 +1,5 @@
 import { genesisLedger, outputsRootOf } from '../../../src/base/codec/index.js'
-import type { StoredLedger } from '../../../src/storage/ledger/index.js'
+import type { StoredLedger } from '../../../src/storage/ledger/reader.js'
 import { NOISE } from './marked-run.js'
 import type { Program } from './program.js'
 import { SPOKEN } from './sim-runner.js'

@@ -1,18 +1,16 @@
 import type { Hash, PublicKey } from '../../../src/base/model/index.js'
 import type { RequestError } from '../../../src/network/errors.js'
 import type {
-  GossipHandler,
-  HandlerOptions,
-  NetworkEvents,
   NetworkOptions,
   NonVotingReason,
   PeerInfo,
-  PublishOptions,
   ReachabilityInfo,
   RequestHandler,
   RequestOptions,
   Topic
 } from '../../../src/network/index.js'
+import type { HandlerOptions } from '../../../src/network/requests/server.js'
+import type { GossipHandler, NetworkEvents, PublishOptions } from '../../../src/network/types.js'
 import { CUT_RETRY_MS, Exchange } from './exchange.js'
 import type { Hub } from './hub.js'
 import { runIn } from './running.js'

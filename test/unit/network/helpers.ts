@@ -9,11 +9,12 @@ import { onTestFinished } from 'vitest'
 import { createKeyPair, type KeyPair } from '../../../src/base/crypto/index.js'
 import type { PublicKey } from '../../../src/base/model/index.js'
 import { type Context, createContext } from '../../../src/network/context.js'
-import type { Network, NetworkEvents, NetworkOptions } from '../../../src/network/index.js'
+import type { Network, NetworkOptions } from '../../../src/network/index.js'
 import { DEFAULT_LIMITS } from '../../../src/network/limits.js'
 import { createNetwork } from '../../../src/network/network.js'
 import { Peers } from '../../../src/network/peers/peers.js'
 import { PeerScores } from '../../../src/network/scores.js'
+import type { NetworkEvents } from '../../../src/network/types.js'
 import { quickDir } from '../../helpers/quick-dir.js'
 
 export const NETWORK_ID = 'aa'.repeat(32)

@@ -1,8 +1,9 @@
 import { setImmediate as settle } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
 import { encodeRequestBatch } from '../../../src/base/codec/request-batch.js'
-import { type ProtocolLink, RequestCalls } from '../../../src/users/index.js'
+import { RequestCalls } from '../../../src/users/index.js'
 import type { Outcome, Submission } from '../../../src/users/requests/types.js'
+import type { ProtocolLink } from '../../../src/users/server/user-protocol.js'
 import { CALLS_PER_CONNECTION, OpenCalls } from '../../../src/users/websocket/calls.js'
 
 const TAG = 'c4'.repeat(16)

@@ -5,15 +5,9 @@ import { ClassicLevel } from 'classic-level'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { configHashOf, encodeGenesis, encodeLedgerRecord } from '../../../../src/base/codec/index.js'
 import type { History } from '../../../../src/base/model/history.js'
-import {
-  encodeLinkRecord,
-  KEPT_FOR_OTHERS,
-  KEPT_MIN,
-  type LedgerStoreOptions,
-  verifyChain
-} from '../../../../src/storage/ledger/index.js'
+import { encodeLinkRecord, KEPT_FOR_OTHERS, KEPT_MIN, verifyChain } from '../../../../src/storage/ledger/index.js'
 import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
+import { LedgerStore, type LedgerStoreOptions } from '../../../../src/storage/ledger/store.js'
 import {
   certify,
   GENESIS,

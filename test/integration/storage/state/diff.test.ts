@@ -2,7 +2,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { blake3Hex } from '../../../../src/base/crypto/index.js'
-import { diffState, EMPTY_ROOT, type FetchChunks, hashState, ROOT_LEVEL } from '../../../../src/storage/state/index.js'
+import { diffState, EMPTY_ROOT, type FetchChunks, hashState } from '../../../../src/storage/state/index.js'
+import { ROOT_LEVEL } from '../../../../src/storage/state/tree/chunks.js'
 import { NameMap } from '../../../../src/storage/state/tree/name-map.js'
 import {
   encodeListing,

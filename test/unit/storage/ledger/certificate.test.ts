@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import type { Certificate } from '../../../../src/base/model/index.js'
 import { quorumOf } from '../../../../src/consensus/quorum.js'
-import { checkCertificateSignatures, checkClosedLedger, checkClosing } from '../../../../src/storage/ledger/index.js'
+import { checkCertificateSignatures } from '../../../../src/storage/ledger/certificate.js'
+import { checkClosedLedger, checkClosing } from '../../../../src/storage/ledger/index.js'
 import { decodeCertificate, encodeCertificate, verifyCertificate } from '../../../helpers/certificates.js'
 import { certify, GENESIS, makeLedger, SIGNERS, USERS, ZERO } from './chain.js'
 

@@ -8,7 +8,6 @@ import { ConfirmCalls } from '../../../../src/users/confirm/service/confirm-call
 import { createSubscribeCalls } from '../../../../src/users/events/by-web-socket.js'
 import { readState } from '../../../../src/users/events/service/read-state.js'
 import {
-  type Call,
   type CallService,
   createPrototypeProtocol,
   type OrderedReads,
@@ -16,6 +15,7 @@ import {
   RequestCalls
 } from '../../../../src/users/index.js'
 import type { Submission } from '../../../../src/users/requests/types.js'
+import type { Call } from '../../../../src/users/websocket/calls.js'
 import { type Carry, PaperNodes } from '../../client/paper-nodes.js'
 import { MemoryArchive, startNode, timeOf } from '../events/rig.js'
 import { startServer } from '../helpers.js'
