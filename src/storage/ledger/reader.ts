@@ -109,13 +109,11 @@ export abstract class LedgerReader {
     if (seq === 0) return { ledger: zero, certificate: null }
     const entry = await this.#entry(seq)
     if (entry === null || seq < first) return null
-    try {
-      return { ledger: await this.table.body(entry), certificate: entry.certificate(await this.#unlOf(seq)) }
-    } catch (error) {
-      // The ledger may have been pruned between the two reads.
-      if (seq < this.started().first) return null
-      throw error
-    }
+    const read = async () => ({
+      ledger: await this.table.body(entry),
+      certificate: entry.certificate(await this.#unlOf(seq))
+    })
+    return await this.#unlessPruned(seq, read())
   }
 
   /** Like `get` without the certificate, whose signers would need a read of the ledger before. */
@@ -283,15 +281,12 @@ export abstract class LedgerReader {
     return await this.table.milestoneConfig(seq)
   }
 
-  /** Link records of the ledgers that changed the config, ascending from ledger `from` on, at most `count`. */
-  async *milestones(from = 1, count = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array> {
-    let left = count
-    if (left < 1) return
-    for await (const seq of this.milestoneSeqs(from)) {
+  /** Link records of the ledgers that changed the config, ascending. */
+  async *milestones(): AsyncGenerator<Uint8Array> {
+    for await (const seq of this.milestoneSeqs()) {
       const bytes = await this.table.linkRecord(seq)
       if (bytes === null) throw this.table.damaged(`ledger ${seq}`, 'it changed the config, and is missing')
       yield bytes
-      if (--left < 1) return
     }
   }
 

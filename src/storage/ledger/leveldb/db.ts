@@ -140,12 +140,8 @@ export class LedgerDb {
     }
   }
 
-  async getMany(keys: (Key | string)[]): Promise<(Uint8Array | undefined)[]> {
-    try {
-      return await this.#level.getMany(keys.map((key) => key.toString()))
-    } catch (error) {
-      throw storeError(error, this.path)
-    }
+  getMany(keys: (Key | string)[]): Promise<(Uint8Array | undefined)[]> {
+    return this.#call(() => this.#level.getMany(keys.map((key) => key.toString())))
   }
 
   /**
@@ -174,12 +170,8 @@ export class LedgerDb {
     }
   }
 
-  async has(key: Key): Promise<boolean> {
-    try {
-      return await this.#datastore.has(key)
-    } catch (error) {
-      throw storeError(error, this.path)
-    }
+  has(key: Key): Promise<boolean> {
+    return this.#call(() => this.#datastore.has(key))
   }
 
   /**
@@ -216,12 +208,8 @@ export class LedgerDb {
   /** The last parts of the first keys whose text begins like `start`. */
   async namesLike(start: Key, limit: number): Promise<string[]> {
     const text = start.toString()
-    try {
-      const keys = await this.#level.keys({ gte: text, lt: `${text}\x7f`, limit }).all()
-      return keys.map((key) => key.slice(key.lastIndexOf('/') + 1))
-    } catch (error) {
-      throw storeError(error, this.path)
-    }
+    const keys = await this.#call(() => this.#level.keys({ gte: text, lt: `${text}\x7f`, limit }).all())
+    return keys.map((key) => key.slice(key.lastIndexOf('/') + 1))
   }
 
   /** Numbers at the end of the keys below `prefix`, in order or from the highest down. */
@@ -244,28 +232,28 @@ export class LedgerDb {
   }
 
   /** The approximate bytes that the tables hold between two keys, deleted values included. */
-  async measure(from: string, to: string): Promise<number> {
-    try {
-      return await this.#level.approximateSize(from, to)
-    } catch (error) {
-      throw storeError(error, this.path)
-    }
+  measure(from: string, to: string): Promise<number> {
+    return this.#call(() => this.#level.approximateSize(from, to))
   }
 
   /** Rewrites the tables between two keys without their deleted values. LevelDB reports a failure at the next write. */
   async compact(from: string, to: string): Promise<void> {
-    try {
-      await this.#level.compactRange(from, to)
-      await this.files.releaseOldLogs()
-    } catch (error) {
-      throw storeError(error, this.path)
-    }
+    await this.#call(() => this.#level.compactRange(from, to))
+    await this.#call(() => this.files.releaseOldLogs())
   }
 
   async close(): Promise<void> {
     await this.files.close()
     await this.#datastore.close()
     await forgetEarlyEnds(this.path)
+  }
+
+  async #call<T>(work: () => T | Promise<T>): Promise<T> {
+    try {
+      return await work()
+    } catch (error) {
+      throw storeError(error, this.path)
+    }
   }
 }
 

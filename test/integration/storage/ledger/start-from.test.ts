@@ -68,16 +68,11 @@ afterEach(async () => {
 })
 
 describe('milestones', () => {
-  it('are served exactly, from a number on and so many', async () => {
+  it('are served exactly', async () => {
     const store = await fillStore(dir.path, steps)
     stores.push(store)
     const all = hexOf(milestonesOf(steps))
     expect(await collect(store.milestones())).toEqual(all)
-    expect(await collect(store.milestones(0, 2))).toEqual(all.slice(0, 2))
-    expect(await collect(store.milestones(10, 2))).toEqual(all.slice(1, 3))
-    expect(await collect(store.milestones(12))).toEqual(all.slice(3))
-    expect(await collect(store.milestones(121))).toEqual([])
-    expect(await collect(store.milestones(1, 0))).toEqual([])
     expect(Buffer.from((await store.linkRecord(77)) ?? '')).toEqual(Buffer.from(at(77).linkRecord))
     expect(await store.linkRecord(0)).toBe(null)
     expect(await store.linkRecord(LENGTH + 1)).toBe(null)
