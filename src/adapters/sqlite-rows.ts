@@ -213,9 +213,3 @@ export function findChangedTables(before: string, after: string, blocks: Iterabl
     withFile(after, 'r', (now) => compare(new Database(old, before), new Database(now, after), blocks))
   return orElse(() => withFile(before, 'r', compareWith), null)
 }
-
-/** Throws if the file is no database. */
-export function listTables(path: string): string[] {
-  const owners = withFile(path, 'r', (fd) => new Database(fd, path).findOwners())
-  return [...new Set(owners.values())].filter((table) => table !== null)
-}
