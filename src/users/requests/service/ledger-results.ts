@@ -92,10 +92,6 @@ export class LedgerResults {
     options.signal.addEventListener('abort', () => clearTimeout(this.#timer))
   }
 
-  debugCollections(): Record<string, unknown> {
-    return { kept: this.#kept, listeners: this.#listeners, loading: this.#loading }
-  }
-
   /**
    * Calls the listener once, synchronously if the result is in memory. It gets the result of the ledger that last ran
    * the batch, which is a later one than `seq` after a retry.

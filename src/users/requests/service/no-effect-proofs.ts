@@ -49,7 +49,7 @@ export const NO_EFFECT_PROOF_LIMITS = {
 }
 
 export interface NoEffectProofsOptions {
-  outcomes: Pick<Outcomes, 'inquire' | 'debugCollections'>
+  outcomes: Pick<Outcomes, 'inquire'>
   proofs: Pick<LedgerProofs, 'proveValidators'>
   networkId: Hash
   signer: Pick<Signer, 'publicKey' | 'sign'>
@@ -127,10 +127,6 @@ export class NoEffectProofs {
     const signed = await this.#gather({ id: CLOCK_ID, expiryMs: timeMs, recoveredAt }, unl, quorum, asker)
     if (signed.size < quorum) return null
     return { timeMs, verdict: { ...lineage, signatures: unl.map((key) => signed.get(key) ?? '') } }
-  }
-
-  debugCollections(): Record<string, unknown> {
-    return { ...this.#options.outcomes.debugCollections(), gathering: this.#gathering }
   }
 
   async #addProof(outcome: NotExecuted, submission: Submission): Promise<Outcome> {

@@ -49,10 +49,6 @@ export class Outcomes {
       : this.service.follow({ ...batchStatus, id }, inquiry))
   }
 
-  debugCollections(): Record<string, unknown> {
-    return this.service.debugCollections()
-  }
-
   async #search(
     caller: Submission | Inquiry,
     names: { id: Hash; idempotent?: IdempotentBatch },

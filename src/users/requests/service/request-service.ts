@@ -158,15 +158,6 @@ export class RequestService implements Requests, LedgerListener {
     return outcome
   }
 
-  debugCollections(): Record<string, unknown> {
-    return {
-      waiters: this.#waiters,
-      queued: this.#queued,
-      afterLedger: this.#afterLedger,
-      results: this.#options.results
-    }
-  }
-
   ledgerClosed(): void {
     const actions = [...this.#afterLedger]
     this.#afterLedger.clear()
