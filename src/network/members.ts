@@ -5,12 +5,13 @@
  */
 
 import type { PublicKey } from '../base/model/index.js'
+import { SetMap } from '../base/util/collections/index.js'
 import type { LocalNode } from './types.js'
 
 /** The validators and the configured peers, by public key. */
 export class Members {
   readonly #node: Pick<LocalNode, 'validators'>
-  readonly #configured = new Map<PublicKey, Set<string>>()
+  readonly #configured = new SetMap<PublicKey, string>()
   #unl: PublicKey[] | null = null
   /** By performance.now(). */
   #shutUntilMs = 0
@@ -63,15 +64,11 @@ export class Members {
 
   /** Records that a configured address belongs to this key, which makes the peer trusted. */
   bindConfigured(key: PublicKey, transport: string): void {
-    const addresses = this.#configured.get(key) ?? new Set()
-    this.#configured.set(key, addresses.add(transport))
+    this.#configured.add(key, transport)
   }
 
   /** Returns false if the address was not bound to this key. */
   unbindConfigured(key: PublicKey, transport: string): boolean {
-    const addresses = this.#configured.get(key)
-    if (addresses?.delete(transport) !== true) return false
-    if (addresses.size === 0) this.#configured.delete(key)
-    return true
+    return this.#configured.remove(key, transport)
   }
 }

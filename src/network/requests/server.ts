@@ -10,6 +10,7 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { Failure } from '../../base/codec/pb/network.js'
 import type { PublicKey } from '../../base/model/index.js'
 import { activeNow } from '../../base/util/active-clock.js'
+import { Counts } from '../../base/util/collections/index.js'
 import { PeerRates } from '../../base/util/rates/peer-rates.js'
 import type { TimeShare } from '../../base/util/rates/time-share.js'
 import { KeyedSemaphore, Semaphore } from '../../base/util/semaphore.js'
@@ -69,7 +70,7 @@ const CLOSING_MS = 200
 export class RequestServer {
   readonly #parts: RequestParts
   readonly #registrations = new Map<string, Registration>()
-  readonly #active = new Map<PublicKey, number>()
+  readonly #active = new Counts<PublicKey>()
   /** Throttled answers queue first by peer, then by budget. */
   readonly #throttled = new KeyedSemaphore<PublicKey | TimeShare>(1)
 
@@ -129,8 +130,7 @@ export class RequestServer {
     stream.pause()
     const peer = await this.#parts.peers.admit(connection)
     if (peer === null) throw new RequestError('refused', 'the peer has not passed hello')
-    const active = this.#active.get(peer) ?? 0
-    this.#active.set(peer, active + 1)
+    this.#active.add(peer, 1)
     const onStop = (): void => ended.abort(this.#parts.tasks.signal.reason)
     this.#parts.tasks.signal.addEventListener('abort', onStop, { once: true })
     if (this.#parts.tasks.signal.aborted) onStop()
@@ -139,7 +139,7 @@ export class RequestServer {
         this.#parts.peers.report(peer, 'request-flood', registration.protocol)
         throw new RequestError('rate-limited', 'too many requests; wait and ask again')
       }
-      if (active >= limits.maxParallelRequestsPerPeer) {
+      if (this.#active.of(peer) > limits.maxParallelRequestsPerPeer) {
         throw new RequestError('rate-limited', 'too many requests at one time; wait and ask again')
       }
       this.#parts.time.answerTime(peer)?.spend(STREAM_MS)
@@ -158,9 +158,7 @@ export class RequestServer {
       if (stream.readStatus === 'paused') stream.resume()
     } finally {
       this.#parts.tasks.signal.removeEventListener('abort', onStop)
-      const left = (this.#active.get(peer) ?? 1) - 1
-      if (left > 0) this.#active.set(peer, left)
-      else this.#active.delete(peer)
+      this.#active.add(peer, -1)
     }
     await finishStream(stream)
   }

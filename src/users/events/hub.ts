@@ -6,9 +6,11 @@
  * that thousands of subscribers cannot delay consensus or each other. The hub also limits the subscriptions per address
  * and in total, and drives their heartbeats.
  */
+
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../base/model/index.js'
 import { FairQueue } from '../../base/util/collections/fair-queue.js'
+import { Counts, SetMap } from '../../base/util/collections/index.js'
 import { TimeShare } from '../../base/util/rates/time-share.js'
 import type { UserLimits } from '../../config/user-limits.js'
 import type { PublicTopics } from './choice.js'
@@ -57,7 +59,7 @@ export class EventHub implements SubscriptionHost {
   /** The subscriptions by their user's key, which takes the place of a topic. Private events wake them through this. */
   readonly #byUser = new TopicIndex<ServedSubscription>()
   /** The subscriptions whose cursors are beyond the head, by ledger. */
-  readonly #ahead = new Map<number, Set<ServedSubscription>>()
+  readonly #ahead = new SetMap<number, ServedSubscription>()
   readonly #turns = new FairQueue<string, ServedSubscription>()
   /** The subscriptions of the users in `#answered`. They get every other turn, and so can starve nobody. */
   readonly #earlyTurns = new FairQueue<string, ServedSubscription>()
@@ -66,7 +68,7 @@ export class EventHub implements SubscriptionHost {
   /** Half of the time at work counts towards the share. */
   readonly #share = new TimeShare(1 / 2, BURST_MS / 2)
   readonly #scheduled = new Set<ServedSubscription>()
-  readonly #slotsOf = new Map<string, number>()
+  readonly #slotsOf = new Counts<string>()
   #slots = 0
   #isWorking = false
   #isStopped = false
@@ -148,7 +150,7 @@ export class EventHub implements SubscriptionHost {
   }
 
   wakeAt(seq: number, subscription: ServedSubscription): void {
-    this.#ahead.set(seq, (this.#ahead.get(seq) ?? new Set()).add(subscription))
+    this.#ahead.add(seq, subscription)
   }
 
   end(subscription: ServedSubscription, refusal: Refusal): void {
@@ -169,7 +171,7 @@ export class EventHub implements SubscriptionHost {
     const busy = (reason: string): Refusal => ({ code: 'busy', reason, isFinal: false })
     if (this.#isStopped) return STOPPING
     if (slots === 0) return null
-    if ((this.#slotsOf.get(address) ?? 0) + slots > SLOTS_PER_CONNECTION * connectionsPerAddress)
+    if (this.#slotsOf.of(address) + slots > SLOTS_PER_CONNECTION * connectionsPerAddress)
       return busy('this address has too many subscriptions: close some')
     if (this.#slots + slots > SLOTS_PER_CONNECTION * connections)
       return busy('this node has too many subscriptions: try again, or ask another node')
@@ -177,10 +179,8 @@ export class EventHub implements SubscriptionHost {
   }
 
   #countSlots(address: string, change: number): void {
-    const slots = (this.#slotsOf.get(address) ?? 0) + change
     this.#slots += change
-    if (slots === 0) this.#slotsOf.delete(address)
-    else this.#slotsOf.set(address, slots)
+    this.#slotsOf.add(address, change)
   }
 
   #forget(subscription: ServedSubscription): void {

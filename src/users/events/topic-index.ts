@@ -1,4 +1,5 @@
 import { prefixOf } from '../../base/codec/events/topics.js'
+import { Counts, SetMap } from '../../base/util/collections/index.js'
 
 /**
  * Finds the items whose patterns match a topic, in a time that does not grow with the number of patterns. A pattern is
@@ -6,26 +7,20 @@ import { prefixOf } from '../../base/codec/events/topics.js'
  * ledger concerns.
  */
 export class TopicIndex<Item> {
-  readonly #byPattern = new Map<string, Set<Item>>()
+  readonly #byPattern = new SetMap<string, Item>()
   /** How many prefixes there are of each length. */
-  readonly #lengths = new Map<number, number>()
+  readonly #lengths = new Counts<number>()
 
   add(patterns: readonly string[], item: Item): void {
     for (const pattern of patterns) {
-      const items = this.#byPattern.get(pattern) ?? new Set()
-      if (items.size === 0) this.#countPrefix(pattern, 1)
-      this.#byPattern.set(pattern, items.add(item))
+      if (!this.#byPattern.has(pattern)) this.#countPrefix(pattern, 1)
+      this.#byPattern.add(pattern, item)
     }
   }
 
   delete(patterns: readonly string[], item: Item): void {
     for (const pattern of patterns) {
-      const items = this.#byPattern.get(pattern)
-      if (items === undefined) continue
-      const wasPresent = items.delete(item)
-      if (!wasPresent || items.size > 0) continue
-      this.#byPattern.delete(pattern)
-      this.#countPrefix(pattern, -1)
+      if (this.#byPattern.remove(pattern, item) && !this.#byPattern.has(pattern)) this.#countPrefix(pattern, -1)
     }
   }
 
@@ -43,9 +38,6 @@ export class TopicIndex<Item> {
 
   #countPrefix(pattern: string, change: number): void {
     const length = prefixOf(pattern)?.length
-    if (length === undefined) return
-    const count = (this.#lengths.get(length) ?? 0) + change
-    if (count === 0) this.#lengths.delete(length)
-    else this.#lengths.set(length, count)
+    if (length !== undefined) this.#lengths.add(length, change)
   }
 }

@@ -1,4 +1,5 @@
 import type { PublicKey } from '../../base/model/index.js'
+import { SetMap } from '../../base/util/collections/index.js'
 import type { ProtocolLink } from '../server/user-protocol.js'
 import type { Channel } from './types.js'
 import type { Codec, Message } from './values.js'
@@ -15,12 +16,8 @@ export interface Recipient {
  * `hpport` by user and by subscribed channel. The server's connection limits bound its size.
  */
 export class Audience {
-  readonly #byUser = new Map<PublicKey, Set<Recipient>>()
-  readonly #byChannel: Record<Channel, Set<Recipient>> = {
-    ledger_event: new Set(),
-    unl_change: new Set(),
-    health_event: new Set()
-  }
+  readonly #byUser = new SetMap<PublicKey, Recipient>()
+  readonly #byChannel = new SetMap<Channel, Recipient>()
   readonly #onFirstUser: () => void
 
   constructor(onFirstUser: () => void) {
@@ -37,20 +34,18 @@ export class Audience {
 
   add(recipient: Recipient): void {
     const wasEmpty = this.isEmpty
-    this.#byUser.set(recipient.user, (this.#byUser.get(recipient.user) ?? new Set<Recipient>()).add(recipient))
+    this.#byUser.add(recipient.user, recipient)
     if (wasEmpty) this.#onFirstUser()
   }
 
   remove(recipient: Recipient): void {
-    const own = this.#byUser.get(recipient.user)
-    own?.delete(recipient)
-    if (own?.size === 0) this.#byUser.delete(recipient.user)
-    for (const subscribers of Object.values(this.#byChannel)) subscribers.delete(recipient)
+    this.#byUser.remove(recipient.user, recipient)
+    for (const channel of this.#byChannel.keys()) this.#byChannel.remove(channel, recipient)
   }
 
   subscribe(recipient: Recipient, channel: Channel, enabled: boolean): void {
-    if (enabled) this.#byChannel[channel].add(recipient)
-    else this.#byChannel[channel].delete(recipient)
+    if (enabled) this.#byChannel.add(channel, recipient)
+    else this.#byChannel.remove(channel, recipient)
   }
 
   send(user: PublicKey, message: Message): void {
@@ -59,8 +54,8 @@ export class Audience {
 
   /** Sends an event, which is built only if it has subscribers. */
   publish(channel: Channel, build: () => Message): void {
-    const subscribers = this.#byChannel[channel]
-    if (subscribers.size > 0) sendToAll(subscribers, { type: channel, ...build() })
+    const subscribers = this.#byChannel.get(channel)
+    if (subscribers !== undefined) sendToAll(subscribers, { type: channel, ...build() })
   }
 }
 

@@ -5,9 +5,11 @@
  * The requests of one socket are served strictly in order. HTTP and WebSocket connections share one limit, and idle
  * keep-alive connections are closed first when it is reached.
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Logger } from 'pino'
+import { Counts } from '../../base/util/collections/index.js'
 import type { UserLimits } from '../../config/user-limits.js'
 import { HttpError, stopping } from './errors.js'
 import { type Caller, Exchange, type ExchangeContext, within } from './exchange.js'
@@ -16,7 +18,7 @@ import { explainMalformed, formatRefusal } from './malformed.js'
 import { isMisdirected, MISDIRECTED } from './misdirected.js'
 import type { Origins } from './origins.js'
 import { prepareExchange, route, sendError } from './router.js'
-import { HttpShares, type SharedRates, Tally, tooManyNew } from './shares.js'
+import { HttpShares, type SharedRates, tooManyNew } from './shares.js'
 import type { HttpService, HttpStatus } from './types.js'
 
 /** The limit on pipelined requests. Node.js parses all that arrive, so an excess closes the connection. */
@@ -54,7 +56,7 @@ export class HttpFront {
   readonly #idle = new IdleSockets()
   /** An exchange stays until its handler ends, even if its caller has gone. */
   readonly #open = new Set<Exchange>()
-  readonly #openOf = new Tally()
+  readonly #openOf = new Counts<string>()
   readonly #answered: Record<string, number> = {}
   #isAccepting = true
   #keepsAlive = true

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { SetMap } from '../../base/util/collections/index.js'
 
 /**
  * The keep-alive timeout. It must exceed the caller's own, or a new request could race with the close. Most connection
@@ -10,21 +11,19 @@ export const IDLE_MS = { direct: 130_000, behindProxy: 960_000 }
 export class IdleSockets {
   /** Oldest first. */
   readonly #addressOf = new Map<Socket, string>()
-  readonly #socketsOf = new Map<string, Set<Socket>>()
+  readonly #socketsOf = new SetMap<string, Socket>()
 
   add(socket: Socket, address: string): void {
     this.delete(socket)
     this.#addressOf.set(socket, address)
-    this.#socketsOf.set(address, (this.#socketsOf.get(address) ?? new Set<Socket>()).add(socket))
+    this.#socketsOf.add(address, socket)
   }
 
   delete(socket: Socket): void {
     const address = this.#addressOf.get(socket)
     if (address === undefined) return
     this.#addressOf.delete(socket)
-    const sockets = this.#socketsOf.get(address)
-    const wasListed = sockets?.delete(socket)
-    if (wasListed && sockets?.size === 0) this.#socketsOf.delete(address)
+    this.#socketsOf.remove(address, socket)
   }
 
   /** @param address narrows the choice to the connections that it has used last */

@@ -4,7 +4,7 @@
  */
 
 import type { PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
+import { BoundedMap, Counts } from '../../base/util/collections/index.js'
 import { PeerRates } from '../../base/util/rates/peer-rates.js'
 import type { UserLimits } from '../../config/user-limits.js'
 import type { Arrival } from '../server/connection-rates.js'
@@ -23,21 +23,6 @@ export interface SharedRates {
   arrive(address: string): Arrival
 }
 
-/** Counts by key, and forgets a key whose count is back at 0. */
-export class Tally {
-  readonly #counts = new Map<string, number>()
-
-  of(key: string): number {
-    return this.#counts.get(key) ?? 0
-  }
-
-  add(key: string, change: number): void {
-    const count = this.of(key) + change
-    if (count === 0) this.#counts.delete(key)
-    else this.#counts.set(key, count)
-  }
-}
-
 const tooMany = (reason: string, retryAfterMs = 1000) => new HttpError(429, 'too_many', reason, { retryAfterMs })
 
 /** The refusal of a caller beyond the rates of new connections. */
@@ -53,7 +38,7 @@ export class HttpShares {
   readonly #shared: SharedRates
   readonly #calls: PeerRates
   readonly #known = new BoundedMap<string, true>(REMEMBERED)
-  readonly #waiting = new Tally()
+  readonly #waiting = new Counts<string>()
 
   constructor(limits: UserLimits, shared: SharedRates, now: () => number) {
     this.#limits = limits

@@ -4,6 +4,7 @@
  * handshakes or buffers pile up. `Listener` limits the raw sockets before that.
  */
 
+import { Counts } from '../../base/util/collections/index.js'
 import type { UserLimits } from '../../config/user-limits.js'
 import { CloseCode } from './close-codes.js'
 import type { Connection } from './connection.js'
@@ -30,7 +31,7 @@ export class UserAdmission {
   /** The active connections that have not answered the challenge, oldest first. */
   readonly #pending = new Set<Connection>()
   readonly #closing = new Set<Connection>()
-  readonly #activeOf = new Map<string, number>()
+  readonly #activeOf = new Counts<string>()
   #isDraining = false
   #onEmpty: (() => void) | null = null
 
@@ -54,11 +55,10 @@ export class UserAdmission {
 
   /** Chooses connections whose closing frees `bytes`. The largest connections of the heaviest address come first. */
   findHeaviest<Other extends Holder>(bytes: number, others: Iterable<Other>): (Connection | Other)[] {
-    const ofAddress = new Map<string, number>()
+    const ofAddress = new Counts<string>()
     const holders = [...this.#active, ...this.#closing, ...others].filter(({ heldBytes }) => heldBytes > 0)
-    for (const { address, heldBytes } of holders) ofAddress.set(address, (ofAddress.get(address) ?? 0) + heldBytes)
-    const weightOf = ({ address }: Holder): number => ofAddress.get(address) ?? 0
-    holders.sort((a, b) => weightOf(b) - weightOf(a) || b.heldBytes - a.heldBytes)
+    for (const { address, heldBytes } of holders) ofAddress.add(address, heldBytes)
+    holders.sort((a, b) => ofAddress.of(b.address) - ofAddress.of(a.address) || b.heldBytes - a.heldBytes)
     let left = bytes
     return holders.filter(({ heldBytes }) => {
       left -= heldBytes
@@ -73,14 +73,13 @@ export class UserAdmission {
   /** Counts a new connection. Returns a refusal if it exceeds a limit. */
   enter(connection: Connection): Refusal | null {
     const { connections, connectionsPerAddress } = this.#limits
-    const ofAddress = this.#activeOf.get(connection.address) ?? 0
     this.#active.add(connection)
-    this.#activeOf.set(connection.address, ofAddress + 1)
+    this.#activeOf.add(connection.address, 1)
     if (this.#active.size > connections) {
       const reason = `this node has its ${connections} connections: try another node, or try again later`
       return { code: CloseCode.tooManyConnections, reason }
     }
-    if (ofAddress >= connectionsPerAddress) {
+    if (this.#activeOf.of(connection.address) > connectionsPerAddress) {
       const reason = `more than ${connectionsPerAddress} connections from one address`
       return { code: CloseCode.tooManyFromAddress, reason }
     }
@@ -107,9 +106,7 @@ export class UserAdmission {
   leave(connection: Connection): boolean {
     if (!this.#active.delete(connection)) return false
     this.#pending.delete(connection)
-    const left = (this.#activeOf.get(connection.address) ?? 1) - 1
-    if (left === 0) this.#activeOf.delete(connection.address)
-    else this.#activeOf.set(connection.address, left)
+    this.#activeOf.add(connection.address, -1)
     this.#closing.add(connection)
     // When the node stops, all connections close together, and each gets its full timeout.
     if (this.#closing.size > CLOSING_MAX && !this.#isDraining) {

@@ -6,10 +6,12 @@
  * Browsers cannot see the HTTP status of a failed upgrade. A bounded number of excess sockets is therefore upgraded
  * anyway, only to be closed with a code that explains the refusal.
  */
+
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Logger } from 'pino'
 import { type ServerOptions, WebSocketServer } from 'ws'
+import { Counts } from '../../base/util/collections/index.js'
 import { AcceptQueue } from '../../base/util/rates/accept-queue.js'
 import { addressGroupOf } from '../../base/util/rates/address.js'
 import { TrustedProxies } from '../../base/util/rates/proxies.js'
@@ -53,7 +55,7 @@ const NEWCOMERS = { perSecond: 100, waitingMax: 512, waitMaxMs: 5000 }
 export class Listener {
   readonly #options: ListenerOptions
   readonly #sockets = new Set<Socket>()
-  readonly #socketsOf = new Map<string, number>()
+  readonly #socketsOf = new Counts<string>()
   /** The names of the sockets that will be told why they are refused. */
   readonly #toRefuse = new Set<string>()
   readonly #rates: ConnectionRates
@@ -167,19 +169,17 @@ export class Listener {
   /** Counts a socket against the limits of an address. Returns false if it must be dropped. */
   #countFor(group: string, socket: Socket): boolean {
     const { limits, http } = this.#options
-    const count = this.#socketsOf.get(group) ?? 0
+    const count = this.#socketsOf.of(group)
     const hasMadeRoom = count >= limits.connectionsPerAddress && http?.front.closeIdle(group)
     if (count >= limits.connectionsPerAddress + REFUSAL_SOCKETS && !hasMadeRoom) return false
     const arrival = this.arrive(group)
     if (arrival === 'dropped') return false
     const name = nameOf(socket)
     if (arrival === 'told') this.#toRefuse.add(name)
-    this.#socketsOf.set(group, count + 1)
+    this.#socketsOf.add(group, 1)
     socket.once('close', () => {
       this.#toRefuse.delete(name)
-      const left = (this.#socketsOf.get(group) ?? 1) - 1
-      if (left === 0) this.#socketsOf.delete(group)
-      else this.#socketsOf.set(group, left)
+      this.#socketsOf.add(group, -1)
     })
     return true
   }

@@ -1,3 +1,5 @@
+import { Counts } from '../collections/index.js'
+
 /**
  * Divides a capacity, such as waiters, bytes or time, among origins: client addresses or IPv6 networks. A limit per
  * user would not do, because keys cost nothing.
@@ -6,7 +8,7 @@
  * capacity, and n busy origins settle at leaving 1 / (n + 1) of it free.
  */
 export class OriginShares {
-  readonly held = new Map<string, number>()
+  readonly held = new Counts<string>()
   #total = 0
 
   constructor(
@@ -14,20 +16,14 @@ export class OriginShares {
     readonly factor = 1
   ) {}
 
-  heldBy(origin: string): number {
-    return this.held.get(origin) ?? 0
-  }
-
   /** How far the origin is below its bound, once it has taken `more`. */
   headroom(origin: string, more = 0): number {
-    return this.factor * (this.capacity() - this.#total - more) - (this.heldBy(origin) + more)
+    return this.factor * (this.capacity() - this.#total - more) - (this.held.of(origin) + more)
   }
 
   /** A negative amount gives back. Sums must be exact, or an origin would never be forgotten. */
   add(origin: string, amount: number): void {
-    const held = this.heldBy(origin) + amount
-    if (held === 0) this.held.delete(origin)
-    else this.held.set(origin, held)
+    this.held.add(origin, amount)
     this.#total += amount
   }
 }

@@ -12,6 +12,7 @@ import { CodecError, LIMITS, PROPOSAL_LIMITS, partHashOf } from '../../../base/c
 import type { Hash, Input, Ledger, ProposalInput, PublicKey } from '../../../base/model/index.js'
 import { isBatch, isSigned, isUnsigned } from '../../../base/model/inputs/index.js'
 import { BEING_UPGRADED } from '../../../base/model/wire.js'
+import { SetMap } from '../../../base/util/collections/index.js'
 import type { LedgerTip } from '../../../consensus/close-ledger.js'
 import { knowsLiveBatches } from '../../../consensus/dedup-log.js'
 import { isPremature, isStale } from '../../../consensus/nonces.js'
@@ -132,7 +133,7 @@ export class ForwardInbox {
   readonly #observers = new Map<PublicKey, Observer>()
   #hasSelected = false
   /** For each input that is in no ledger yet, the forwards that contain it. */
-  readonly #missing = new Map<Hash, Set<Waiting>>()
+  readonly #missing = new SetMap<Hash, Waiting>()
   /** Observers whose forwards are being fetched, with their sources. */
   readonly #fetching = new Map<PublicKey, string>()
   #load = NO_LOAD
@@ -259,7 +260,7 @@ export class ForwardInbox {
     const missing = useful.map(({ id }) => id).filter((id) => !forwarded.has(id))
     if (missing.length === 0) return KNOWN
     const waiting: Waiting = { forward, missing: new Set(missing) }
-    for (const id of missing) this.#missing.set(id, (this.#missing.get(id) ?? new Set()).add(waiting))
+    for (const id of missing) this.#missing.add(id, waiting)
     const of = this.#observerOf(observer)
     this.#evictFor(observer, forward)
     of.forwards.set(forward.hash, waiting)
@@ -383,11 +384,7 @@ export class ForwardInbox {
     const { forward, missing } = waiting
     const observer = this.#observers.get(forward.observer)
     if (observer === undefined) return
-    for (const id of missing) {
-      const lacking = this.#missing.get(id)
-      lacking?.delete(waiting)
-      if (lacking?.size === 0) this.#missing.delete(id)
-    }
+    for (const id of missing) this.#missing.remove(id, waiting)
     if (observer.presence === waiting) observer.presence = null
     else observer.forwards.delete(forward.hash)
     this.#count(observer, forward, -1)

@@ -13,7 +13,7 @@ import type { Logger } from 'pino'
 import type { Hash, LedgerInput, LedgerProof } from '../../../base/model/index.js'
 import { isBatch } from '../../../base/model/inputs/index.js'
 import { carriedIn, sortByOutcome } from '../../../base/model/retry.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
+import { BoundedMap, SetMap } from '../../../base/util/collections/index.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
 import type { Settlement } from '../../../engine/api/data.js'
@@ -82,7 +82,7 @@ export class LedgerResults {
     of: ({ result, carried, ran }) =>
       (result.status === 'ran' ? result.bytes : 0) + 100 * (carried.size + (ran?.size ?? 0))
   })
-  readonly #listeners = new Map<number, Set<ResultListener>>()
+  readonly #listeners = new SetMap<number, ResultListener>()
   readonly #listening = new Map<ResultListener, Listening>()
   readonly #loading = new Set<number>()
   #timer: NodeJS.Timeout | undefined
@@ -107,16 +107,15 @@ export class LedgerResults {
       return
     }
     this.#listening.set(listener, { seq, id, onPassed })
-    const listeners = this.#listeners.get(seq)
-    this.#listeners.set(seq, (listeners ?? new Set<ResultListener>()).add(listener))
-    if (listeners === undefined) this.#loadPassed()
+    const isFirst = !this.#listeners.has(seq)
+    this.#listeners.add(seq, listener)
+    if (isFirst) this.#loadPassed()
   }
 
   forget(listener: ResultListener): void {
     const { seq = 0 } = this.#listening.get(listener) ?? {}
     this.#listening.delete(listener)
-    const listeners = this.#listeners.get(seq)
-    if (listeners?.delete(listener) && listeners.size === 0) this.#listeners.delete(seq)
+    this.#listeners.remove(seq, listener)
   }
 
   /** The executor's report of a ledger. */

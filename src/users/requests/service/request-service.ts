@@ -21,6 +21,7 @@ import { answerHashes } from '../../../base/codec/receipts/answers-record.js'
 import { toHex } from '../../../base/crypto/index.js'
 import type { AnswerPath, Hash, LedgerProof, PublicKey } from '../../../base/model/index.js'
 import { JOBS_RUNNING } from '../../../base/model/jobs.js'
+import { SetMap } from '../../../base/util/collections/index.js'
 import type { Signal } from '../../../base/util/light-signal.js'
 import { addressGroupOf } from '../../../base/util/rates/address.js'
 import { OriginShares } from '../../../base/util/rates/origin-shares.js'
@@ -102,7 +103,7 @@ export class RequestService implements Requests, LedgerListener {
   readonly #waiters = new Set<Waiter>()
   readonly #shares = new OriginShares(() => WAITER_LIMITS.all)
   /** The waiters whose batch no ledger has taken yet, by its id. */
-  readonly #queued = new Map<Hash, Set<Waiter>>()
+  readonly #queued = new SetMap<Hash, Waiter>()
   /** What is to be done once the next ledger has closed. */
   readonly #afterLedger = new Set<() => void>()
   /** The users whose whole output of a ledger has been given as the answer to a raw request. */
@@ -167,7 +168,7 @@ export class RequestService implements Requests, LedgerListener {
   #checkAdmission(origin: string): OfferResult | null {
     if (this.#options.signal.aborted)
       return { status: 'refused', code: 'stopping', reason: 'the node is stopping: send the batch to another node' }
-    if (this.#shares.heldBy(origin) < WAITER_LIMITS.ofOrigin && this.#shares.headroom(origin) > 0) return null
+    if (this.#shares.held.of(origin) < WAITER_LIMITS.ofOrigin && this.#shares.headroom(origin) > 0) return null
     return { status: 'refused', code: 'busy', reason: 'too many requests wait for their answers here: try again soon' }
   }
 
@@ -205,12 +206,8 @@ export class RequestService implements Requests, LedgerListener {
   }
 
   #awaitLedger(waiter: Waiter): void {
-    const waiters = (this.#queued.get(waiter.id) ?? new Set<Waiter>()).add(waiter)
-    this.#queued.set(waiter.id, waiters)
-    waiter.leave = () => {
-      if (waiters.delete(waiter) && waiters.size === 0 && this.#queued.get(waiter.id) === waiters)
-        this.#queued.delete(waiter.id)
-    }
+    this.#queued.add(waiter.id, waiter)
+    waiter.leave = () => this.#queued.remove(waiter.id, waiter)
   }
 
   #takeQueued(id: Hash): Waiter[] {

@@ -2,19 +2,20 @@
  * Takes the large responses that the http adapter's reads have left as files (src/adapters/http/response-spool.ts).
  * The program controls what lies in its folder, so nothing but a regular file is opened, and no link is followed.
  */
+
 import { constants } from 'node:fs'
 import { type FileHandle, open, readdir, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { SPOOL_BYTES_MAX, SPOOL_NAME } from '../../../../adapters/http/message.js'
+import { Counts } from '../../../../base/util/collections/index.js'
 import { SPOOL } from '../../../../contract/run/read-room.js'
 import { type FileBody, readPieces, type SpoolDisk } from '../../../integrations/spool.js'
-import { Tally } from '../../shares.js'
 
 /** A file takes disk space until its caller has read it, however slowly. */
 const HELD_BYTES_MAX = { all: 16 * SPOOL_BYTES_MAX, address: 4 * SPOOL_BYTES_MAX }
 
 export class SpooledResponses {
-  readonly #heldBy = new Tally()
+  readonly #heldBy = new Counts<string>()
   #held = 0
 
   /** @param disk its folder holds those of all readers */

@@ -11,7 +11,7 @@ it('leaves room for others beside an origin that takes all it can', () => {
   const shares = new OriginShares(() => 16)
   expect([fill(shares, 'a'), fill(shares, 'b'), fill(shares, 'c', 3)]).toEqual([8, 4, 1])
   shares.add('a', -8)
-  expect([shares.heldBy('a'), fill(shares, 'a')]).toEqual([0, 5])
+  expect([shares.held.of('a'), fill(shares, 'a')]).toEqual([0, 5])
 })
 
 it('lets one origin take four fifths with a factor of 4', () => {
