@@ -1,6 +1,8 @@
 /** Encodes and decodes the messages of HotPocket 0.6 for clients that chose BSON in their handshake. */
+
 import { Binary, calculateObjectSize, deserialize, Int32, Long, serialize, setInternalBufferSize } from 'bson'
 import { isSimpleBson } from '../../base/codec/structure.js'
+import { orElse } from '../../base/util/thrown.js'
 import { type Codec, Content, type Message, type Value } from './values.js'
 
 const INT32_MAX = 2 ** 31 - 1
@@ -13,12 +15,11 @@ export const bsonCodec: Codec = {
     return serialize(document)
   },
   decode(data) {
-    try {
-      // Unpromoted numbers keep their type, and a stranger's regular expressions are not compiled.
-      return isSimpleBson(data) ? deserialize(data, { promoteValues: false, bsonRegExp: true }) : null
-    } catch {
-      return null
-    }
+    // Unpromoted numbers keep their type, and a stranger's regular expressions are not compiled.
+    return orElse(
+      () => (isSimpleBson(data) ? deserialize(data, { promoteValues: false, bsonRegExp: true }) : null),
+      null
+    )
   },
   readSignature: readBinary,
   readContent: readBinary,

@@ -3,8 +3,10 @@
  * compression. A deep link, which is a route of a single-page application that has no file, gets the application's
  * HTML. See protocols/http.md, "The page".
  */
+
 import isFresh from 'fresh'
 import { lookup } from 'mrmime'
+import { orElse } from '../../base/util/thrown.js'
 import { CompressedFiles, chooseCoding, isCompressible } from './compression.js'
 import type { Exchange } from './exchange.js'
 import { hasHashedName } from './hashed-names.js'
@@ -26,13 +28,9 @@ export type FindPageFile = (names: string[]) => Promise<PageFile | 'folder' | nu
 
 /** Returns null for a path that names no visible file within a folder. */
 export function namesOf(path: string): string[] | null {
-  let names: string[]
-  try {
-    names = path.replace(/\/$/, '/index.html').split('/').slice(1).map(decodeURIComponent)
-  } catch {
-    return null
-  }
-  return names.every((name) => /^[^.]/.test(name) && !/[/\\\0]/.test(name)) ? names : null
+  const escaped = path.replace(/\/$/, '/index.html').split('/').slice(1)
+  const names = orElse(() => escaped.map(decodeURIComponent), null)
+  return names?.every((name) => /^[^.]/.test(name) && !/[/\\\0]/.test(name)) ? names : null
 }
 
 export function mediaTypeOf(name: string): string {

@@ -2,10 +2,12 @@
  * Checks an integration as the operator gives it, and as its file holds it. No error quotes a URL or a header's value,
  * because either may be a secret.
  */
+
 import * as v from 'valibot'
 import { checkPatterns } from '../../base/codec/events/topics.js'
 import { createKeyPair } from '../../base/crypto/index.js'
 import { tryParseJson } from '../../base/util/json.js'
+import { isJsonObject } from '../../config/index.js'
 import { ATTEMPTS_MAX, type Integration, WEBHOOK_METHODS, type WebhookSettings } from './types.js'
 
 /** The operator's mistake. Its message says what to do. */
@@ -37,8 +39,6 @@ const NEWER_FIELDS = v.object({
 const ATTEMPTS = v.nullish(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(ATTEMPTS_MAX)))
 const PREVIOUS = v.optional(v.object({ secret: v.pipe(v.string(), v.regex(SECRET)), untilMs: v.number() }))
 
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
 const matches = (value: unknown, form: RegExp): value is string => typeof value === 'string' && form.test(value)
 
 /** @throws IntegrationError */
@@ -88,7 +88,7 @@ function parseUrl(text: unknown): string {
 
 /** @throws IntegrationError */
 export function parseHeaders(headers: unknown): Record<string, string> {
-  if (!isObject(headers) || Object.keys(headers).length > HEADERS_MAX)
+  if (!isJsonObject(headers) || Object.keys(headers).length > HEADERS_MAX)
     throw new IntegrationError(`A webhook may have up to ${HEADERS_MAX} headers.`)
   const checked = Object.entries(headers).map(([given, value]) => {
     const name = given.toLowerCase()
@@ -105,7 +105,7 @@ export function parseHeaders(headers: unknown): Record<string, string> {
 export function parseRecords(text: string): Integration[] {
   // The parser's error would quote the file.
   const parsed = tryParseJson(text.replace(/^\uFEFF/, ''), { structure: 1024 * 1024, depth: 8 })
-  if (!isObject(parsed) || !Array.isArray(parsed.integrations))
+  if (!isJsonObject(parsed) || !Array.isArray(parsed.integrations))
     throw new IntegrationError('it is not JSON with "integrations"')
   const all = parsed.integrations.map(parseRecord)
   for (const field of ['name', 'publicKey', 'tokenHash'] as const)
@@ -116,7 +116,7 @@ export function parseRecords(text: string): Integration[] {
 
 function parseRecord(record: unknown, index: number): Integration {
   const damaged = new IntegrationError(`integration ${index + 1} is damaged`)
-  if (!isObject(record)) throw damaged
+  if (!isJsonObject(record)) throw damaged
   const { name, seed, tokenHash, addedMs } = record
   // Releases 0.9 to 0.12 stored a webhook with `api` under this name.
   const webhook = record.apiWebhook ?? record.webhook
@@ -126,7 +126,7 @@ function parseRecord(record: unknown, index: number): Integration {
   if (publicKey !== record.publicKey || !newer.success) throw damaged
   const user = { name: checkName(name), publicKey, seed, tokenHash, addedMs, ...newer.output }
   if (webhook === undefined) return user
-  if (!isObject(webhook)) throw damaged
+  if (!isJsonObject(webhook)) throw damaged
   const { secret, afterSeq, previous } = webhook
   if (!matches(secret, SECRET) || !v.is(PREVIOUS, previous) || !Number.isSafeInteger(afterSeq)) throw damaged
   if (!v.is(v.optional(v.number()), webhook.addedMs)) throw damaged

@@ -7,7 +7,10 @@
  * headers and query parameters. So no text of the event is ever parsed as a URL. It is percent-encoded and appended.
  * Proxies and servers may decode a path before they route it, so a segment must be harmless in its decoded form too.
  */
+
 import { tryParseJson } from '../../base/util/json.js'
+import { orElse } from '../../base/util/thrown.js'
+import { isJsonObject } from '../../config/index.js'
 import type { WebhookSettings } from '../integrations/types.js'
 
 /** The event describes no valid call. The message goes into a reply, so it quotes nothing of the operator's URL. */
@@ -34,9 +37,6 @@ const PLAIN_IN_PATH = /%(3A|40|2C|3D|24)/g
 /** Web frameworks and API gateways take parameters of these names for the method, or for headers. */
 const OVERRIDES = /^(_method|_httpmethod|x-(http-)?method(-override)?|\$(httpmethod|httpheaders|ct|userproject))$/
 
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
-
 /** @throws InvalidCall */
 export function parseCall(
   { url, method, headers }: Pick<WebhookSettings, 'url' | 'method' | 'headers'>,
@@ -46,7 +46,7 @@ export function parseCall(
   // Numbers are read as strings, because parsing would round large ones.
   const quoted = text.replace(TOKEN, (token) => (/^[-\d]/.test(token) ? `"${token}"` : token))
   const fields = tryParseJson(quoted, BOUNDS)
-  if (!isObject(fields) || Object.keys(fields).some((name) => !FIELDS.includes(name)))
+  if (!isJsonObject(fields) || Object.keys(fields).some((name) => !FIELDS.includes(name)))
     throw new InvalidCall(`the event's value must be an object with no other fields than ${FIELDS.join(', ')}`)
   const { path, query, json, form } = fields
   if (json != null && form != null) throw new InvalidCall('a call has one body: give either "json" or "form"')
@@ -65,17 +65,12 @@ export function parseCall(
   // Read as a form, any string in the JSON could add fields.
   if (/urlencoded|multipart/i.test(headers['content-type'] ?? ''))
     throw new InvalidCall(`the webhook's Content-Type is that of a form: use "form"`)
-  if (isObject(json)) checkNames('json', Object.keys(json), fixed)
+  if (isJsonObject(json)) checkNames('json', Object.keys(json), fixed)
   return withBody('application/json; charset=utf-8', sourceOf(text, 'json'))
 }
 
 export function isCall(settings: WebhookSettings, value: Buffer): boolean {
-  try {
-    parseCall(settings, value)
-    return true
-  } catch {
-    return false
-  }
+  return orElse(() => parseCall(settings, value), null) !== null
 }
 
 function appendPath(base: string, path: unknown): string {
@@ -112,7 +107,7 @@ function checkNames(part: string, names: string[], fixed: ReadonlySet<string>): 
 
 /** An object becomes `a[b]=1`, a list of values `a=1&a=2`, and a list of objects `a[0][b]=1`. Null is left out. */
 function encodeFields(part: string, fields: unknown, fixed: ReadonlySet<string>): string {
-  if (!isObject(fields)) throw new InvalidCall(`"${part}" must be an object`)
+  if (!isJsonObject(fields)) throw new InvalidCall(`"${part}" must be an object`)
   const pairs = new URLSearchParams()
   let length = 0
   const add = (name: string, value: unknown): void => {

@@ -10,6 +10,7 @@ import {
   parseRequest
 } from '../../../../adapters/http/message.js'
 import type { AdapterOptions } from '../../../../adapters/options.js'
+import { orElse } from '../../../../base/util/thrown.js'
 import type { IntegrationRequests } from '../../../integrations/batches.js'
 import type { SpoolDisk } from '../../../integrations/spool.js'
 import type { HttpCalls } from '../../api/calls.js'
@@ -89,11 +90,6 @@ export function toMessage(request: HttpRequest, own: Header[]): Buffer {
  */
 export function findRetryKey(exchange: Exchange): RetryKey | undefined {
   const text = exchange.header('idempotency-key')
-  if (text === undefined) return undefined
-  try {
-    const key = parseRetryKey(text)
-    return key.expiryMs === null ? undefined : key
-  } catch {
-    return undefined
-  }
+  const key = text === undefined ? undefined : orElse(() => parseRetryKey(text), undefined)
+  return key?.expiryMs === null ? undefined : key
 }
