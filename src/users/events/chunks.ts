@@ -13,6 +13,7 @@ import type { Status, StreamFormat } from './types.js'
 export const CHUNK_BYTES = 16 * 1024
 const SHARED_CHUNKS = 1024
 const SHARED_BYTES = 8 * 1024 * 1024
+const KEPT_SELECTIONS = 32
 
 export interface Chunk {
   bytes: Buffer
@@ -26,24 +27,31 @@ export class Chunks {
     max: SHARED_BYTES,
     of: ({ bytes }) => bytes.length
   })
+  /** The chosen events that did not fit into a chunk, by the next chunk's key. Selecting them goes through the whole ledger. */
+  readonly #left = new BoundedMap<string, Uint32Array>(KEPT_SELECTIONS)
 
   /** The next chosen events of a ledger, from the index `from` on. */
   next(ledger: LedgerEvents, from: number, choice: Choice): Chunk {
     // A chunk is shared only among users who may read the same private events.
-    const key = `${ledger.seq} ${from} ${ledger.audienceOf(choice.user)} ${choice.key}`
+    const audience = `${ledger.seq} ${ledger.audienceOf(choice.user)} ${choice.key}`
+    const key = `${from} ${audience}`
     const shared = this.#shared.get(key)
     if (shared !== undefined) return shared
-    const chunk = encodeChunk(ledger, from, choice)
+    const indexes = this.#left.get(key) ?? ledger.select(choice, from)
+    const chunk = encodeChunk(ledger, indexes, choice)
+    const { count } = chunk.cursor
+    this.#left.delete(key)
+    if (count !== null) this.#left.set(`${count} ${audience}`, indexes.subarray(indexes.indexOf(count - 1) + 1))
     this.#shared.set(key, chunk)
     return chunk
   }
 }
 
-function encodeChunk(ledger: LedgerEvents, from: number, choice: Choice): Chunk {
+function encodeChunk(ledger: LedgerEvents, indexes: Uint32Array, choice: Choice): Chunk {
   const { seq, timeMs, lines } = ledger
   let text = ''
   let count: number | null = null
-  for (const index of ledger.select(choice, from)) {
+  for (const index of indexes) {
     const line = lines[index] as string
     const space = line.indexOf(' ')
     const after = index + 1 < lines.length ? index + 1 : null
