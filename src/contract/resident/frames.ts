@@ -237,11 +237,12 @@ export class AnswerReader {
     const { userOutputBytes } = this.#limits
     const user = this.#users.get(named)
     if (user === undefined) throw new FrameFault('it wrote to a user whom the ledger does not list')
-    const output = this.#outputs.get(user) ?? new Bytes()
-    this.#outputs.set(user, output)
-    if (output.length + bytes > userOutputBytes)
+    const earlier = this.#outputs.get(user)
+    if ((earlier?.length ?? 0) + bytes > userOutputBytes)
       throw new FrameFault(`output limit of ${userOutputBytes} bytes for a user`)
     this.#countOutput(bytes)
+    const output = earlier ?? new Bytes(Buffer.allocUnsafe(bytes))
+    this.#outputs.set(user, output)
     return output
   }
 

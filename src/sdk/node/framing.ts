@@ -73,7 +73,7 @@ export function encode(id: string | null, value: unknown, isRaw: boolean): strin
   else content = toJson(value)
   if (!isRaw && id !== null && typeof content === 'string' && SIMPLE.test(content))
     return `${START}${id} ${kind} ${content}\n`
-  const payload = Buffer.from(content).toString('latin1')
+  const payload = (Buffer.isBuffer(content) ? content : Buffer.from(content)).toString('latin1')
   const plain = kind === 'error' ? `error: ${payload}` : payload
   if (isRaw) return plain
   // A plain answer must not pass for several messages, a frame or a node's notice.
