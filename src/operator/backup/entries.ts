@@ -3,9 +3,8 @@
  * frames follow with a file's content. A backup is untrusted input, so paths and link targets are validated, and a
  * restore cannot write outside its directory.
  */
-import { mkdir, open, symlink } from 'node:fs/promises'
+import { closeSync, mkdirSync, openSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { withOpen } from '../../base/util/files.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import { checkLinkTarget, checkName, PATH_BYTES_MAX } from '../../storage/state/index.js'
 import type { ArchiveReader, ArchiveWriter } from './archive.js'
@@ -102,7 +101,7 @@ export function checkEntryPath(path: string): string | null {
 
 /**
  * Creates entries below a private directory. Each entry's parent was created here and nothing is replaced, so no write
- * can follow a link.
+ * can follow a link. Only commands use it, and for small files the thread pool would cost more than the calls.
  */
 export class EntryWriter {
   /** The directories that exist so far. */
@@ -121,9 +120,9 @@ export class EntryWriter {
     const place = join(this.dir, entry.path)
     try {
       if (entry.kind === 'dir') {
-        await mkdir(place)
+        mkdirSync(place)
         this.#dirs.add(entry.path)
-      } else if (entry.kind === 'link') await symlink(entry.target, place)
+      } else if (entry.kind === 'link') symlinkSync(entry.target, place)
       else await this.#writeFile(entry, place)
     } catch (error) {
       if (errorCodeOf(error) === 'EEXIST') throw this.archive.damaged(`${showPath(entry.path)} appears twice`)
@@ -134,15 +133,18 @@ export class EntryWriter {
   async #writeFile({ path, bytes, executable }: Entry & { kind: 'file' }, place: string): Promise<void> {
     const usualMode = executable ? 0o755 : 0o644
     const mode = path.startsWith('cfg/') ? 0o600 : usualMode
-    await withOpen(open(place, 'wx', mode), async (file) => {
+    const file = openSync(place, 'wx', mode)
+    try {
       for (let left = bytes; left > 0; ) {
         const frame = await this.frames.take(BACKUP_FRAMES.piece)
         if (frame === null || frame.payload.length === 0 || frame.payload.length > left) {
           throw this.archive.damaged(`${showPath(path)} is not ${bytes} bytes long`)
         }
-        await file.writeFile(frame.payload)
+        writeFileSync(file, frame.payload)
         left -= frame.payload.length
       }
-    })
+    } finally {
+      closeSync(file)
+    }
   }
 }
