@@ -138,7 +138,7 @@ function inputFromPb({ user, id, content, untilSeq, signature }: pb.LedgerInput,
   // The header covers a container's signature and a batch's content only through the id.
   if (opened.id !== input.id)
     throw new CodecError('malformed', `ledger body: input ${input.id} has another signature or content`)
-  return { ...input, ...opened }
+  return Object.assign(input, opened)
 }
 
 /** Validators travel as indices in the UNL in force for the ledger, in ascending order. */

@@ -41,12 +41,13 @@ export function pairRequests(ledger: Ledger, config: Interface, outputs: readonl
       isFrame(part) ? { id: part.id === NO_ID ? null : part.id, message: part.payload } : { id: null, message: part }
     )
   }
-  // The clock's batch takes a number like any other, so it is dropped only afterwards.
-  const pairs: Pair[] = workOf(ledger)
-    .flatMap((input) =>
-      open(input).map((each) => ({ ...each, user: input.user, isSigned: isBatch(input) || isSigned(input) }))
-    )
-    .filter(({ user }) => user !== CLOCK_KEY)
+  const pairs: Pair[] = []
+  for (const input of workOf(ledger)) {
+    const { user } = input
+    // The clock's batch takes a number like any other, so it is opened too.
+    for (const { id, message } of open(input))
+      if (user !== CLOCK_KEY) pairs.push({ id, message, user, isSigned: isBatch(input) || isSigned(input) })
+  }
   const byUser = new Map<PublicKey, Pair[]>(pairs.map(({ user }) => [user, []]))
   for (const pair of pairs) byUser.get(pair.user)?.push(pair)
   for (const { user, content } of outputs ?? []) {
