@@ -23,8 +23,9 @@ export async function runSql(path: string, sql: string): Promise<Rows> {
   installVfs(sqlite, new Map([['database', files]]))
   const statement = explaining(() => prepare(sqlite, connect(sqlite, 'database', 0), sql))
   const columns = statement.getColumnNames()
+  const pointer = statement.pointer as number
   function* rows(): Generator<Cell[]> {
-    while (explaining(() => statement.step())) yield columns.map((_, index) => readCell(sqlite, statement, index))
+    while (explaining(() => statement.step())) yield columns.map((_, index) => readCell(sqlite, pointer, index))
   }
   return { columns, rows: rows() }
 }
@@ -62,21 +63,24 @@ export function explaining<T>(work: () => T): T {
   }
 }
 
-/** The library's own reader would cut text at a zero byte, and hide text that is not UTF-8. */
-function readCell({ capi, wasm }: Sqlite3Static, statement: PreparedStatement, index: number): Cell {
-  const type = capi.sqlite3_column_type(statement, index)
+/**
+ * The library's own reader would cut text at a zero byte, and hide text that is not UTF-8. Its wrappers in `capi` take
+ * much of an export's time, so this calls the WebAssembly functions themselves.
+ */
+function readCell({ capi, wasm }: Sqlite3Static, statement: number, index: number): Cell {
+  const type: number = wasm.exports.sqlite3_column_type(statement, index)
   if (type === capi.SQLITE_NULL) return null
   if (type === capi.SQLITE_INTEGER) {
-    const integer = capi.sqlite3_column_int64(statement.pointer as number, index)
+    const integer: bigint = wasm.exports.sqlite3_column_int64(statement, index)
     return Number.isSafeInteger(Number(integer)) ? Number(integer) : { json: String(integer) }
   }
   if (type === capi.SQLITE_FLOAT) {
-    const float = capi.sqlite3_column_double(statement, index)
+    const float: number = wasm.exports.sqlite3_column_double(statement, index)
     // JSON has no infinity, so SQLite's own spelling stands for it.
     return Number.isFinite(float) ? float : { json: float > 0 ? '9e999' : '-9e999' }
   }
-  const address = capi.sqlite3_column_blob(statement, index)
-  const length = capi.sqlite3_column_bytes(statement, index)
-  const bytes = Buffer.from(wasm.heap8u().subarray(address, address + length))
+  const address: number = wasm.exports.sqlite3_column_blob(statement, index)
+  const length: number = wasm.exports.sqlite3_column_bytes(statement, index)
+  const bytes = Buffer.from(wasm.heap8u().buffer, address, length)
   return type === capi.SQLITE_TEXT && isUtf8(bytes) ? bytes.toString() : { hex: bytes.toString('hex') }
 }
