@@ -9,6 +9,7 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { checkKey } from '../base/crypto/index.js'
 import type { History } from '../base/model/history.js'
 import { DURATION, isBareM, isDuration, spellOutM } from '../base/util/duration.js'
+import { isJsonObject } from '../base/util/json.js'
 import { messageOf } from '../base/util/thrown.js'
 
 /** A JSON schema fragment. */
@@ -41,9 +42,7 @@ function wrong(wanted: string, value: unknown): WrongValue {
   return new WrongValue(`must be ${wanted}; it is ${showValue(value)}`)
 }
 
-export function isJsonObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
+export { isJsonObject }
 
 interface KeyOptions {
   doc: string

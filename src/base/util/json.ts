@@ -69,6 +69,10 @@ function findClosingQuote(text: string, opening: number): number {
   return text.length
 }
 
+export function isJsonObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
 /** Says whether JSON.parse would accept a text. It builds no values, and so needs no bounds: a level costs one byte. */
 export function isJson(text: string): boolean {
   /** The closing bracket of each open level. */

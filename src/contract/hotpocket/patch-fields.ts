@@ -6,6 +6,7 @@
 import { LIMITS } from '../../base/codec/limits.js'
 import { checkKey } from '../../base/crypto/index.js'
 import type { PublicKey } from '../../base/model/index.js'
+import { isJsonObject } from '../../base/util/json.js'
 
 export type Mode = 'public' | 'private'
 
@@ -35,9 +36,8 @@ export class PatchFields {
   readonly #prefix: string
 
   constructor(value: unknown, name = '', notes: string[] = []) {
-    if (typeof value !== 'object' || value === null || Array.isArray(value))
-      throw new PatchError(`${name || 'the content'} must be a JSON object`)
-    this.#values = value as Record<string, unknown>
+    if (!isJsonObject(value)) throw new PatchError(`${name || 'the content'} must be a JSON object`)
+    this.#values = value
     this.#prefix = name === '' ? '' : `${name}.`
     this.notes = notes
   }

@@ -1,8 +1,9 @@
 /** Encodes and decodes the messages of HotPocket 0.6 as JSON, which every handshake uses and a client may keep. */
+
 import { isUtf8 } from 'node:buffer'
 import { STRUCTURE_BOUNDS } from '../../base/codec/structure.js'
-import { isJson, tryParseJson } from '../../base/util/json.js'
-import { asBuffer, type Codec, Content, isRecord, type Value } from './values.js'
+import { isJson, isJsonObject, tryParseJson } from '../../base/util/json.js'
+import { asBuffer, type Codec, Content, type Value } from './values.js'
 
 const ENCLOSERS = new Set(['""', '{}', '[]'])
 const BARE_VALUE = /^(true|false|\d+(\.\d+)?)$/
@@ -11,7 +12,7 @@ export const jsonCodec: Codec = {
   encode: (message) => Buffer.from(write(message)),
   decode(data) {
     const message = isUtf8(data) ? tryParseJson(data.toString(), STRUCTURE_BOUNDS) : null
-    return isRecord(message) ? message : null
+    return isJsonObject(message) ? message : null
   },
   readSignature(value) {
     if (typeof value !== 'string') return null

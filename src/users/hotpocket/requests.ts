@@ -1,8 +1,10 @@
 /** Parses and validates the messages that a HotPocket 0.6 client sends after its handshake, in either codec. */
+
 import { isSimpleContainer } from '../../base/codec/structure.js'
 import { blake3 } from '../../base/crypto/index.js'
+import { isJsonObject } from '../../base/util/json.js'
 import { CHANNELS, type Channel, type LedgerQuery } from './types.js'
-import { asBuffer, type Codec, isRecord } from './values.js'
+import { asBuffer, type Codec } from './values.js'
 
 /** An id stays in memory while its request waits, and is repeated in each answer. */
 const ID_LENGTH = 1024
@@ -58,7 +60,7 @@ function parseInput(message: Record<string, unknown>, codec: Codec): Request {
 }
 
 function parseQuery({ id, filter_by: filter, params, include }: Record<string, unknown>, codec: Codec): Request {
-  const seq = isRecord(params) ? codec.readInteger(params.seq_no) : null
+  const seq = isJsonObject(params) ? codec.readInteger(params.seq_no) : null
   if (!isId(id) || filter !== 'seq_no' || seq === null || seq < 0 || !Array.isArray(include)) return IGNORED
   return { type: 'query', query: { id, seq, inputs: include.includes('inputs'), outputs: include.includes('outputs') } }
 }

@@ -6,8 +6,7 @@
 import * as v from 'valibot'
 import { checkPatterns } from '../../base/codec/events/topics.js'
 import { createKeyPair } from '../../base/crypto/index.js'
-import { tryParseJson } from '../../base/util/json.js'
-import { isJsonObject } from '../../config/index.js'
+import { isJsonObject, tryParseJson } from '../../base/util/json.js'
 import { ATTEMPTS_MAX, type Integration, WEBHOOK_METHODS, type WebhookSettings } from './types.js'
 
 /** The operator's mistake. Its message says what to do. */

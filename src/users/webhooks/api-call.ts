@@ -8,9 +8,8 @@
  * Proxies and servers may decode a path before they route it, so a segment must be harmless in its decoded form too.
  */
 
-import { tryParseJson } from '../../base/util/json.js'
+import { isJsonObject, tryParseJson } from '../../base/util/json.js'
 import { orElse } from '../../base/util/thrown.js'
-import { isJsonObject } from '../../config/index.js'
 import type { WebhookSettings } from '../integrations/types.js'
 
 /** The event describes no valid call. The message goes into a reply, so it quotes nothing of the operator's URL. */

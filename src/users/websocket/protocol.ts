@@ -7,7 +7,7 @@
  * calls (calls.ts), whose messages begin with a random tag. See protocols/users.md.
  */
 
-import { parseJson } from '../../base/util/json.js'
+import { isJsonObject, parseJson } from '../../base/util/json.js'
 import { TurnBudget } from '../../base/util/rates/turn-budget.js'
 import { type OrderedReads, READS_PER_USER } from '../reads/types.js'
 import { CloseCode } from '../server/close-codes.js'
@@ -80,9 +80,8 @@ export function parseHelo(data: Uint8Array): Helo | string {
   } catch {
     return 'helo is not JSON'
   }
-  if (typeof message !== 'object' || message === null || Array.isArray(message)) return 'helo is not a JSON object'
-  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag, positions, stale, progress } =
-    message as Record<string, unknown>
+  if (!isJsonObject(message)) return 'helo is not a JSON object'
+  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag, positions, stale, progress } = message
   if (type !== 'helo') return 'first message must have type "helo"'
   if (typeof challenge !== 'string') return 'helo lacks the challenge'
   if (typeof pubkey !== 'string' || !HEX_KEY.test(pubkey)) return 'helo pubkey must be 64 hex digits'
