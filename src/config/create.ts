@@ -24,7 +24,7 @@ import { crossCheck } from './cross-checks.js'
 import { ConfigProblems, configError, variableOf } from './errors.js'
 import { CONFIG_KEYS, type RawConfig } from './keys.js'
 import { contractPaths } from './paths.js'
-import { checkConfigShape, parseConfigText, readConfigText } from './read.js'
+import { checkConfigShape, parseConfigText, readConfigText, readConfigValues } from './read.js'
 import {
   applyVariables,
   isKeyOutside,
@@ -288,7 +288,7 @@ export async function replaceKey(dir: string): Promise<RekeyResult> {
  * Without one, a backup that has no key gets a new one, and only then is the result true.
  */
 export async function settleRestoredKey(dir: string, hasKey: boolean): Promise<boolean> {
-  const value = parseConfigText((await readConfigText(dir)).text)
+  const value = await readConfigValues(dir)
   const given = await readGivenKey(dir)
   if (given !== null) {
     if (hasKey && String(value.pubkey).toLowerCase() !== given.publicKey) {

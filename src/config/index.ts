@@ -57,6 +57,7 @@ export {
   explainProject,
   parseConfigText,
   readConfigText,
+  readConfigValues,
   refuseHalfMoved,
   refuseLostConfig
 } from './read.js'

@@ -145,6 +145,11 @@ export function parseConfigText(text: string): Record<string, unknown> {
   return parseJsonObject(text, 'hp.cfg', '{ "hotpocket": "0.1", ... }')
 }
 
+/** The keys of hp.cfg as they are written, without defaults, variables or checks. */
+export async function readConfigValues(dir: string): Promise<Record<string, unknown>> {
+  return parseConfigText((await readConfigText(dir)).text)
+}
+
 function reportUnknownKeys(value: Record<string, unknown>, report: Report): void {
   const unknown = Object.keys(value).filter((name) => !IGNORED_KEYS.includes(name) && !Object.hasOwn(CONFIG_KEYS, name))
   for (const name of unknown.slice(0, UNKNOWN_KEYS_SHOWN)) {

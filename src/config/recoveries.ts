@@ -3,7 +3,7 @@ import type { Hash } from '../base/model/index.js'
 import { writeConfig } from './create.js'
 import { ConfigError, configError } from './errors.js'
 import { CONFIG_KEYS } from './keys.js'
-import { parseConfigText, readConfigText } from './read.js'
+import { readConfigValues } from './read.js'
 import { applyVariables, readSetting } from './settings.js'
 import { WrongValue } from './specs.js'
 import { findVariables } from './variables.js'
@@ -22,7 +22,7 @@ export async function readRecoveries(dir: string): Promise<Hash[]> {
 
 /** Replaces the list atomically. Hashes that only the environment gives stay out of the file. @throws ConfigError */
 export async function writeRecoveries(dir: string, recoveries: readonly Hash[]): Promise<void> {
-  const value = parseConfigText((await readConfigText(dir)).text)
+  const value = await readConfigValues(dir)
   const { read } = CONFIG_KEYS.recoveries
   const given = read(applyVariables({}, await findVariables(dir)).recoveries ?? [])
   const isOwn = (hash: Hash) => !given.includes(hash) || read(value.recoveries ?? []).includes(hash)

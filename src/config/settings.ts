@@ -8,7 +8,7 @@ import { createKeyPair, type KeyPair } from '../base/crypto/index.js'
 import { ConfigError, ConfigProblems, configError, variableOf } from './errors.js'
 import { CONFIG_KEYS, type ConfigKey } from './keys.js'
 import { type NodeNames, namesKey } from './names.js'
-import { parseConfigText, readConfigText } from './read.js'
+import { parseConfigText, readConfigText, readConfigValues } from './read.js'
 import { parseSecretKey, readSecretKeyFile } from './secret-key.js'
 import { WrongValue } from './specs.js'
 import {
@@ -161,7 +161,7 @@ export async function readSettings(dir: string, options: SettingsOptions = {}): 
 
 /** Reads one key with its variable applied, so that a mistake in another key does not hide it. It is not checked yet. */
 export async function readSetting(dir: string, key: ConfigKey): Promise<unknown> {
-  const written = parseConfigText((await readConfigText(dir)).text)
+  const written = await readConfigValues(dir)
   const name = variableOf(key)
   const text = (await findVariables(dir))[name]
   return applyVariables(written, text === undefined ? {} : { [name]: text })[key]

@@ -17,8 +17,7 @@ import {
   CONFIG_KEYS,
   type ConfigKey,
   EVERYDAY_KEYS,
-  parseConfigText,
-  readConfigText,
+  readConfigValues,
   readNotedVariables,
   variableOf
 } from '../../config/index.js'
@@ -43,7 +42,7 @@ interface LocalSetting {
 
 /** Lists the local settings with the running node's variables, whichever this command has. The secret key stays hidden. */
 async function readLocal(dir: string): Promise<LocalSetting[]> {
-  const written = parseConfigText((await readConfigText(dir)).text) as Record<string, unknown>
+  const written = await readConfigValues(dir)
   const variables = await readNotedVariables(dir)
   const values = applyVariables(written, variables)
   return CONFIG_KEY_NAMES.filter((name) => CONFIG_KEYS[name].scope === 'node').flatMap((name): LocalSetting[] => {

@@ -20,7 +20,7 @@ import { acquireNodeLock } from '../../base/system/directory-lock.js'
 import { replaceFile, syncFolder, syncUpwards } from '../../base/util/durable-file.js'
 import { listIfThere, removeAll } from '../../base/util/files.js'
 import { messageOf } from '../../base/util/thrown.js'
-import { isContractDir, parseConfigText, parseSecretKey, readConfigText, writeConfig } from '../../config/index.js'
+import { isContractDir, parseSecretKey, readConfigValues, writeConfig } from '../../config/index.js'
 import { WrongValue } from '../../config/specs.js'
 import { CliError } from '../errors.js'
 import type { Records } from './records.js'
@@ -55,8 +55,6 @@ export interface Preparation {
 const UNSTORED = 'unstored '
 
 const hexOf = ({ secretKey }: KeyPair): string => Buffer.from(secretKey).toString('hex')
-const readSettings = async (dir: string) => parseConfigText((await readConfigText(dir)).text)
-
 function parseKey(text: string, place: string): KeyPair {
   try {
     return parseSecretKey(text)
@@ -90,14 +88,14 @@ async function fetchOrMakeKey(plan: Preparation): Promise<NodeKey> {
 }
 
 async function writeSettings(dir: string, pair: KeyPair, keyFile: string, more: object = {}): Promise<void> {
-  const { seckey: _, ...settings } = await readSettings(dir)
+  const { seckey: _, ...settings } = await readConfigValues(dir)
   await writeConfig(dir, { ...settings, ...more, pubkey: pair.publicKey, seckeyfile: keyFile })
 }
 
 /** A directory that was restored, or made by hand, has its key in hp.cfg. That key moves into the records. */
 async function checkKey(plan: Preparation): Promise<void> {
   const { dir, records, keyFile } = plan
-  const { seckey, pubkey, seckeyfile } = await readSettings(dir)
+  const { seckey, pubkey, seckeyfile } = await readConfigValues(dir)
   const own = typeof seckey === 'string' ? parseKey(seckey, `hp.cfg of ${dir}`) : null
   if (own !== null) await records.key.create(`${hexOf(own)}\n`)
   const pair = await fetchKey(plan)

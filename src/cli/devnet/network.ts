@@ -15,14 +15,7 @@ import { makeDurable, replaceFile } from '../../base/util/durable-file.js'
 import { makeDirs, removeAll, withTempDir } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
-import {
-  createContractDir,
-  isDeployed,
-  loadConfig,
-  parseConfigText,
-  readConfigText,
-  writeConfig
-} from '../../config/index.js'
+import { createContractDir, isDeployed, loadConfig, readConfigValues, writeConfig } from '../../config/index.js'
 import { findSandboxLack } from '../../contract/index.js'
 import { type ConfirmOptions, confirmDefaults } from '../deploy/confirm-defaults.js'
 import { CliError, usageError } from '../errors.js'
@@ -214,7 +207,7 @@ async function changeNodes(
   change: (index: number, old: Record<string, unknown>) => object
 ): Promise<void> {
   for (const [index, path] of listNodeDirs(dir, nodes).entries()) {
-    const value = parseConfigText((await readConfigText(path)).text)
+    const value = await readConfigValues(path)
     await writeConfig(path, { ...value, ...change(index, value) })
   }
 }
@@ -325,7 +318,7 @@ async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Pr
  * hp.cfg demands the sandbox.
  */
 async function findLackOf({ dir, nodeDirs }: OpenedNetwork): Promise<string | null> {
-  const all = await Promise.all(nodeDirs.map(async (each) => parseConfigText((await readConfigText(each)).text)))
+  const all = await Promise.all(nodeDirs.map(readConfigValues))
   const confined = all.filter(({ sandbox }) => sandbox !== 'off')
   const mayTurnOff = confined.length > 0 && confined.every(({ ip, sandbox }) => ip === HOST && sandbox !== 'on')
   return mayTurnOff ? await findSandboxLack(nodeDir(dir, 0)) : null

@@ -8,13 +8,7 @@ import { join } from 'node:path'
 import type { ConsensusConfig } from '../../base/model/index.js'
 import { replaceFile } from '../../base/util/durable-file.js'
 import { isWithin } from '../../base/util/is-within.js'
-import {
-  contractPaths,
-  findLostHistory,
-  parseConfigText,
-  type RekeyResult,
-  readConfigText
-} from '../../config/index.js'
+import { contractPaths, findLostHistory, type RekeyResult, readConfigValues } from '../../config/index.js'
 import { quorumOf } from '../../consensus/quorum.js'
 import { CliError } from '../errors.js'
 import { withLedgersIfAny } from './node-api.js'
@@ -35,7 +29,7 @@ export async function readAgreed(dir: string): Promise<ConsensusConfig | null> {
  * @throws CliError if the key is, or may be, a validator's
  */
 export async function keepOldKey(dir: string, agreed: ConsensusConfig | null): Promise<string | null> {
-  const { seckey, pubkey, unl } = parseConfigText((await readConfigText(dir)).text)
+  const { seckey, pubkey, unl } = await readConfigValues(dir)
   // `rekey` leaves a key file alone, and a linked hp.cfg that lies elsewhere.
   const { cfg, config } = contractPaths(dir)
   const isShared = (await lstat(config)).isSymbolicLink() && !isWithin(await realpath(config), await realpath(dir))

@@ -9,8 +9,7 @@ import { messageOf } from '../../base/util/thrown.js'
 import {
   ConfigError,
   findVariables,
-  parseConfigText,
-  readConfigText,
+  readConfigValues,
   readNodeNames,
   variableOf,
   writeConfig
@@ -21,8 +20,6 @@ import { listClaims } from '../../operator/admin-api/claimed-names.js'
 import { adminRequest, type PeerRow } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
-
-const readKeys = async (dir: string) => parseConfigText((await readConfigText(dir)).text)
 
 /** A mistake in hp.cfg must not hide a running node from its operator. */
 export async function loadNames(dir: string): Promise<NodeNames> {
@@ -82,7 +79,7 @@ export async function resolveClaim(dir: string, peer: string): Promise<string> {
 export async function saveName(dir: string, key: PublicKey, name: string | undefined): Promise<void> {
   if (variableOf('names') in (await findVariables(dir)))
     throw new CliError(`the names come from ${variableOf('names')}, which overrides hp.cfg: change them there`)
-  const keys = await readKeys(dir)
+  const keys = await readConfigValues(dir)
   try {
     const { [key]: _, ...others } = namesKey.read(keys.names ?? {})
     await writeConfig(dir, { ...keys, names: name === undefined ? others : namesKey.read({ ...others, [key]: name }) })

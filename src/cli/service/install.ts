@@ -17,8 +17,7 @@ import {
   contractPaths,
   loadConfig,
   type NodeConfig,
-  parseConfigText,
-  readConfigText,
+  readConfigValues,
   variableOf,
   writeConfig
 } from '../../config/index.js'
@@ -62,8 +61,6 @@ interface Choices {
   node: string | null
   backups: Partial<BackupSettings>
 }
-
-const readSettings = async (dir: string) => parseConfigText((await readConfigText(dir)).text)
 
 async function requireAccount(): Promise<User> {
   const account = await findAccount(ACCOUNT)
@@ -132,7 +129,7 @@ function planMove(node: OwnedFolder, { dir }: Service, verb: string): Step {
 /** Checks a node that lies elsewhere, and plans its move. */
 async function planArrival(node: OwnedFolder, service: Service): Promise<[NodeConfig, Step[]]> {
   const config = await asUser(node.owner, async () => {
-    const settings = await readSettings(node.path)
+    const settings = await readConfigValues(node.path)
     await requireSettingsInFile(node.path, settings)
     await requireVisiblePaths(node.path, settings)
     await requireMovable(node.path, service)
@@ -147,7 +144,7 @@ async function planArrival(node: OwnedFolder, service: Service): Promise<[NodeCo
 /** Checks a node that is in its place. It has another owner if the operator has restored or moved it there. */
 async function planTakeover({ path, owner }: OwnedFolder): Promise<[NodeConfig, Step[]]> {
   const isOwn = owner.uid === (await findAccount(ACCOUNT))?.uid && owner.uid === (await stat(NODES)).uid
-  if (!isOwn) await requireSettingsInFile(path, await readSettings(path))
+  if (!isOwn) await requireSettingsInFile(path, await readConfigValues(path))
   // A former owner cannot enter the service's folder, so root reads for it. A drop-in may give a key that no command sees.
   const config = await (isOwn ? asUser(owner, () => loadConfig(path, { needsKey: false })) : loadConfig(path))
   await refuseSecondCopy(config)
@@ -166,7 +163,7 @@ function planProxySetting({ dir }: Service, { users, overridden }: NodeConfig): 
   if (overridden?.includes('pubproxies'))
     throw new CliError(`add ${address} to ${variableOf('pubproxies')}, which overrides hp.cfg, and restart the node`)
   const pubproxies = [...(users.proxies ?? []), address]
-  const write = async () => writeConfig(dir, { ...(await readSettings(dir)), pubproxies })
+  const write = async () => writeConfig(dir, { ...(await readConfigValues(dir)), pubproxies })
   return [{ says: `add ${address} to "pubproxies" in hp.cfg`, run: async () => asUser(await requireAccount(), write) }]
 }
 
