@@ -12,20 +12,14 @@ import { contractPaths, loadConfig } from '../../config/index.js'
 import { withStateStore, withStoppedLedgers } from '../../engine/replication/stopped.js'
 import type { LedgerStore } from '../../storage/ledger/index.js'
 import type { BackupResult } from '../admin-api/index.js'
+import type { ExportView } from '../admin-api/operations.js'
 import { ArchiveReader, type ArchiveSource, type ArchiveTarget, isBackupFile, nameOf } from './archive.js'
 import { type BackupOrder, backUp } from './back-up.js'
-import { BACKUP_FRAMES, readJson } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import { importOlder } from './import-older.js'
-import {
-  type ExportOptions,
-  type ExportResult,
-  exportLedgers,
-  type ImportReport,
-  importLedgers
-} from './ledger-file.js'
+import { type ExportOptions, exportLedgers, type ImportReport, importLedgers } from './ledger-file.js'
 import { FrameQueue, type LedgerProgress } from './ledger-frames.js'
-import { backupFrameBytes } from './restore.js'
+import { backupFrameBytes, takeManifest } from './restore.js'
 
 /**
  * `exportLedgers` for a node directory whose node does not run.
@@ -36,7 +30,7 @@ export async function exportDirectory(
   dir: string,
   target: ArchiveTarget,
   options: ExportOptions = {}
-): Promise<ExportResult> {
+): Promise<ExportView> {
   return await withChain(dir, (store) => exportLedgers(store, target, { ...options, nodeDir: dir }))
 }
 
@@ -61,9 +55,8 @@ export async function importDirectory(
     const { backupId } = store.older.pending
     const older = await withOpen(ArchiveReader.open(source, 'backup', options.signal, identities), async (archive) => {
       const frames = archive.frames(backupFrameBytes)
-      const manifest = await new FrameQueue(frames).take(BACKUP_FRAMES.manifest)
-      if (manifest === null) throw archive.damaged('its description is missing')
-      const isRestored = backupId !== undefined && readJson(archive, manifest.payload).id === backupId
+      const { id } = await takeManifest(archive, new FrameQueue(frames))
+      const isRestored = backupId !== undefined && id === backupId
       const imported = await importOlder(store, frames, path, { ...options, history })
       // The outputs that the restored backup lacks were missing before. Any other backup may lack more.
       if (isRestored && imported.first <= store.first()) await store.older.noteOutputs(false)

@@ -16,13 +16,13 @@ import {
   type Recovery,
   type SharedLedgers
 } from '../../storage/ledger/index.js'
+import type { ExportView } from '../admin-api/operations.js'
 import {
   ArchiveReader,
   type ArchiveSource,
   type ArchiveTarget,
   type ArchiveWriter,
   nameOf,
-  type Written,
   writeArchive
 } from './archive.js'
 import { ArchiveError } from './errors.js'
@@ -46,13 +46,6 @@ export interface ExportOptions extends LedgerProgress {
   nodeDir?: string
 }
 
-export interface ExportResult extends Written, LedgerRange {
-  /** The kept ledgers that a gap separates from the exported ones; absent if there are none. */
-  apart?: LedgerRange[]
-  /** The node has yet to fetch the ledgers before this one. */
-  awaitedBefore?: number
-}
-
 /**
  * Writes ledgers and their proofs into a new file or a stream. The store may stay in use meanwhile.
  *
@@ -62,7 +55,7 @@ export async function exportLedgers(
   store: SharedLedgers,
   target: ArchiveTarget,
   options: ExportOptions = {}
-): Promise<ExportResult> {
+): Promise<ExportView> {
   const unpin = await store.pin()
   try {
     const range = await store.rangeOf(options.from ?? options.to ?? store.first())

@@ -193,6 +193,13 @@ export function backupFrameBytes(type: number): number | undefined {
   return Object.values<number>(BACKUP_FRAMES).includes(type) ? JSON_BYTES_MAX : ledgerFrameBytes(type)
 }
 
+/** Returns the fields of a backup's first frame, which are not validated yet. */
+export async function takeManifest(archive: ArchiveReader, frames: FrameQueue): Promise<Record<string, unknown>> {
+  const frame = await frames.take(BACKUP_FRAMES.manifest)
+  if (frame === null) throw archive.damaged('its description is missing')
+  return readJson(archive, frame.payload)
+}
+
 interface RestoredChain {
   first: number
   tip: number
@@ -287,9 +294,7 @@ class Restore {
   }
 
   async #readManifest(): Promise<Manifest> {
-    const frame = await this.#frames.take(BACKUP_FRAMES.manifest)
-    if (frame === null) throw this.#archive.damaged('its description is missing')
-    const fields = readJson(this.#archive, frame.payload)
+    const fields = await takeManifest(this.#archive, this.#frames)
     const { version, networkId, seq, stateRoot, observers = [] } = fields
     const isHash = (value: unknown): value is Hash => typeof value === 'string' && /^[0-9a-f]{64}$/.test(value)
     if (!isHash(networkId) || !isHash(stateRoot) || !Number.isSafeInteger(seq) || (seq as number) < 0) {

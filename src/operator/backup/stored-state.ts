@@ -10,9 +10,10 @@ import { requireSpare, temporaryUse } from '../../base/system/disk-reserve.js'
 import { withStateStore, withStoppedLedgers } from '../../engine/replication/stopped.js'
 import { hashState } from '../../storage/state/index.js'
 import { ArchiveReader, type ArchiveSource } from './archive.js'
-import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
+import { BACKUP_FRAMES, EntryWriter, readEntry } from './entries.js'
 import { ArchiveError } from './errors.js'
-import { FrameQueue, ledgerFrameBytes } from './ledger-frames.js'
+import { FrameQueue } from './ledger-frames.js'
+import { backupFrameBytes, takeManifest } from './restore.js'
 
 export interface StoredState {
   /** The folder that holds the state's files. It must not be written to. */
@@ -21,11 +22,6 @@ export interface StoredState {
   seq: number
   /** The node has executed a later ledger that changed the state, and has not seen that result agreed. */
   hasLaterResult: boolean
-}
-
-function frameBytes(type: number): number | undefined {
-  if (type === BACKUP_FRAMES.piece) return PIECE_BYTES_MAX
-  return Object.values<number>(BACKUP_FRAMES).includes(type) ? JSON_BYTES_MAX : ledgerFrameBytes(type)
 }
 
 /**
@@ -41,11 +37,9 @@ export async function extractState(
   identities?: string[]
 ): Promise<StoredState> {
   const archive = await ArchiveReader.open(source, 'backup', signal, identities)
-  const frames = new FrameQueue(archive.frames(frameBytes))
+  const frames = new FrameQueue(archive.frames(backupFrameBytes))
   try {
-    const manifest = await frames.take(BACKUP_FRAMES.manifest)
-    if (manifest === null) throw archive.damaged('its description is missing')
-    const { seq, stateRoot } = readJson(archive, manifest.payload)
+    const { seq, stateRoot } = await takeManifest(archive, frames)
     if (!Number.isSafeInteger(seq)) throw archive.damaged('its description is invalid')
     const stateDir = join(folder, 'state')
     await mkdir(stateDir, { recursive: true })
