@@ -42,11 +42,7 @@ export const PORTABLE_BLAKE3: Blake3Library = {
   Blake3Hasher: PortableHasher
 }
 
-function loadNative(): Blake3Library | null {
-  return orElse(() => createRequire(import.meta.url)('@napi-rs/blake-hash') as Blake3Library, null)
-}
-
-const native = loadNative()
+const native = orElse(() => createRequire(import.meta.url)('@napi-rs/blake-hash') as Blake3Library, null)
 
 export const BLAKE3: Blake3Library = native ?? PORTABLE_BLAKE3
 

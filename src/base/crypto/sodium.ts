@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module'
+import { orElse } from '../util/thrown.js'
 
 /** The calls of libsodium that the node uses. */
 export interface Sodium {
@@ -35,11 +36,6 @@ let loaded: Sodium | null | undefined
  * @returns null on a platform without a build of it. Callers use node:crypto there, which takes twice as long.
  */
 export function loadSodium(): Sodium | null {
-  if (loaded !== undefined) return loaded
-  try {
-    loaded = createRequire(import.meta.url)('sodium-native') as Sodium
-  } catch {
-    loaded = null
-  }
+  if (loaded === undefined) loaded = orElse(() => createRequire(import.meta.url)('sodium-native') as Sodium, null)
   return loaded
 }

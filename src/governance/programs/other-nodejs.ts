@@ -8,19 +8,15 @@ import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename, isAbsolute, join } from 'node:path'
 import { adaptedOf } from '../../adapters/arguments.js'
-import { messageOf } from '../../base/util/thrown.js'
+import { messageOf, orElse } from '../../base/util/thrown.js'
 import { resolveBinary } from '../../contract/binary.js'
 import { CONTRACT_PATH } from '../../contract/process/command.js'
 import { findMissingProgram, findPrograms } from '../../contract/sandbox/programs.js'
 
 /** Lists the executables that start a command in the node directory `dir`. */
 function findExecutables([binary = '', ...args]: readonly string[], dir: string): string[] {
-  try {
-    return findPrograms(resolveBinary(dir, binary, CONTRACT_PATH), dir, CONTRACT_PATH, args)
-  } catch {
-    // The program's start reports what is missing.
-    return []
-  }
+  // The program's start reports what is missing.
+  return orElse(() => findPrograms(resolveBinary(dir, binary, CONTRACT_PATH), dir, CONTRACT_PATH, args), [])
 }
 
 interface Program {

@@ -18,7 +18,7 @@ import { constants, createGunzip, inflateRawSync } from 'node:zlib'
 import { createKeyPair, isKeyPair } from '../../base/crypto/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import { readRange } from '../../base/util/files.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { errorCodeOf, orElse } from '../../base/util/thrown.js'
 import { forEachFile, listBelow, readPart } from './files.js'
 import { CONTRACT_FILES_MAX, PIECE_BYTES } from './manifest.js'
 
@@ -209,10 +209,6 @@ async function inflateEntry(file: FileHandle, offset: number, bytes: number): Pr
   const head = await readRange(file, offset, 30)
   if (head.length < 30) return Buffer.alloc(0)
   const packed = await readRange(file, offset + 30 + head.readUInt16LE(26) + head.readUInt16LE(28), bytes)
-  try {
-    return inflateRawSync(packed, { finishFlush: constants.Z_SYNC_FLUSH })
-  } catch {
-    // The entry is encrypted, or the record belongs to a zip file within this one.
-    return Buffer.alloc(0)
-  }
+  // The entry may be encrypted, or the record may belong to a zip file within this one.
+  return orElse(() => inflateRawSync(packed, { finishFlush: constants.Z_SYNC_FLUSH }), Buffer.alloc(0))
 }

@@ -8,7 +8,7 @@ import { basename } from 'node:path'
 import * as v from 'valibot'
 import { replaceFile } from '../../base/util/durable-file.js'
 import { isAbsence } from '../../base/util/files.js'
-import { messageOf } from '../../base/util/thrown.js'
+import { messageOf, orElse } from '../../base/util/thrown.js'
 import { contractPaths } from '../../config/index.js'
 import type { BackupResult, BackupStatus } from '../admin-api/index.js'
 import { ArchiveError } from './errors.js'
@@ -41,11 +41,8 @@ const SAME_FAILURE_MS = 60_000
 
 /** A record that cannot be read vouches for no backup. */
 function readRecord(dir: string): BackupStatus {
-  try {
-    return v.parse(RECORD, JSON.parse(readFileSync(contractPaths(dir).lastBackup, 'utf8')))
-  } catch {
-    return { last: null, failure: null }
-  }
+  const read = () => v.parse(RECORD, JSON.parse(readFileSync(contractPaths(dir).lastBackup, 'utf8')))
+  return orElse(read, { last: null, failure: null })
 }
 
 /** The node must be able to read what a command of root has written. Other users cannot enter hist/. */

@@ -7,6 +7,7 @@
  */
 import { lstatSync } from 'node:fs'
 import { Pacer } from '../../base/util/pacer.js'
+import { orElse } from '../../base/util/thrown.js'
 import type { DirNode, FileNode, PinnedState } from '../../storage/state/index.js'
 import type { ArchiveWriter } from './archive.js'
 import { PIECE_BYTES_MAX, writeEntry, writeFileEntry } from './entries.js'
@@ -19,12 +20,8 @@ interface StateSource {
 }
 
 function findChangeMs(path: string): number {
-  try {
-    return lstatSync(path).mtimeMs
-  } catch {
-    // A commit has removed the file since it was pinned.
-    return Number.MAX_VALUE
-  }
+  // A commit may have removed the file since it was pinned.
+  return orElse(() => lstatSync(path).mtimeMs, Number.MAX_VALUE)
 }
 
 export async function writeState(archive: ArchiveWriter, source: StateSource): Promise<void> {

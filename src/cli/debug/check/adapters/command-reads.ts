@@ -8,6 +8,7 @@
 import { basename } from 'node:path'
 import { READ_WRITES, STILL_COPYING } from '../../../../adapters/options.js'
 import { answerOfRead } from '../../../../base/codec/frames.js'
+import { orElse } from '../../../../base/util/thrown.js'
 import { encodeLine } from '../../../../client/frames.js'
 import { listNames } from '../coverage.js'
 import { adaptedCommandOf, type Lab } from '../lab.js'
@@ -26,13 +27,9 @@ interface WritingRead {
 
 function parseWritten(printed: string): string[] {
   const line = printed.split('\n').findLast((each) => each.startsWith(READ_WRITES))
-  try {
-    const list: unknown = JSON.parse(line?.slice(READ_WRITES.length) ?? '[]')
-    return Array.isArray(list) ? list.map(String) : []
-  } catch {
-    // The program can print anything.
-    return []
-  }
+  // The program can print anything.
+  const list: unknown = orElse(() => JSON.parse(line?.slice(READ_WRITES.length) ?? '[]'), null)
+  return Array.isArray(list) ? list.map(String) : []
 }
 
 /** Sends each input as a read, just before the ledger that has it. */
