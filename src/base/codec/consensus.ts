@@ -4,12 +4,13 @@
  * checked here; the receiver verifies the signatures. protocols/consensus.proto defines the messages.
  */
 
-import type { Hash, PublicKey, VoteKind, VoteSet } from '../model/index.js'
+import type { Hash, PublicKey, VoteSet } from '../model/index.js'
 import { CodecError, checkLength, decodeCanonical, hashOf, hashToBytes, SIGNATURE_BYTES } from './canonical.js'
 import { LIMITS } from './limits.js'
 import * as pb from './pb/consensus.js'
 import { PROPOSAL_LIMITS } from './proposal.js'
 import { fromPbSigned, type Signed, toPbSigned } from './signed.js'
+import type { VoteContent } from './signing.js'
 
 /** A signed proposal on the wire, with the parts that are sent along. */
 export interface ProposalMessage {
@@ -17,12 +18,8 @@ export interface ProposalMessage {
   parts: Uint8Array[]
 }
 
-export interface VotePayload {
+export interface VotePayload extends VoteContent {
   networkId: Hash
-  seq: number
-  round: number
-  kind: VoteKind
-  hash: Hash | null
 }
 
 export interface VoteMessage {

@@ -7,7 +7,7 @@ import type { Hash } from '../model/index.js'
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from './canonical.js'
 import * as pbConsensus from './pb/consensus.js'
 import * as pb from './pb/npl.js'
-import { fromPbSigned, type Signed, toPbSigned } from './signed.js'
+import { fromPbSigned, type Signed } from './signed.js'
 
 /** Largest data of one party line message, and of its envelope. */
 const NPL_DATA_BYTES = 131_072
@@ -46,11 +46,6 @@ export function decodeNplPayload(payload: Uint8Array): NplPayload {
     ordinal: message.ordinal,
     data: message.end ? null : message.data
   }
-}
-
-/** A signed payload on its own. */
-export function encodeSigned(signed: Signed): Uint8Array {
-  return pbConsensus.Signed.encode(toPbSigned(signed))
 }
 
 /** @throws CodecError */

@@ -249,11 +249,6 @@ export function decodeForwardPayload(payload: Uint8Array): ForwardPayload {
   return { networkId: hashOf(message.networkId, name), untilSeq, users, inputs: message.inputs }
 }
 
-/** A forward with its signature, as it travels: a part of a proposal, named by `partHashOf`. */
-export function encodeSignedForward(signed: Signed): Uint8Array {
-  return pb.Signed.encode(toPbSigned(signed))
-}
-
 /** @throws CodecError */
 export function decodeSignedForward(part: Uint8Array): Signed {
   const options = { maxBytes: PROPOSAL_LIMITS.forwardBytes, name: 'forward' }

@@ -192,33 +192,18 @@ export function certificateFromPb(message: pb.Certificate, unl: readonly PublicK
   }
 }
 
-/** The parts of a record as they are kept: `body` without the users when the store keeps those elsewhere. */
-export interface RecordParts {
-  header: Uint8Array
-  body: Uint8Array
-  certificate: pb.Certificate | undefined
-  /** Empty when the ledger does not change the config. */
-  config: Uint8Array
+/** Exact bytes of a record from the exact bytes of its parts. `body` lacks the users if the store keeps those elsewhere. */
+export function encodeRecordParts(parts: pb.LedgerRecord): Uint8Array {
+  return pb.LedgerRecord.encode(parts)
 }
 
-/** Exact bytes of a record from the exact bytes of its parts. */
-export function encodeRecordParts(parts: RecordParts): Uint8Array {
-  return pb.LedgerRecord.encode({
-    header: parts.header,
-    body: parts.body,
-    certificate: parts.certificate,
-    config: parts.config
-  })
-}
-
-/** The parts, themselves not decoded. @throws CodecError */
-export function decodeRecordParts(bytes: Uint8Array): RecordParts {
-  const { header, body, certificate, config } = decodeCanonical(pb.LedgerRecord, bytes, {
+/** The parts, themselves not decoded. `config` is empty unless the ledger changes it. @throws CodecError */
+export function decodeRecordParts(bytes: Uint8Array): pb.LedgerRecord {
+  return decodeCanonical(pb.LedgerRecord, bytes, {
     maxBytes: LIMITS.recordBytes,
     name: 'ledger record',
     limits: { certificate: { signatures: LIMITS.validators } }
   })
-  return { header, body, certificate, config }
 }
 
 /** @throws CodecError */

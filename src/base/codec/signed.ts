@@ -6,7 +6,7 @@
 import { type Signer, verifySignature } from '../crypto/index.js'
 import type { PublicKey } from '../model/index.js'
 import { bytesToHex, CodecError, checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
-import type * as pb from './pb/consensus.js'
+import * as pb from './pb/consensus.js'
 import { type SigningDomain, signingBytes } from './signing.js'
 
 /** Exact bytes with the key and signature that vouch for them. */
@@ -41,4 +41,9 @@ export function fromPbSigned(signed: pb.Signed | undefined, name: string): Signe
     key: bytesToHex(signed.key, KEY_BYTES, `${name}: key`),
     signature: signed.signature
   }
+}
+
+/** A signed payload on its own, as a forward or a party line message travels. */
+export function encodeSigned(signed: Signed): Uint8Array {
+  return pb.Signed.encode(toPbSigned(signed))
 }

@@ -28,7 +28,6 @@ import {
   encodeProposalMessage,
   encodeProposalPayload,
   encodeSigned,
-  encodeSignedForward,
   encodeUserList,
   encodeVoteSet,
   ledgerHashOf,
@@ -288,8 +287,8 @@ export const codecTargets = [
   target('forward-envelope', 'a signed forward is refused or canonical', () => ({
     shape: 'protobuf',
     errors,
-    seeds: [encodeSignedForward(signed('hp-p2p/npl/1', FORWARD))],
-    run: canonical(decodeSignedForward, encodeSignedForward)
+    seeds: [encodeSigned(signed('hp-p2p/npl/1', FORWARD))],
+    run: canonical(decodeSignedForward, encodeSigned)
   })),
   target('npl-payload', 'a party line message is refused or canonical', () => ({
     shape: 'protobuf',

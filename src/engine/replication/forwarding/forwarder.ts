@@ -13,7 +13,7 @@
 import type { Logger } from 'pino'
 import {
   encodeForwardPayload,
-  encodeSignedForward,
+  encodeSigned,
   PROPOSAL_LIMITS,
   partHashOf,
   SIGNING_DOMAINS,
@@ -255,7 +255,7 @@ export class Forwarder {
     const { networkId, signer, log, send } = this.#options
     const untilSeq = this.#seq + WINDOW_LEDGERS
     const payload = encodeForwardPayload({ networkId, untilSeq, users, inputs: indexInputs({ users, inputs }) })
-    const part = encodeSignedForward(signPayload(SIGNING_DOMAINS.forward, payload, signer))
+    const part = encodeSigned(signPayload(SIGNING_DOMAINS.forward, payload, signer))
     const forward = { hash: partHashOf(part), part, untilSeq }
     const delivery = new Delivery(forward, this.#seq, {
       log,

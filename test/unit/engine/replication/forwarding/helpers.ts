@@ -1,7 +1,7 @@
 import { pino } from 'pino'
 import {
   encodeForwardPayload,
-  encodeSignedForward,
+  encodeSigned,
   type ForwardPayload,
   partHashOf,
   SIGNING_DOMAINS,
@@ -56,7 +56,7 @@ export class TestUser {
 /** A signed forward: users ascending by key, inputs by their index. */
 export function signForward(observer: Signer, forward: Partial<ForwardPayload>): Uint8Array {
   const payload = encodeForwardPayload({ networkId: NETWORK, untilSeq: 20, users: [], inputs: [], ...forward })
-  return encodeSignedForward(signPayload(SIGNING_DOMAINS.forward, payload, observer))
+  return encodeSigned(signPayload(SIGNING_DOMAINS.forward, payload, observer))
 }
 
 /** A forward of `texts`, all of one user. */
