@@ -6,12 +6,8 @@ import { removeTree } from '../base/util/remove-tree.js'
 import { makeUniqueDir } from '../base/util/unique-dir.js'
 
 /** Runs `work` in a temporary folder, and removes whatever a contract has left there. */
-export async function inWorkFolder<T>(
-  name: string,
-  work: (folder: string) => Promise<T>,
-  parent = tmpdir()
-): Promise<T> {
-  const folder = await realpath(await makeUniqueDir(join(parent, `hp-${name}-`)))
+export async function inWorkFolder<T>(name: string, work: (folder: string) => Promise<T>): Promise<T> {
+  const folder = await realpath(await makeUniqueDir(join(tmpdir(), `hp-${name}-`)))
   // A reader such as `head` ends the command at once, and the users' data must not stay behind.
   const removeAtExit = (): void => {
     try {
