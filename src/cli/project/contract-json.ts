@@ -11,9 +11,9 @@ import {
   type ConfigErrorCode,
   type ConfigProblem,
   nearestWord,
+  parseJsonObject,
   SETTING_KEYS
 } from '../../config/index.js'
-import { parseJsonObject } from '../../config/json.js'
 import { showValue, WrongValue } from '../../config/specs.js'
 import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
 import { readDataPaths } from './adapters/data.js'
