@@ -101,6 +101,13 @@ const sodium = (shorten) => [
   )
 ]
 
+/** A segmenter loads Unicode tables for 15 ms, and most processes never wrap a text. */
+const lazySegmenter = replacing(
+  /wrap-ansi\/node_modules\/string-width\/index\.js$/,
+  'const segmenter = new Intl.Segmenter()',
+  'let made; const segmenter = { segment: (text) => (made ??= new Intl.Segmenter()).segment(text) }'
+)
+
 /** esbuild cannot leave out unused exports of CommonJS, and the wrapper has hundreds. */
 const keepOnlyVerification = (source) =>
   source.replace(/^exports\.(?!crypto_sign_verify_detached )\w+ = function .*?^\}$/gms, '')
@@ -129,6 +136,14 @@ const plainProxyAgent = {
   }
 }
 
-export const PLUGINS = [plainProxyAgent, lazyBuiltins, sharedBuiltins, lazyLibraries, levelBinding, ...sodium()]
+export const PLUGINS = [
+  plainProxyAgent,
+  lazyBuiltins,
+  sharedBuiltins,
+  lazyLibraries,
+  levelBinding,
+  lazySegmenter,
+  ...sodium()
+]
 export const LIBRARY_PLUGINS = [plainProxyAgent, ...sodium(), ...unchangedHost]
 export const VERIFIER_PLUGINS = sodium(keepOnlyVerification)
