@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import type { Settlement } from '../../../../src/engine/api/data.js'
 import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.js'
 import { LedgerStoreError } from '../../../../src/storage/ledger/index.js'
 import { log } from '../../storage/ledger/chain.js'
@@ -16,11 +17,12 @@ async function setUp(
   for (let count = 0; count < length; count++) await close(resultOf('answer'))
   const told: number[] = []
   const backlog = { isBehind: false, yieldToReturn: async () => {} }
+  const answers = { hasUsers: true, give: async ({ ledger }: Settlement) => void told.push(ledger.header.seq) }
   const stopping = new AbortController()
   const fastForward = new FastForward({
     ledgers,
     peers: { fetchOutputs },
-    answers: { hasUsers: true, give: async ({ ledger }) => void told.push(ledger.header.seq) },
+    answers,
     backlog,
     lifecycle: { signal: stopping.signal, fail: (error) => expect.fail(String(error)) },
     log
@@ -30,7 +32,7 @@ async function setUp(
     await fastForward.stop()
   })
   const untilTold = (seqs: number[]) => vi.waitFor(() => expect(told.toSorted()).toEqual(seqs), 30_000)
-  return { ledgers, fastForward, backlog, told, untilTold }
+  return { ledgers, fastForward, answers, backlog, told, untilTold }
 }
 
 it('answers the ledgers around a damaged one', async () => {
@@ -103,4 +105,21 @@ it('gives way to the executions while the node is behind, and still ends', async
     await setImmediate()
     vi.advanceTimersByTime(10)
   }
+})
+
+it('reads no old ledger after a restart until a node without users has caught up', async () => {
+  const { ledgers, fastForward, answers, backlog, untilTold } = await setUp()
+  const header = vi.spyOn(ledgers, 'header')
+  let endReturn = (): void => {}
+  const returned = new Promise<void>((resolve) => {
+    endReturn = resolve
+  })
+  answers.hasUsers = false
+  backlog.yieldToReturn = () => returned
+  onTestFinished(endReturn)
+  fastForward.resume(4)
+  await setImmediate()
+  expect(header).not.toHaveBeenCalled()
+  endReturn()
+  await untilTold([1, 2, 3])
 })
