@@ -75,10 +75,12 @@ export function encodeFrame({ id, kind, payload }: Frame): Uint8Array {
 function decodeFrame(body: Uint8Array): Frame | null {
   const head = HEAD.exec(decodeText(body.subarray(0, HEAD_BYTES_MAX)))
   if (head === null) return null
-  const payload = removeEscapes(body.subarray(head[0].length))
+  const escaped = body.subarray(head[0].length)
+  const payload = removeEscapes(escaped)
   if (payload === null) return null
   // A payload of its own does not keep all other frames in memory.
-  return { id: head[1] as string, kind: head[2] as FrameKind, payload: new Uint8Array(payload) }
+  const own = payload === escaped ? new Uint8Array(payload) : payload
+  return { id: head[1] as string, kind: head[2] as FrameKind, payload: own }
 }
 
 /** Cuts an output into its frames and the unframed bytes between them. */
