@@ -10,7 +10,7 @@ import { type Address, Connection } from './connection.js'
 import { HEAD_BYTES_MAX, type HttpRequest, type HttpResponse, pairUp, RESPONSE_BYTES_MAX } from './message.js'
 import { awaitReading, type BodyReader, SMALL_BODY_BYTES } from './unread-body.js'
 
-/** Why there is no response: the server broke off, took too long, sent too much, or accepted a body unread. */
+/** Why there is no response: the server broke off, took too long, sent too much, or accepted an upload unread. */
 export type Miss = 'broken' | 'time' | 'size' | 'unread'
 
 export interface Received extends HttpResponse {
@@ -85,7 +85,8 @@ export async function exchange(
   const isLarge = upload !== undefined || size > SMALL_BODY_BYTES
   if (isLarge && typeof result !== 'string' && !result.isCut && result.status < 400) {
     const end = await awaitReading(connection, endMs, server)
-    if (end === 'time' || (end === 'unread' && result.status < 300)) result = end
+    // A server may ignore an ordinary body, but must not confirm an upload that it has not read.
+    if (end === 'time' || (end === 'unread' && upload !== undefined && result.status < 300)) result = end
     if (isBodyLost) result = 'broken'
   }
   await connection.release(typeof result !== 'string' && !result.isCut)
