@@ -56,8 +56,8 @@ import { inWorkFolder } from '../work-folder.js'
 import { awaitFirstRun, awaitTrial } from './await-execution.js'
 import { describeChanges, findChanges } from './changes.js'
 import { type ConfirmOptions, confirmDefaults } from './confirm-defaults.js'
-import { finishDryRun, refuseSkippedStep, showTextChanges, tryOnCopy } from './dry-run.js'
-import { warnOfProgramFaults } from './faults.js'
+import { finishDryRun, showTextChanges, tryForSkippedStep, tryOnCopy } from './dry-run.js'
+import { refuseSkippedStep, warnOfProgramFaults } from './faults.js'
 import { refuseUndone } from './undone.js'
 
 export interface DeployOptions extends ApprovalOptions, CommandOptions, ConfirmOptions, Pick<GrantOptions, 'deny'> {
@@ -166,7 +166,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
         await confirmDefaults({ args: current.args, findRoot: async () => dir }, next, options)
         if (!options.dryRun && (await statOrNull(`${dir}/state/migrations.sums`)) !== null) {
           if (known !== null) await describeProgram(dir, known, signal, true)
-          await refuseSkippedStep(dir, target, workDir, signal)
+          await tryForSkippedStep(dir, target, workDir, signal)
         }
       }
       for (const each of options.dryRun ? [] : dirs) {
@@ -189,7 +189,10 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   if (options.wait === undefined) return
   const made = (await adminRequest(dir, '/v1/programs')).deployments.findLast((each) => each.hash === hash)
   await (made?.trial === undefined ? awaitFirstRun(dirs, waitMsOf(options)) : awaitTrial(dirs, made, waitMsOf(options)))
-  warnOfProgramFaults((await adminRequest(dir, '/v1/status')).lastExecution?.faults)
+  const faults = (await adminRequest(dir, '/v1/status')).lastExecution?.faults
+  // A script would answer a failed rollback with another one.
+  if (hash === inForce || !hasRun(deployments, hash)) refuseSkippedStep(faults)
+  warnOfProgramFaults(faults)
   if (!options.json) printLine(`program ${nameProgram(hash)}: in force`)
 }
 

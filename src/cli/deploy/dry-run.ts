@@ -75,14 +75,21 @@ export async function tryOnCopy(
 
 /**
  * The libraries up to release 0.12 skip an edited migration and let the ledger succeed, so the network would not roll the
- * deploy back. Such a program is therefore tried before it is approved.
+ * deploy back. Such a program is therefore tried before it is approved. Nobody has asked for that run, and it has the
+ * node's private files, so it takes place only in a sandbox without network.
  */
-export async function refuseSkippedStep(dir: string, target: DryRunTarget, workDir: string, signal: AbortSignal) {
-  const program = await locate(await loadConfig(dir, { checkFiles: false }), target, workDir)
-  if (program === null || !(await maySkipMigration(program.bin))) return
-  printNote('the program is first tried on a copy of the state: `hp-p2p init . --libraries` in its project spares that')
-  const report = await tryOnCopy(dir, target, { workDir, isTrusted: true }, signal)
-  if (report.faults?.some(({ skipsStep }) => skipsStep)) finishDryRun(report, false)
+export async function tryForSkippedStep(dir: string, target: DryRunTarget, workDir: string, signal: AbortSignal) {
+  // A node whose hp.cfg has become invalid since its start must still be able to approve a program.
+  const config = await loadConfig(dir, { checkFiles: false }).catch(() => null)
+  const program = config && (await locate(config, target, workDir))
+  if (program !== null && !(await maySkipMigration(program.bin))) return
+  if (program !== null && config?.contract.sandbox.mode === 'on' && config.contract.sandbox.network === 'none') {
+    printNote('the program is first tried on a copy of the state: `hp-p2p init . --libraries` spares that')
+    const report = await tryOnCopy(dir, target, { workDir, isTrusted: false }, signal)
+    if (report.faults?.some(({ skipsStep }) => skipsStep)) finishDryRun(report, false)
+    if (report.verdict === 'passed') return
+  }
+  printNote('warning: it is not known whether the program skips an edited migration: `--wait` fails if it does')
 }
 
 /** Ends a dry run. Throws CliError if the program would not pass its trial. */

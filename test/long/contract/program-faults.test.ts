@@ -4,10 +4,13 @@ import { expect, it, onTestFinished } from 'vitest'
 import { HotPocketClient } from '../../../src/client/node.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { runCli } from '../../helpers/cli.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { Cluster, makeTempDir } from '../../helpers/cluster.js'
+import { skipFor } from '../../helpers/needs.js'
 import { unpackRelease } from '../../helpers/release.js'
+import { findSandboxLack } from '../../helpers/sandbox-lack.js'
 import { waitUntil } from '../../helpers/wait.js'
 
+const NEEDS_SANDBOX = skipFor(await findSandboxLack())
 const cluster = await Cluster.start({ contract: 'echo.sh', nodes: 1 })
 const { dir } = cluster.node(0)
 const project = join(cluster.dir, 'project')
@@ -47,7 +50,7 @@ it('a deploy that would skip a migration is rolled back, and says how to accept 
   expect(await callCli(['deploy', dir, project, '--dry-run'])).toMatchObject({ code: 0 })
 })
 
-it('a deploy approves nothing if the library of release 0.12 would skip a migration', async () => {
+it('a deploy approves nothing if the library of release 0.12 would skip a migration', NEEDS_SANDBOX, async () => {
   const [old, library] = [join(cluster.dir, 'release'), join(project, 'bin/hp-contract.mjs')]
   await unpackRelease('12', old)
   const current = readFileSync(library)
@@ -64,6 +67,26 @@ it('a deploy approves nothing if the library of release 0.12 would skip a migrat
   expect(await list()).toBe(before)
   writeContract(SOUND)
   expect(await deploy()).toMatchObject({ code: 0 })
+})
+
+it.each([
+  ['would have the network', { sandboxnetwork: 'host' }],
+  ['has no valid hp.cfg', { roundtime: 'soon' }]
+])('a deploy that waits fails for a skipped migration if a run on a copy %s', async (name, keys) => {
+  const [library, config] = [join(project, 'bin/hp-contract.mjs'), join(dir, 'cfg/hp.cfg')]
+  for (const path of [library, config]) {
+    const before = readFileSync(path)
+    onTestFinished(() => writeFileSync(path, before))
+  }
+  const old = await makeTempDir()
+  await unpackRelease('12', old)
+  copyFileSync(join(old, 'project/bin/hp-contract.mjs'), library)
+  writeFileSync(config, JSON.stringify({ ...JSON.parse(readFileSync(config, 'utf8')), ...keys }))
+  writeContract(SOUND.replace('tax', name))
+  const { code, stderr } = await deploy()
+  expect(stderr).toMatch(/not known whether the program skips.*in force, but migration 1 has changed/s)
+  expect([code, stderr.includes('tried on a copy')]).toEqual([1, false])
+  expect(await callCli(['deploy', dir, 'previous', '--wait', '200'])).toMatchObject({ code: 0 })
 })
 
 it('status names a failed job across a crash, and jobs run without a request', async () => {
