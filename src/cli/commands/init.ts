@@ -55,6 +55,10 @@ async function writeProject(dir: string, paths: string[], write: () => Promise<u
   }
 }
 
+/** The password of the gallery's projects is public. Their samples also have it in a header for Basic authentication. */
+const withPassword = (text: string, password: string): string =>
+  text.replaceAll('gallery-secret', password).replaceAll(btoa('ada:gallery-secret'), btoa(`ada:${password}`))
+
 async function copyExample(dir: string, example: string, json: boolean): Promise<void> {
   const examples = [...(await listExamples()), ...(await listExamples(GALLERY))]
   if (!examples.includes(example)) throw new CliError(`--example ${example}: the examples are ${examples.join(', ')}`)
@@ -65,9 +69,8 @@ async function copyExample(dir: string, example: string, json: boolean): Promise
   await writeProject(dir, names.map(placeOf), async () => {
     for (const name of names) await cp(join(EXAMPLES, example, name), join(dir, placeOf(name)), { recursive: true })
     await updateLibraries(dir)
-    // The password of the gallery's projects is public.
     for (const path of example.startsWith(GALLERY) ? names.map((name) => join(dir, placeOf(name))) : [])
-      await writeFile(path, (await readFile(path, 'utf8')).replaceAll('gallery-secret', password))
+      await writeFile(path, withPassword(await readFile(path, 'utf8'), password))
   })
   if (json) return printValue({ dir: resolve(dir), example })
   printLine(`Copied the example ${example}. Next:\n`)

@@ -108,4 +108,12 @@ describe('init', () => {
     }
     expect(await copy()).not.toBe(await copy())
   })
+
+  it("--example puts that password into a sample's header for Basic authentication", async () => {
+    const dir = await makeTempDir()
+    await callCli(['init', dir, '--example', 'gallery/radicale'])
+    const account = /echo '(ada:\w+)' >bin\/users/.exec(await readFile(join(dir, 'install.sh'), 'utf8'))?.[1]
+    const headers = (await readFile(join(dir, 'contract.json'), 'utf8')).matchAll(/Basic ([\w+/=]+)/g)
+    expect(Array.from(headers, ([, text = '']) => atob(text))).toEqual([account, account])
+  })
 })
