@@ -34,6 +34,8 @@ export function findGenesisDifference(stored: Genesis, contractId: string, confi
     ['threshold', 'threshold'],
     ['roundtimeMs', 'roundtime'],
     ['minRoundtimeMs', 'minroundtime'],
+    ['wireVersion', 'wireversion'],
+    ['strictAnswers', 'strictanswers'],
     ['interface', 'interface'],
     ['signedOnly', 'unsignedinputs'],
     ['patch', 'binary, binargs or patch']

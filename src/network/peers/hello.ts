@@ -27,6 +27,7 @@ export const GOODBYE_PROTOCOL = '/hp/goodbye/1'
 const MAX_HELLO_BYTES = 16 * 1024
 const MAX_TEXT = 256
 const MAX_TOLD_ADDRESSES = 32
+const IN_LIMITS_HASH = 'value of wireversion, strictanswers, unsignedinputs, interface, patch or a limit'
 
 export interface HelloDecision {
   accepted: boolean
@@ -137,7 +138,7 @@ export function findDifferences(ours: Genesis, theirs: Genesis): string[] {
   if (ours.roundtimeMs !== theirs.roundtimeMs) found.push('roundtime')
   if (ours.minRoundtimeMs !== theirs.minRoundtimeMs) found.push('minroundtime')
   if (ours.threshold !== theirs.threshold) found.push('threshold')
-  if (ours.limitsHash !== theirs.limitsHash) found.push('limits')
+  if (ours.limitsHash !== theirs.limitsHash) found.push(IN_LIMITS_HASH)
   if (found.length === 0 && ours.configHash !== theirs.configHash) found.push('consensus configuration')
   return found.length === 0 ? ['network id'] : found
 }

@@ -54,7 +54,10 @@ describe('nodes of different networks', { timeout: 60_000 }, () => {
     ['contract id', { contractId: 'another' }],
     ['initial state', { genesisStateRoot: DIFFERENT }],
     ['threshold', { threshold: 80, configHash: DIFFERENT }],
-    ['limits', { limitsHash: DIFFERENT, configHash: DIFFERENT }]
+    [
+      'value of wireversion, strictanswers, unsignedinputs, interface, patch or a limit',
+      { limitsHash: DIFFERENT, configHash: DIFFERENT }
+    ]
   ])('part with words on both sides: %s', async (word, description) => {
     const [first, second] = createKeyPairs(2)
     if (first === undefined || second === undefined) throw new Error('unreachable')
