@@ -102,6 +102,8 @@ async function playLoads(name: string, build: { name: string; main: string }, pe
     await settle()
     if (scene.cores > 0) network.shares.limitEach(scene.cores)
     const capacity = await users.measureCapacity()
+    if (capacity === 0)
+      throw new Error(`${name}: too few ledgers closed to measure the capacity; use a quieter machine`)
     for (const percent of percents) {
       await settle()
       users.offer((capacity * percent) / 100)
