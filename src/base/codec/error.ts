@@ -1,3 +1,5 @@
+import { CodedError } from '../util/coded-error.js'
+
 /**
  * `malformed`: the bytes are another message, or a field has the wrong length. `not-canonical`: the bytes are readable,
  * but not the canonical encoding. `too-large`: a limit on bytes or elements is exceeded. `out-of-range`: a value is not
@@ -6,12 +8,6 @@
 export type CodecErrorCode = 'malformed' | 'not-canonical' | 'too-large' | 'out-of-range'
 
 /** The only error that the codec throws for bytes or values that it does not accept. */
-export class CodecError extends Error {
+export class CodecError extends CodedError<CodecErrorCode> {
   override readonly name = 'CodecError'
-  readonly code: CodecErrorCode
-
-  constructor(code: CodecErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options)
-    this.code = code
-  }
 }
