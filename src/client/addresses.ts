@@ -1,4 +1,5 @@
 /** Reads the addresses of nodes. A port for users speaks WebSocket and HTTP, so either scheme names it. */
+import { orElse } from '../base/util/thrown.js'
 import { HotPocketClientError } from './errors.js'
 
 const SCHEME = /^(?:ws|http)(s?):\/\/(?=[^/])/i
@@ -10,11 +11,7 @@ export function toSocketUrl(given: string): string | null {
   if (secure === undefined) return null
   const url = text.replace(SCHEME, `ws${secure.toLowerCase()}://`)
   // Safari 16 lacks `URL.canParse`.
-  try {
-    return new URL(url).host === '' ? null : url
-  } catch {
-    return null
-  }
+  return orElse(() => new URL(url).host, '') === '' ? null : url
 }
 
 export const notAnAddress = (given: string): string =>

@@ -1,7 +1,7 @@
 /**
  * The client's side of the JSON messages in protocols/users.md: the node's challenge, the user's `helo`, and notices.
  */
-import { type JsonBounds, parseJson, tryParseJson } from '../base/util/json.js'
+import { isJsonObject, type JsonBounds, tryParseJson } from '../base/util/json.js'
 import { HotPocketClientError } from './errors.js'
 
 /** A report from the node about inputs or ledgers. */
@@ -33,20 +33,12 @@ const NOTICE_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }
  */
 export function readChallenge(data: unknown, url: string, accepted: readonly string[] = []): string {
   const message = typeof data === 'string' ? tryParseJson(data) : null
-  if (typeof message === 'object' && message !== null && 'type' in message && 'challenge' in message) {
-    const { type, challenge } = message
-    const recoveries = 'recoveries' in message ? message.recoveries : []
-    if (
-      type === 'public_challenge' &&
-      typeof challenge === 'string' &&
-      CHALLENGE.test(challenge) &&
-      isHashes(recoveries)
-    ) {
-      checkRecoveries(recoveries, accepted, url)
-      return challenge
-    }
-  }
-  throw new HotPocketClientError('bad_challenge', `${url} did not send a challenge: is it a user port?`, { url })
+  const { type, challenge, recoveries = [] } = isJsonObject(message) ? message : {}
+  const isChallenge = type === 'public_challenge' && typeof challenge === 'string' && CHALLENGE.test(challenge)
+  if (!isChallenge || !isHashes(recoveries))
+    throw new HotPocketClientError('bad_challenge', `${url} did not send a challenge: is it a user port?`, { url })
+  checkRecoveries(recoveries, accepted, url)
+  return challenge
 }
 
 function isHashes(value: unknown): value is string[] {
@@ -90,11 +82,7 @@ export function encodeHelo(
 /** The notice in a text message, null when the text is an output. */
 export function readNotice(text: string): Notice | null {
   if (!text.startsWith(JSON_START)) return null
-  try {
-    const { hotpocket, type, ...fields } = parseJson(text, NOTICE_BOUNDS) as Record<string, unknown>
-    if (typeof hotpocket !== 'number' || type !== 'notice' || typeof fields.notice !== 'string') return null
-    return fields as Notice
-  } catch {
-    return null
-  }
+  const { hotpocket, type, ...fields } = (tryParseJson(text, NOTICE_BOUNDS) ?? {}) as Record<string, unknown>
+  if (typeof hotpocket !== 'number' || type !== 'notice' || typeof fields.notice !== 'string') return null
+  return fields as Notice
 }

@@ -3,6 +3,7 @@
 import { parseCursor } from '../../base/codec/events/cursor.js'
 import { decodeText } from '../../base/codec/frames.js'
 import { fitsJsonBounds, type JsonBounds } from '../../base/util/json.js'
+import { orElse } from '../../base/util/thrown.js'
 import { parseExact } from '../../sdk/node/exact-json.js'
 
 export const SUBSCRIBE_CALL = 2
@@ -56,7 +57,7 @@ export function decodeMessages(part: Uint8Array): StreamMessage[] | null {
   const lines = decodeText(part).split('\n')
   if (lines.pop() !== '') return null
   for (const line of lines) {
-    const fields = tryParse(line) as Record<string, unknown> | null | undefined
+    const fields = tryParse(line) as Record<string, unknown> | null
     if (typeof fields?.type !== 'string') return null
     const members = MEMBERS.get(fields.type)
     if (members === undefined) continue
@@ -72,18 +73,9 @@ export function decodeMessages(part: Uint8Array): StreamMessage[] | null {
   return messages
 }
 
-function tryParse(line: string): unknown {
-  try {
-    return fitsJsonBounds(line, BOUNDS) ? parseExact(line) : undefined
-  } catch {
-    return undefined
-  }
-}
+const tryParse = (line: string): unknown => (fitsJsonBounds(line, BOUNDS) ? orElse(() => parseExact(line), null) : null)
 
 function decodeBase64(text: unknown): Uint8Array | null {
-  try {
-    return typeof text === 'string' ? Uint8Array.from(atob(text), (character) => character.charCodeAt(0)) : null
-  } catch {
-    return null
-  }
+  if (typeof text !== 'string') return null
+  return orElse(() => Uint8Array.from(atob(text), (character) => character.charCodeAt(0)), null)
 }
