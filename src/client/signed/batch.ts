@@ -32,7 +32,7 @@ const REQUEST_CALL = 1
 const BATCH_AT = 65
 /** With this flag, the user's key follows the batch. */
 const NAMES_USER = 2
-/** With this flag, the answer says `fits` and `notRunFrom`. Only a node that has said `fits` knows it. */
+/** With this flag, the answer says `fits` and `notRunFrom`. */
 const WANTS_ADVICE = 4
 
 /** What the network made of one request. */
@@ -233,11 +233,11 @@ export class SignedBatch {
     this.#needsProof = this.settings.trust === undefined ? this.settings.network !== undefined : calls.isUntrusted
     this.#hasNeededProof ||= this.#needsProof
     const wantsReceipts = this.facts.wantsReceipts || this.#needsProof
-    this.#call[0] = Number(wantsReceipts) + (isForeign ? NAMES_USER : 0) + (terms?.fits ? WANTS_ADVICE : 0)
+    this.#call[0] = Number(wantsReceipts) + (isForeign ? NAMES_USER : 0) + WANTS_ADVICE
     return calls.open(REQUEST_CALL, this.#call, {
       answer: (body) => {
         const reply = decodeAnswers(body, count)
-        if (reply.status === 'answered' && terms?.fits) terms.hearFits(reply.fits)
+        if (reply.status === 'answered') terms?.hearFits(reply.fits)
         take(calls.isUntrusted && reply.status === 'answered' ? { ...reply, noProof: null } : reply)
       },
       refusal: (refusal) => {

@@ -5,7 +5,7 @@
  * together, they would exceed the execution's limit, or expire at the node. So they wait here, unsigned and in order.
  *
  * The node says how many of this user's requests fit into one batch. It knows only what earlier requests have cost, so
- * the window also opens in steps, like TCP's slow start. A node that says nothing gets no window.
+ * the window also opens in steps, like TCP's slow start.
  */
 import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
 import type { Terms } from './terms.js'
@@ -22,7 +22,6 @@ export class SendWindow {
 
   /** How many requests the next batch may hold. */
   roomBeside(underWay: number, { fits }: Terms): number {
-    if (fits === null) return Number.POSITIVE_INFINITY
     const most = fits < REQUEST_BATCH.messages ? Math.min(this.#proven, BATCHES_AHEAD * fits) : this.#proven
     return Math.min(fits, most - underWay)
   }

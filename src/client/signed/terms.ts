@@ -19,8 +19,8 @@ export class Terms {
   readonly signedOnly: boolean
   readonly batchBytes: number
   readonly batchMessages: number
-  /** How many requests the node last advised to sign together. It is null if the node gave no advice. */
-  fits: number | null = null
+  /** How many requests the node last advised to sign together. */
+  fits: number = REQUEST_BATCH.messages
   #heard = { nodeMs: 0, wallMs: 0, steadyMs: 0 }
 
   private constructor({ network, timeMs, signedOnly, batchBytes, batchMessages, fits }: Notice) {
