@@ -1,6 +1,6 @@
 /** A user's ed25519 keys, and the default way to create and use them in a browser. node.ts has the one for Node.js. */
 import { keygenAsync, signAsync } from '@noble/ed25519'
-import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
+import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
 import { HotPocketClientError } from './errors.js'
 
 /** A user's ed25519 keys. */
@@ -46,10 +46,7 @@ export const webKeyTools: KeyTools = {
   async createKeyPair() {
     requireWebCrypto()
     const { secretKey, publicKey } = await keygenAsync()
-    const both = new Uint8Array(64)
-    both.set(secretKey)
-    both.set(publicKey, 32)
-    return { publicKey: bytesToHex(publicKey), secretKey: both }
+    return { publicKey: bytesToHex(publicKey), secretKey: concatBytes(secretKey, publicKey) }
   },
   async sign(data, keyPair) {
     requireWebCrypto()

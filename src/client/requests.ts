@@ -5,11 +5,11 @@
  * the same id. If no answer comes, the node's notices say why. An unsigned request is never resent, because it could
  * run twice.
  */
-import { blake3 } from '@noble/hashes/blake3.js'
-import { bytesToHex, concatBytes, hexToBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
+import { bytesToHex, hexToBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
 import { encodeFrame, type Frame, isSameBytes, tryDecodeText } from '../base/codec/frames.js'
 import { HotPocketClientError } from './errors.js'
 import type { Notice } from './messages.js'
+import { taggedHash } from './receipts/messages.js'
 import { type Ending, Waiters } from './waiting.js'
 
 const LOSSES = ['execution_failed', 'ledger_void', 'outputs_dropped']
@@ -56,8 +56,7 @@ export function sendRequest(sender: Sender, kind: 'request' | 'confirm', payload
 export function hashInput(input: Pick<SentRequest, 'user' | 'challenge' | 'ordinal' | 'content'>): string {
   const { user, challenge, ordinal, content } = input
   const position = hexToBytes(ordinal.toString(16).padStart(16, '0'))
-  const domain = utf8ToBytes('hp-p2p/input/1\0')
-  return bytesToHex(blake3(concatBytes(domain, hexToBytes(user), utf8ToBytes(challenge), position, content)))
+  return bytesToHex(taggedHash('hp-p2p/input/1', hexToBytes(user), utf8ToBytes(challenge), position, content))
 }
 
 function inputIdOf(request: SentRequest): string {

@@ -10,7 +10,7 @@
  * The list holds more rows than it shows. It thus knows whether there are more, and a removal seldom costs a read.
  */
 import { parseCursor } from '../../base/codec/events/cursor.js'
-import { prefixOf } from '../../base/codec/events/topics.js'
+import { covers } from '../../base/codec/events/topics.js'
 import { HotPocketClientError } from '../errors.js'
 import type { ContractEvent, StreamMessage } from '../events/messages.js'
 import type { OpenFeed } from '../events/subscriptions.js'
@@ -191,7 +191,7 @@ export class LiveList<Row extends ListRow = ListRow> {
 
   #takeEvent({ topic, value }: ContractEvent): void {
     const isRemoval = topic === `${this.#name}:removed`
-    const isNamed = (pattern: string) => topic === pattern || topic.startsWith(prefixOf(pattern) ?? '*')
+    const isNamed = (pattern: string) => covers(pattern, topic)
     if (!isRow(value) || !(isRemoval || topic.startsWith(`${this.#name}/`)) || this.#options.rereadOn?.some(isNamed)) {
       this.#mustReread = true
       return

@@ -4,11 +4,11 @@
  */
 
 import { decodeText } from '../../base/codec/frames.js'
-import type { AnswerKind, BatchProof, RequestAnswer } from '../../base/model/index.js'
+import { ANSWER_KINDS } from '../../base/codec/receipts/answer-hashes.js'
+import type { BatchProof, RequestAnswer } from '../../base/model/index.js'
 import { type JsonBounds, parseJson } from '../../base/util/json.js'
 import type { Refusal } from '../calls/calls.js'
 
-const ANSWER_KINDS: (AnswerKind | null)[] = [null, 'text', 'json', 'bytes', 'error']
 /** Limits on a proof's JSON. They are far above what the largest batch needs, with one Merkle path per request. */
 const PROOF_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }
 

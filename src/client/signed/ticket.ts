@@ -5,6 +5,7 @@
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
 import { toBase64 } from '../../base/codec/receipts/receipt.js'
 import { decodeRequestBatch, type RequestBatch } from '../../base/codec/request-batch.js'
+import { orElse } from '../../base/util/thrown.js'
 import { fromBase64 } from '../receipts/parse.js'
 
 const PREFIX = 'hpticket1_'
@@ -29,25 +30,21 @@ export function encodeTicket({ user, signature, index, content }: Ticket): strin
 export function decodeTicket(text: unknown): Ticket & { batch: RequestBatch } {
   const word = typeof text === 'string' ? text.trim() : ''
   if (!word.startsWith(PREFIX)) throw new TypeError(`this is no ticket: a ticket begins with ${PREFIX}`)
-  const ticket = tryDecode(word.slice(PREFIX.length).replaceAll('-', '+').replaceAll('_', '/'))
+  const ticket = orElse(() => decode(word.slice(PREFIX.length).replaceAll('-', '+').replaceAll('_', '/')), null)
   if (ticket?.index === ALL) throw new TypeError('this ticket is of `request_many`: give it to the Python client')
   if (ticket === null || ticket.index >= ticket.batch.messages.length)
     throw new TypeError('the ticket is damaged or cut short: give the whole word')
   return ticket
 }
 
-function tryDecode(base64: string): (Ticket & { batch: RequestBatch }) | null {
-  try {
-    const bytes = fromBase64(base64.padEnd(4 * Math.ceil(base64.length / 4), '='), 'ticket')
-    const content = bytes.subarray(AT.content)
-    return {
-      user: bytesToHex(bytes.subarray(0, AT.signature)),
-      signature: bytes.subarray(AT.signature, AT.index),
-      index: new DataView(bytes.buffer).getUint16(AT.index),
-      content,
-      batch: decodeRequestBatch(content)
-    }
-  } catch {
-    return null
+function decode(base64: string): Ticket & { batch: RequestBatch } {
+  const bytes = fromBase64(base64.padEnd(4 * Math.ceil(base64.length / 4), '='), 'ticket')
+  const content = bytes.subarray(AT.content)
+  return {
+    user: bytesToHex(bytes.subarray(0, AT.signature)),
+    signature: bytes.subarray(AT.signature, AT.index),
+    index: new DataView(bytes.buffer).getUint16(AT.index),
+    content,
+    batch: decodeRequestBatch(content)
   }
 }

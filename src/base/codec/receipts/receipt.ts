@@ -3,6 +3,7 @@
  * it. A receipt proves offline that the network gave an answer. Browsers load this file.
  */
 import type { BatchProof, PublicKey, Receipt, ReceiptBytes, RequestAnswer } from '../../model/index.js'
+import { orElse } from '../../util/thrown.js'
 import { CodecError } from '../error.js'
 import { decodeRequestBatch } from '../request-batch.js'
 
@@ -35,11 +36,8 @@ export function toBase64(bytes: Uint8Array): string {
 }
 
 export function toReceiptBytes(bytes: Uint8Array): ReceiptBytes {
-  try {
-    return { text: decoder.decode(bytes) }
-  } catch {
-    return { base64: toBase64(bytes) }
-  }
+  const text = orElse(() => decoder.decode(bytes), null)
+  return text === null ? { base64: toBase64(bytes) } : { text }
 }
 
 /**
