@@ -20,11 +20,7 @@ export interface HeaderSummary {
 }
 
 /** @param whole the hash of the whole header @param bytes are all overwritten. A node saves time with pooled memory. */
-export function encodeSummary(
-  summary: HeaderSummary,
-  whole: Uint8Array,
-  bytes: Uint8Array = new Uint8Array(SUMMARY_BYTES)
-) {
+export function encodeSummary(summary: HeaderSummary, whole: Uint8Array, bytes: Uint8Array) {
   bytes.set(summary.networkId)
   new DataView(bytes.buffer, bytes.byteOffset).setBigUint64(AT.seq, BigInt(summary.seq))
   bytes[AT.status] = summary.status
