@@ -159,11 +159,10 @@ class Network:
         raise LedgerFailed(f"jobs are still due after {_JOB_LEDGERS_MAX} ledgers: move the clock in smaller steps")
 
     def _is_job_due(self) -> bool:
-        jobs = getattr(self._program.library, "_Jobs", None)
-        if jobs is None or not hasattr(jobs, "first") or not any(str(path).startswith("hp-jobs") for path in self._state):
+        if not any(str(path).startswith("hp-jobs") for path in self._state):
             return False
         with _in_folders(self._program.bin, self._state, 1):
-            first = jobs(self.time, True).first()
+            first = self._program.library._Jobs(self.time, True).first()
         return first is not None and first.due <= self.time
 
     def advance_to_job(self, name: str) -> None:
