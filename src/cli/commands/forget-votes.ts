@@ -8,6 +8,7 @@ import type { VotesOutcome } from '../../operator/admin-api/votes.js'
 import { CliError } from '../errors.js'
 import { readAgreed } from '../operator/new-key.js'
 import { isHeldByNode, loadNode } from '../operator/node-api.js'
+import { explainOldNode } from '../operator/old-node.js'
 import { type JsonOption, requireContractDir, seconds } from '../options.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 
@@ -86,7 +87,7 @@ function describe(publicKey: string, result: VotesOutcome | null): string {
 
 async function runForgetVotes(dir: string, { force, timeout, json }: Options): Promise<void> {
   await requireContractDir(dir)
-  const ask = () => adminPost(dir, '/v1/votes/forget', { force })
+  const ask = () => adminPost(dir, '/v1/votes/forget', { force }).catch(explainOldNode('stop it first'))
   const first = await askOrForget(ask, dir, force)
   const result = first && (await follow(ask, first, timeout))
   const { publicKey } = (await loadConfig(dir, { checkFiles: false, needsKey: false })).keys

@@ -25,6 +25,7 @@ import { ATTEMPTS_MAX } from '../../users/integrations/types.js'
 import { usageError } from '../errors.js'
 import { describeFile, readNamedText } from '../named-file.js'
 import { type OfflineLedgers, orOffline, withLedgersIfAny } from '../operator/node-api.js'
+import { refuseOldNode } from '../operator/old-node.js'
 import { collect, type JsonOption, onlyOnce, requireContractDir, wholeNumber } from '../options.js'
 import { formatTime, printable, printLine, printNote, printValue } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
@@ -124,11 +125,11 @@ async function operate<T>(
 
 async function issue(verb: 'add' | 'renew', dir: string, name: string, options: WebhookOptions): Promise<void> {
   const request = { ...(await toRequest(name, options)), dropWaiting: options.dropWaiting }
-  const issued = await operate(
-    dir,
-    () => adminPost(dir, `/v1/integrations/${verb}`, request),
-    (operations) => operations[verb](request)
-  )
+  const online = async () => {
+    if (verb === 'renew') await refuseOldNode(dir, 'waiting events')
+    return await adminPost(dir, `/v1/integrations/${verb}`, request)
+  }
+  const issued = await operate(dir, online, (operations) => operations[verb](request))
   if (options.json) printValue(issued)
   else printIssued(issued, verb === 'renew')
   warnOfChange(dir, issued, options)
@@ -272,7 +273,7 @@ async function runList(dir: string, { json }: JsonOption): Promise<void> {
 async function runRemove(dir: string, name: string, { json }: JsonOption): Promise<void> {
   const removed = await operate(
     dir,
-    () => adminPost(dir, '/v1/integrations/remove', { name }),
+    () => refuseOldNode(dir, 'the key').then(() => adminPost(dir, '/v1/integrations/remove', { name })),
     (operations) => operations.remove({ name })
   )
   if (removed.nodes)

@@ -16,6 +16,7 @@ import { STDIO, withInputFile } from '../named-file.js'
 import { noteIfCutOff } from '../operator/data-age.js'
 import { runLongTask } from '../operator/long-task.js'
 import { readLedgers } from '../operator/node-api.js'
+import { runsOldRelease } from '../operator/old-node.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { type JsonOption, wholeNumber } from '../options.js'
 import { formatRange, formatTime, printable, printLine, printNote, printValue } from '../terminal/output.js'
@@ -38,6 +39,8 @@ interface Listed {
 
 const SEARCH_TIMEOUT_MS = 120_000
 const COUNT_MAX = 1_000_000
+/** A node of release 0.12 refuses to list more at a time. */
+const OLD_NODE_MOST = 100
 const SHOWN_LENGTH = 1000
 
 function searchOf({ user, failed, search, to, count }: RequestsOptions): RequestSearch {
@@ -45,12 +48,12 @@ function searchOf({ user, failed, search, to, count }: RequestsOptions): Request
 }
 
 async function listOfNode(dir: string, options: RequestsOptions): Promise<Listed> {
-  const collect = async (find: (search: RequestSearch) => Promise<RequestsFound>): Promise<Listed> => {
+  const collect = async (find: (search: RequestSearch) => Promise<RequestsFound>, isOld = false): Promise<Listed> => {
     const search = searchOf(options)
     const requests: RequestRow[] = []
     let from: RequestsFound['next'] | undefined = search.from
     while (from !== null && requests.length < options.count) {
-      const count = Math.min(REQUESTS_LISTED.most, options.count - requests.length)
+      const count = Math.min(isOld ? OLD_NODE_MOST : REQUESTS_LISTED.most, options.count - requests.length)
       const found: RequestsFound = await find({ ...search, from, count })
       requests.push(...found.requests)
       from = found.next
@@ -62,7 +65,7 @@ async function listOfNode(dir: string, options: RequestsOptions): Promise<Listed
     adminPost(dir, '/v1/ledgers/requests', search, { timeoutMs: SEARCH_TIMEOUT_MS })
   return await readLedgers(
     dir,
-    () => collect(ask),
+    async () => collect(ask, options.count > OLD_NODE_MOST && (await runsOldRelease(dir))),
     (ledgers) => collect(ledgers.searchRequests),
     options.recovery
   )

@@ -9,19 +9,12 @@ import { requireContractDir } from '../options.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 import { type ApprovalOptions, describeSupport, NOT_COUNTED, waitMsOf } from './approvals.js'
 import { loadShownNames } from './node-names.js'
+import { explainOldNode } from './old-node.js'
 
 const POLL_MS = 500
 
 const changeOf = ({ pending }: ConfigView, key: PublicKey) =>
   pending.find(({ wish: approval }) => approval.kind === 'add-validator' && approval.key === key) ?? null
-
-function explainOldNode(error: unknown): never {
-  if (!(error instanceof AdminError) || error.code !== 'not-found') throw error
-  throw new AdminError(
-    error.code,
-    'the node runs release 0.12, which takes one key at a time: restart it with this release, or add the keys one by one'
-  )
-}
 
 /** Returns the directories whose approvals count, and the first failure. The other nodes may still make a quorum. */
 async function approveOn(dirs: string[], keys: PublicKey[], force: boolean) {
@@ -29,7 +22,9 @@ async function approveOn(dirs: string[], keys: PublicKey[], force: boolean) {
   let failure: AdminError | undefined
   for (const dir of dirs) {
     try {
-      const results = await adminPost(dir, '/v1/unl/add', { keys, force }).catch(explainOldNode)
+      const results = await adminPost(dir, '/v1/unl/add', { keys, force }).catch(
+        explainOldNode('add the keys one by one')
+      )
       if (results.some(({ outcome }) => outcome === 'not-counted')) {
         if (dirs.length > 1) printNote(`${dir}: ${NOT_COUNTED}`)
       } else counted.push(dir)

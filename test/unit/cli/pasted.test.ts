@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EXIT } from '../../../src/cli/errors.js'
 import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
 import { nodeAddress } from '../../../src/cli/options.js'
@@ -91,12 +91,34 @@ it('`unl add` of several keys asks the other nodes although one is down', { time
   expect([code, stderr]).toEqual([EXIT.notReachable, expect.stringContaining(down)])
 })
 
-it('`unl add` of several keys says that a node of release 0.12 cannot take them', { timeout: 60_000 }, async () => {
-  const dir = await startNode({
-    addValidators: () => Promise.reject(new AdminError('not-found', 'there is no operation at this path'))
+describe('a node of release 0.12', { timeout: 60_000 }, () => {
+  const source = createFakeSource()
+  const status = () => ({ ...source.status(), version: '0.12.0' })
+  const lack = (): never => {
+    throw new AdminError('not-found', 'there is no operation at this path')
+  }
+
+  it('is named as the reason why `unl add` of several keys and `forget-votes` fail', async () => {
+    const dir = await startNode({ status, addValidators: lack, forgetVotes: lack })
+    const { code, stderr } = await callCli(['unl', 'add', dir, KEY, HASH])
+    expect([code, stderr]).toEqual([EXIT.failed, expect.stringMatching(/release 0\.12.*one by one/)])
+    expect((await callCli(['forget-votes', dir])).stderr).toMatch(/release 0\.12.*stop it/)
   })
-  const { code, stderr } = await callCli(['unl', 'add', dir, KEY, HASH])
-  expect([code, stderr]).toEqual([EXIT.failed, expect.stringMatching(/release 0\.12.*one by one/)])
+
+  it.each(['remove', 'renew'])('is not asked to %s an integration, whose key or events it would lose', async (verb) => {
+    const change = vi.fn()
+    const dir = await startNode({ status, integrations: { ...source.integrations, [verb]: change } })
+    const { code, stderr } = await callCli(['integration', verb, dir, 'erp'])
+    expect([code, stderr]).toEqual([EXIT.failed, expect.stringMatching(/release 0\.12.*restart it/)])
+    expect(change).not.toHaveBeenCalled()
+  })
+
+  it('is asked for at most 100 requests at a time', async () => {
+    const searchRequests = vi.fn().mockResolvedValue({ requests: [], next: null })
+    const dir = await startNode({ status, searchRequests })
+    expect((await callCli(['requests', dir, '--count', '500'])).code).toBe(0)
+    expect(searchRequests.mock.calls).toEqual([[{ count: 100 }]])
+  })
 })
 
 describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
