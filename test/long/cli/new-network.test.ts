@@ -29,14 +29,14 @@ it('a network that begins with the oldest rules leaves them without an absent va
 }, 300_000)
 
 it.for([
-  ['the previous release joins a new network', WIRE.newest],
-  ['this release joins a network whose hp.cfg has no wire version', undefined]
-] as const)('%s, and gets its id', { timeout: 300_000 }, async ([, wireversion], { skip }) => {
+  ['the previous release joins a new network', { wireversion: WIRE.newest, strictanswers: 1 }],
+  ['this release joins a network whose hp.cfg has no wire version', { wireversion: undefined }]
+] as const)('%s, and gets its id', { timeout: 300_000 }, async ([, config], { skip }) => {
   const { commit } = PREVIOUS_RELEASE
   skip(!hasCommit(commit), lacking(commit))
-  const cluster = await Cluster.start({ nodes: 1, contract: 'echo.sh', config: { wireversion } })
+  const cluster = await Cluster.start({ nodes: 1, contract: 'echo.sh', config })
   const [founder, dir] = [cluster.node(0).dir, join(cluster.dir, 'joined')]
-  const main = wireversion === undefined ? MAIN : buildRelease(commit, join(cluster.dir, 'release'))
+  const main = config.wireversion === undefined ? MAIN : buildRelease(commit, join(cluster.dir, 'release'))
   const run = async (...words: string[]) => (await promisify(execFile)(process.execPath, [main, ...words])).stdout
   await run('join', dir, (await callCli(['invite', founder, '--observer'])).stdout.trim(), '--no-start')
   const { networkId } = await callJson<{ networkId: string }>(['id', founder])

@@ -8,8 +8,16 @@ import { makeTempDir } from '../../helpers/cluster.js'
 import { checkOut, hasCommit, installPackages, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
 import { type Report, runOldTests } from '../../helpers/old-tests.js'
 
-/** A pattern for each test that today's library fails on purpose. CHANGELOG.md names these changes. */
-const CHANGED: string[] = []
+/** Patterns for the names of tests that today's library fails on purpose. CHANGELOG.md names these changes. */
+const CHANGED = [
+  // These expect a request to fall back to an unsigned one.
+  'a request goes unsigned if the network signs: false',
+  'also if the request went unsigned',
+  'only without a signature goes unsigned',
+  // Their nodes take no signed requests. Today's requests.test.ts repeats them with `sign: false`.
+  '^a request (that a ledger settles as|ends with a refusal|is not repeated after a lost connection)',
+  '^a user who trusts no single node '
+]
 
 const LIBRARY = join(PACKAGE_DIR, 'dist/client/node.js')
 const SETTINGS = { include: ['test/{unit,integration}/client/*.test.ts'], server: { deps: { external: [LIBRARY] } } }
@@ -32,6 +40,7 @@ it(`today's client library passes the tests of ${name}`, { timeout: 600_000 }, a
   expect(files.filter(({ assertionResults }) => assertionResults.length === 0)).toEqual([])
   const tests = files.flatMap(({ assertionResults }) => assertionResults)
   expect(tests.filter(({ status }) => status === 'failed')).toEqual([])
-  expect(tests.filter(({ status }) => status !== 'passed')).toHaveLength(CHANGED.length)
+  const skipped = tests.filter(({ status }) => status !== 'passed').map(({ fullName }) => fullName)
+  expect(skipped.filter((title) => !CHANGED.some((pattern) => title.match(pattern)))).toEqual([])
   expect(tests.length).toBeGreaterThan(30)
 })
