@@ -26,7 +26,7 @@ require('http').createServer(async ({ url }, response) => {
 async function restartWithin(held: string, next?: string) {
   const dir = await makeTempDir()
   writeFileSync(join(dir, 'outside'), 'then')
-  const json = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }
+  const json = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], adapteroptions: { shutdown: false } }
   const { contract } = await prepareAdapted(json, { 'bin/app.js': serverOf(dir) })
   const { binary, binargs, keys } = contract
   const config = { ...keys, binary, binargs, sandbox: 'off', exectimeout: 300_000 }
