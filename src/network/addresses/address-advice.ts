@@ -31,6 +31,9 @@ export function adviseOnAddress(address: string, failure: string): string {
     return `the address lacks /ws, which a node's usual port needs, so try ${instead(`${transport}/ws`)}`
   if (gotThrough && /EPROTO|before secure TLS/.test(failure))
     return `that port does not answer with TLS, so try ${instead(transport.replace(/\/(wss|tls\/ws)$/, '/ws'))}`
+  // A node that is very busy ends a handshake that takes too long.
+  if (outcome === 'broken-off')
+    return `the connection broke off, so try again. If that stays so, is this the node's port for peers? ${SHOWN_BY}`
   if (gotThrough) return `something answers, but not as a node's port for peers, which is 22860 by default. ${SHOWN_BY}`
   if (realm === 'loopback')
     return `this address means your own machine, where no node listens on that port. ${SHOWN_BY}`

@@ -18,6 +18,7 @@ it('a project is told from a node, and from its own files', async () => {
 it.each([
   ['/dns4/a.example/tcp/443/ws', 'Unexpected server response: 400', 'try /dns4/a.example/tcp/443/wss'],
   ['/dns4/a.example/tcp/8080/ws', 'Unexpected server response: 404', "not as a node's port for peers"],
+  ['/dns4/a.example/tcp/22860/ws', 'Cannot push data onto a stream that is closed', 'try again'],
   ['/dns4/a.example/tcp/22860/ws', 'getaddrinfo ENOTFOUND a.example', 'does not resolve'],
   ['/ip4/10.0.0.5/tcp/22860/ws', 'connect ETIMEDOUT', 'private address']
 ])('a failed dial of %s gets its own advice', (address, failure, advice) => {
