@@ -62,7 +62,7 @@ function warnOfMissingKeys(status: NodeStatus | null): void {
 /** Warns if no ledger closes without this node. */
 export function warnOfStandstill(status: NodeStatus | null): void {
   const role = status === null ? null : findNeededRole(status)
-  if (role === 'voter') printNote('note: the quorum needs this validator: no ledger closes until it runs again')
+  if (role === 'voter') printNote('note: the quorum needs this validator: no ledger closes until enough are back')
   if (role === 'relay')
     printNote(
       `note: this node is the only relay between validators: no ledger closes until it runs again. To avoid that, ${SECOND_RELAY}`

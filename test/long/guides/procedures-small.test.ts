@@ -118,7 +118,7 @@ describe("the manual's procedures under load, where every validator is needed", 
     new Section('Restart or move a node').says('With fewer than four validators')
     const node = first()
     await net.underLoad(async () => {
-      expect((await callCli(['stop', node.dir])).stderr).toMatch(/no ledger closes until it runs again/)
+      expect((await callCli(['stop', node.dir])).stderr).toMatch(/no ledger closes until enough are back/)
       await node.exited
       await net.run(node.dir)
       await net.expectAllVote(3)
