@@ -130,7 +130,7 @@ export class SharedMachine {
   /** Makes a node of root's in the vault, with a few ledgers and a backup. Its contract records its user. */
   async makeOriginal(): Promise<void> {
     const dir = this.at('vault/node')
-    await this.#must(['new', dir, '--binary', this.at('contract.sh'), '--pubport', '0'])
+    await this.#must(['new', dir, '--binary', this.at('contract.sh'), '--pubport', '0', '--open'])
     await this.#configure(dir)
     await (await this.startNode(dir))()
     await this.#must(['backup', dir, this.at('node.hpb')])
