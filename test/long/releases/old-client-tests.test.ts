@@ -16,7 +16,19 @@ const CHANGED = [
   'only without a signature goes unsigned',
   // Their nodes take no signed requests. Today's requests.test.ts repeats them with `sign: false`.
   '^a request (that a ledger settles as|ends with a refusal|is not repeated after a lost connection)',
-  '^a user who trusts no single node '
+  '^a user who trusts no single node ',
+  // These give `network` only the first 64 digits of an id.
+  '^(a read at |a subscription at )?an untrusted node ',
+  "^a network's only founder ",
+  '^a client that knows its network ',
+  '^a ticket (gives a client with another key|is refused if it is cut short)',
+  'with `network`, asks once for a proof',
+  'takes one verified receipt for enough',
+  // A signed request has only its result.
+  '^with answersAsOutput',
+  '^a signed request in a (void|failed) ledger is settled as such',
+  // A key file must be UTF-8.
+  'is read with a byte order mark in utf16le'
 ]
 
 const LIBRARY = join(PACKAGE_DIR, 'dist/client/node.js')
