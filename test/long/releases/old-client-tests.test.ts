@@ -18,7 +18,7 @@ const CHANGED = [
   '^a request (that a ledger settles as|ends with a refusal|is not repeated after a lost connection)',
   '^a user who trusts no single node ',
   // These give `network` only the first 64 digits of an id.
-  '^(a read at |a subscription at )?an untrusted node ',
+  '^(a read at |a subscription at )?(an untrusted|a trusted) node ',
   "^a network's only founder ",
   '^a client that knows its network ',
   '^a ticket (gives a client with another key|is refused if it is cut short)',
