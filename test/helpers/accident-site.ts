@@ -156,8 +156,8 @@ export async function compare(site: Site): Promise<{ failed: string[]; printed: 
 
   const { conditions = [] } = await ask()
   for (const { isOk, text } of Object.values(calls)) {
-    // The program's own error names no condition.
-    if (!isOk && !text.includes('contract_error'))
+    // The program's own error names no condition, and a read that is refused as cut off gives that reason itself.
+    if (!isOk && !/contract_error|"read_unavailable".*is cut off/.test(text))
       expect(
         conditions.map(({ code }) => code),
         text

@@ -158,14 +158,14 @@ const ACCIDENTS: Record<string, Accident> = {
   'a ban of the only other validator': {
     size: [2, 0],
     later: (site) => must(site, 'peers', 'ban', site.node.dir, site.cluster.node(0).publicKey),
-    fails: ['requests'],
+    fails: ['requests', 'reads'],
     cause: /is banned on this node/,
     remedy: [/peers unban/, (site) => must(site, 'peers', 'unban', site.node.dir, site.cluster.node(0).publicKey)]
   },
   'a lost quorum': {
     size: [2, 0],
     later: ({ cluster }) => cluster.node(0).kill(),
-    fails: ['requests'],
+    fails: ['requests', 'reads'],
     cause: /reaches none of its peers .*nothing listens/,
     remedy: [/ask the other operators/, (site) => site.start()]
   },
@@ -175,7 +175,7 @@ const ACCIDENTS: Record<string, Accident> = {
       process.kill(cluster.node(0).pid, 'SIGSTOP')
       onTestFinished(() => cluster.node(0).kill())
     },
-    fails: ['requests'],
+    fails: ['requests', 'reads'],
     cause: /reaches none of its peers/,
     remedy: [/check this machine's connection/, ({ cluster }) => process.kill(cluster.node(0).pid, 'SIGCONT')]
   },
@@ -354,7 +354,7 @@ for call in (client.read, client.request):
 it('each client names the condition behind a refusal and behind a timeout', NEEDS_PYTHON, async () => {
   const site = await buildSite(2, 0)
   const { node, dir, url } = site
-  await editConfig(dir, { sandbox: 'off' })
+  await editConfig(node.dir, { sandbox: 'off' })
   await site.start()
   const client = await HotPocketClient.connect([node.userUrl])
   onTestFinished(() => client.close())
