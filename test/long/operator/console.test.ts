@@ -258,11 +258,12 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     await button('newest').waitFor()
     expect(await button('crash').count()).toBe(60)
     const json = { requests: [], next: null, awaitedBefore: 7 }
-    await page.route('**/ledgers/requests', (route) => route.fulfill({ json }), { times: 1 })
+    await page.route('**/ledgers/requests', (route) => route.fulfill({ json }))
     await page.getByLabel('Search requests').fill('unheard of')
     await press('Search')
     await see('The list lacks the ledgers before 7')
     expect(await page.getByText('no such request').count()).toBe(0)
+    await page.unroute('**/ledgers/requests')
     await page.getByLabel('Search requests').fill('')
     await press('Search')
   })
