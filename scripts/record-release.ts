@@ -9,16 +9,16 @@ import { existsSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { dirname, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { brotliCompressSync, constants } from 'node:zlib'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { pino } from 'pino'
 import { SIGNING_DOMAINS, signPayload, voteBytes } from '../src/base/codec/index.js'
-import { Signer } from '../src/base/crypto/index.js'
+import { createKeyPair, Signer } from '../src/base/crypto/index.js'
 import { VERSION } from '../src/base/util/package.js'
 import { type ContractEvent, fromRecoveryPhrase, HotPocketClient } from '../src/client/node.js'
-import { seal } from '../src/client/seal.js'
+import { seal, share } from '../src/client/seal.js'
 import { contractPaths, loadConfig } from '../src/config/index.js'
 import { type EvidenceChain, EvidenceStore } from '../src/engine/replication/driver/evidence-store.js'
 import {
@@ -37,6 +37,8 @@ import {
   askOverHttp,
   askWithToken,
   awaitWebhook,
+  backUpInConsole,
+  joinArguments,
   type Office,
   offsiteAt,
   resticAt,
@@ -46,7 +48,18 @@ import {
   tellOutcome,
   USER_QUESTIONS
 } from '../test/helpers/release.js'
-import { BAD_JOBS, COUNTER, DICE, GREETER, LATE_SERVER, NOTES, OFFICE, TODO } from '../test/helpers/release-programs.js'
+import {
+  BAD_JOBS,
+  COUNTER,
+  DICE,
+  EDITED_NOTARY,
+  GREETER,
+  LATE_SERVER,
+  NOTARY,
+  NOTES,
+  OFFICE,
+  TODO
+} from '../test/helpers/release-programs.js'
 import { type RecordedAnswer, readSurface, type Surface, shapeOf } from '../test/helpers/surface.js'
 import { waitUntil } from '../test/helpers/wait.js'
 
@@ -57,11 +70,12 @@ const NETWORKS = [
   'command-network',
   'server-network',
   'office-network',
-  'backfill-network'
+  'backfill-network',
+  'notary-network'
 ]
-const PROJECTS = ['project', 'notes', 'office']
+const PROJECTS = ['project', 'notes', 'office', 'notary']
 const BACKUPS = ['node2.hpb', 'absent/node4.hpb', 'office.hpb', 'whole.hpb', 'partial-backups']
-const PACKED = [...NETWORKS, ...PROJECTS, ...BACKUPS, 'ledgers.hpl', 'absent/node4', 'vault', 'restic']
+const PACKED = [...NETWORKS, ...PROJECTS, ...BACKUPS, 'ledgers.hpl', 'absent/node4', 'vault', 'restic', 'waiting']
 /** Well above the 192 ledgers that every node keeps for peers that return. */
 const MISSED = 300
 /** The public key of the first test vector of RFC 8032. */
@@ -110,6 +124,12 @@ async function whisper(url: string): Promise<void> {
   const client = await HotPocketClient.connect(url, { keyPair, sign: true })
   await client.request(`whisper ${await seal(SECRET, keyPair.publicKey)}`)
   await client.close()
+}
+
+async function shareSecret(): Promise<NonNullable<Sample['shared']>> {
+  const [reader, options] = [createKeyPair(), { subject: 'order/7' }]
+  const sealed = await seal(SECRET, reader.publicKey, options)
+  return { sealed, share: await share(sealed, reader, fromRecoveryPhrase(USER.phrase).publicKey, options) }
 }
 
 /** Sends signed requests, before and after a deploy, and one that a node signs. Saves one receipt. */
@@ -164,7 +184,10 @@ async function recordSurface(officeAnswers: RecordedAnswer[]): Promise<void> {
 }
 
 async function recordCounter(
-  others: Pick<Sample, 'throws' | 'items' | 'absent' | 'office' | 'vault' | 'backfill' | 'lateNotes' | 'savedMs'>
+  others: Pick<
+    Sample,
+    'throws' | 'items' | 'absent' | 'office' | 'vault' | 'backfill' | 'notary' | 'lateNotes' | 'savedMs'
+  >
 ): Promise<void> {
   await makeProject('counter', 'node', 'contract.mjs', COUNTER)
   await (await start('--dir', 'network', '--contract', './counter')).stop()
@@ -190,6 +213,7 @@ async function recordCounter(
     guests: [GUEST],
     ...others,
     secret: SECRET,
+    shared: await shareSecret(),
     receipt: { network: networkId, request: 'add 3', answer: '5' }
   }
   await save('sample.json', sample)
@@ -319,6 +343,34 @@ async function recordBackfill(): Promise<NonNullable<Sample['backfill']>> {
   const chain = { agreed: () => agreed, configAt: async () => agreed }
   await keepEvidence(second, new Signer((await loadConfig(first)).keys), networkId, seq, chain)
   return { networkId, greeting, name, firstSeq }
+}
+
+/**
+ * Leaves a network with records of `collect` and `median`, a public topic, an accepted edit of a migration, and the
+ * console's backup from before that deploy. Both validators have approved a node that knocked, and has not yet returned.
+ */
+async function recordNotary(): Promise<NonNullable<Sample['notary']>> {
+  const [first, second] = ['notary-network/node1', 'notary-network/node2']
+  await makeProject('notary', 'node', 'contract.mjs', NOTARY)
+  await setInFile('notary/contract.json', { unsignedinputs: undefined, publicevents: ['*/public'] })
+  const { userUrls, stop } = await start('--dir', 'notary-network', '--contract', './notary', '--nodes', '2')
+  const client = await HotPocketClient.connect(userUrls)
+  await client.request('house')
+  await awaitNextLedger(first)
+  const { path } = await backUpInConsole(first)
+  await writeFile('notary/bin/contract.mjs', EDITED_NOTARY)
+  await runJson(['deploy', first, second, 'notary', '--wait'])
+  await client.request('garden')
+  const deeds = await client.request<unknown[]>('list')
+  await client.close()
+  await mkdir('waiting')
+  const { stdout, stderr } = await runCli([...(await joinArguments('waiting/node', first)), '--wait', '5'])
+  const waitingKey = /with the key (\w{64})/.exec(stdout + stderr)?.[1] ?? assert.fail(stdout + stderr)
+  await runJson(['unl', 'add', first, second, waitingKey])
+  await awaitNextLedger(first)
+  await stop()
+  assert.ok(existsSync(join(first, 'state/migrations.earlier')) && existsSync('waiting/.node.joining/key'))
+  return { deeds, consoleBackup: basename(path), waitingKey }
 }
 
 /** Leaves a web server that saves after it has responded. Returns what it has saved, and when. */
@@ -483,6 +535,7 @@ try {
   process.chdir(work)
   await mkdir(folder, { recursive: true })
   await runJson(['init', 'project'])
+  const notary = await recordNotary()
   const vault = await recordVault()
   await recordRestic()
   const office = await recordOffice()
@@ -494,6 +547,7 @@ try {
     absent,
     office,
     vault,
+    notary,
     backfill: await recordBackfill(),
     ...server
   })

@@ -51,6 +51,8 @@ export const QUESTIONS: Question[] = [
   { method: 'POST', path: '/v1/peers/admit', body: { peer: STRANGER } },
   { method: 'GET', path: '/v1/guests' },
   { method: 'POST', path: '/v1/peers/expel', body: { peer: STRANGER } },
+  { method: 'POST', path: '/v1/unl/add', body: { keys: [STRANGER] } },
+  { method: 'POST', path: '/v1/wishes', body: { wish: { kind: 'remove-validator', key: STRANGER } } },
   { method: 'GET', path: '/v1/programs' },
   { method: 'POST', path: '/v1/programs/describe', body: { hash: '00'.repeat(32) } },
   { method: 'POST', path: '/v1/invitations', body: { key: '{peer}', expiresMs: Number.MAX_SAFE_INTEGER } },

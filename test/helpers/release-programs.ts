@@ -77,6 +77,31 @@ export const GREETER = `import { serve } from './hp-contract.mjs'
 serve(() => process.env.GREETING)
 `
 
+/** Only the record tells which random values the nodes have agreed on. */
+export const NOTARY = `import { serve } from './hp-contract.mjs'
+
+async function handle({ text }, ledger) {
+  if (text === 'list') return ledger.state.get('deeds')
+  const [stamps, price] = await Promise.all([ledger.party.collect(Math.random()), ledger.party.median(Math.random())])
+  ledger.state.set('deeds', [...ledger.state.get('deeds'), { text, stamps, price }])
+  ledger.emit('deeds/public', text)
+  ledger.emit('deeds/internal', text)
+}
+
+function open({ state }) {
+  state.set('deeds', [])
+  state.set('motto', 'first draft')
+}
+
+serve(handle, { migrations: [open] })
+`
+
+/** The same program, whose second migration accepts an edit of the first. */
+export const EDITED_NOTARY = NOTARY.replace('first draft', 'second draft').replace(
+  '[open]',
+  "[open, () => process.getBuiltinModule('fs').rmSync('state/migrations.sums', { force: true })]"
+)
+
 export const OFFICE = `import { serve } from './hp-contract.mjs'
 
 const append = ({ state }, key, value) => state.set(key, [...state.get(key, []), value])

@@ -2,13 +2,16 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
 import { brotliDecompressSync } from 'node:zlib'
 import type { WebhookStatus } from '../../src/base/model/webhook.js'
 import type { ContractEvent, HotPocketClientError } from '../../src/client/node.js'
-import { adminRequest, type BackupStatus } from '../../src/operator/admin-api/index.js'
+import { adminRequest, type BackupResult, type BackupStatus } from '../../src/operator/admin-api/index.js'
 import type { IssuedIntegration } from '../../src/operator/admin-api/integrations.js'
+import type { BackupProgress } from '../../src/operator/web-console/types.js'
+import { runJson } from './cli.js'
 import { MAIN } from './node-process.js'
-import { findFreeRow } from './ports.js'
+import { findFreePort, findFreeRow, HOST } from './ports.js'
 import { installFromCondaForge } from './sqlite-builds.js'
 import type { Surface, UserQuestion } from './surface.js'
 import { waitUntil } from './wait.js'
@@ -41,6 +44,10 @@ export interface Sample {
   vault?: { publicKey: string; privateFiles: Record<string, string>; backup: BackupStatus }
   /** What the contract of backfill-network/ answers, the name of its first node, and the first ledger of its second. */
   backfill?: { networkId: string; greeting: string; name: string; firstSeq: number }
+  /** What the contract of notary-network/ lists, the console's backup at its first node, and the key of the node that waits. */
+  notary?: { deeds: unknown[]; consoleBackup: string; waitingKey: string }
+  /** `secret`, sealed for a key that is lost, and the share that lets `USER` open it. */
+  shared?: { sealed: string; share: string }
   /** What the web server of server-network/ has saved. */
   lateNotes?: string
   /** The modification time that it sees for that file. */
@@ -80,10 +87,12 @@ export interface RunningNetwork {
 export const USER_QUESTIONS: UserQuestion[] = [
   { method: 'GET', path: '/v1/info' },
   { method: 'GET', path: '/v1/read?message=get' },
+  { method: 'GET', path: '/v1/read?message=get&stale' },
   { method: 'POST', path: '/v1/read', body: 'get' },
   { method: 'POST', path: '/v1/request', body: 'get' },
   { method: 'POST', path: '/v1/request?receipt', body: 'get' },
-  { method: 'POST', path: '/v1/request', body: 'nonsense' }
+  { method: 'POST', path: '/v1/request', body: 'nonsense' },
+  { method: 'GET', path: '/v1/events?topics=whispered' }
 ]
 
 /** The releases whose promises are tested, oldest first. Each is named by its minor version: '2' is release 0.2. */
@@ -156,6 +165,36 @@ export function awaitWebhook(node: string, name: string, wanted: Partial<Webhook
   return waitUntil(`the webhook of ${name} has ${JSON.stringify(wanted)}`, find, {
     describe: () => JSON.stringify(found)
   })
+}
+
+/** Does what the console's button "Make a backup" does. */
+export async function backUpInConsole(node: string): Promise<BackupResult> {
+  const link = new URL((await runJson<{ url: string }>(['console', node])).url)
+  async function call<Answer>(method: string, path: string, token: string): Promise<Answer> {
+    const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
+    const response = await fetch(new URL(`/api${path}`, link), {
+      method,
+      headers,
+      body: method === 'POST' ? '{}' : null
+    })
+    if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${await response.text()}`)
+    return (await response.json()) as Answer
+  }
+  const { session } = await call<{ session: string }>('POST', '/sign-in', /[\w-]+$/.exec(link.hash)?.[0] ?? '')
+  await call('POST', '/backup', session)
+  const progress = await waitUntil('the backup', async () => {
+    const found = await call<BackupProgress>('GET', '/backup', session)
+    return found.state === 'running' ? null : found
+  })
+  if (progress.state !== 'done') throw new Error(JSON.stringify(progress))
+  return progress.result
+}
+
+/** Returns the arguments with which `dir` joins the network of the running `node`. */
+export async function joinArguments(dir: string, node: string): Promise<string[]> {
+  const { tcpport } = JSON.parse(readFileSync(join(node, 'cfg', 'hp.cfg'), 'utf8')) as { tcpport: number }
+  const ports = ['--peerport', `${await findFreePort()}`, '--pubport', `${await findFreePort()}`]
+  return ['join', dir, `/ip4/${HOST}/tcp/${tcpport}`, '--name', 'newcomer', ...ports]
 }
 
 /** Returns the variables with which rclone is found, takes `offsite:` for this folder, and reads no configuration. */

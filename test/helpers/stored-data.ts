@@ -16,7 +16,7 @@ import { listSetAside } from './set-aside.js'
 import { waitUntil } from './wait.js'
 
 /** What a deploy has added to the project's own files in `bin/`. */
-const ADDED_BY_DEPLOY = ['hp-adapter.mjs', 'hp-first-data', 'hp-public']
+const ADDED_BY_DEPLOY = ['hp-adapter.mjs', 'hp-first-data', 'hp-public', 'hp-public-events']
 const LIBRARIES = ['hp-contract.mjs', 'hp_contract.py']
 
 const listNodes = async (network: string): Promise<string[]> =>

@@ -3,8 +3,9 @@
  * must keep working. The long tier carries those of every release over to their renewed projects, which must find all data.
  */
 
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { createHmac } from 'node:crypto'
+import { once } from 'node:events'
 import { cp, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -30,13 +31,15 @@ import { HotPocketUser } from '../helpers/hotpocket-user.js'
 import { IS_LONG } from '../helpers/long.js'
 import { skipFor } from '../helpers/needs.js'
 import { MAIN } from '../helpers/node-process.js'
-import { findFreeRow } from '../helpers/ports.js'
+import { findFreeRow, HOST } from '../helpers/ports.js'
 import { needsLanguage } from '../helpers/projects.js'
 import {
   askLateServer,
   askOverHttp,
   askWithToken,
   awaitWebhook,
+  backUpInConsole,
+  joinArguments,
   listReleases,
   offsiteAt,
   type RunningNetwork,
@@ -568,6 +571,70 @@ describe.each(since(10).filter(isInDepth))('the unfinished backfill that release
     expect(await callJson(['ledger', 'verify', node])).toMatchObject({ firstSeq })
     await callJson(['ledger', 'import', node, join(base, 'whole.hpb')])
     expect(await callJson(['ledger', 'verify', node])).toMatchObject({ ok: true, firstSeq: 1 })
+  })
+})
+
+describe.each(since(13).filter(isInDepth))('the closed network that release 0.%s has stored', (name) => {
+  const { deeds, consoleBackup, waitingKey } = readReleaseSample(name).notary ?? expect.unreachable()
+
+  async function unpack() {
+    const base = await makeTempDir()
+    await unpackRelease(name, base)
+    const dir = join(base, 'notary-network')
+    return { base, dir, node: join(dir, 'node1') }
+  }
+
+  it('replays its calls on the party line, and founds no other network without its ledgers', async () => {
+    const { node } = await unpack()
+    expect(await callJson(['replay', node])).toMatchObject({ ok: true, from: 1, findings: [], notes: [] })
+    await rm(join(node, 'hist'), { recursive: true })
+    expect(await runCli(['run', node])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('would found a second one')
+    })
+  })
+
+  it("keeps its public topics, its migrations' checksums and the console's backup, and admits the node that waits", async () => {
+    const { base, dir, node } = await unpack()
+    const network = await startStored(dir)
+    expect((await adminRequest(node, '/v1/config')).agreed).toMatchObject({ strictAnswers: 1 })
+    const client = await HotPocketClient.connect(network.userUrls)
+    onCleanup(() => client.close())
+    expect(await client.request('list')).toEqual(deeds)
+    await client.close()
+    expect(await readEventStream(network.userUrls[0] as string, 'cursor=0')).toMatchObject(
+      ['house', 'garden'].map((value) => ({ topic: 'deeds/public', value }))
+    )
+
+    // The first draft is the version whose edit was accepted.
+    const project = join(base, 'notary')
+    await callJson(['init', project, '--libraries'])
+    await replaceInFile(join(project, 'bin/contract.mjs'), ['second draft', 'first draft'])
+    expect(await callCli(['deploy', node, project, '--dry-run'])).toMatchObject({ code: 0 })
+    await replaceInFile(join(project, 'bin/contract.mjs'), ['first draft', 'third draft'])
+    const { code, stdout, stderr } = await callCli(['deploy', node, project, '--dry-run'])
+    expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('migration 1 is not what ran in that place')])
+
+    // The console keeps three backups, and tells by its label that the stored one is from before the deploy.
+    for (let count = 0; count < 3; count++) await backUpInConsole(node)
+    const { notes } = await backUpInConsole(node)
+    expect(notes.join()).toContain('the last from before the deploy')
+    expect(await readdir(join(node, 'hist/backups'))).toContain(consoleBackup)
+
+    const env = { ...process.env, HP_P2P_CFG_IP: HOST }
+    const args = await joinArguments(join(base, 'waiting/node'), node)
+    const newcomer = spawn(process.execPath, [MAIN, ...args], { env, stdio: ['ignore', 'ignore', 'inherit'] })
+    const ended = once(newcomer, 'exit')
+    const stopNewcomer = async (): Promise<void> => {
+      newcomer.kill('SIGTERM')
+      await ended
+    }
+    onCleanup(stopNewcomer)
+    const listValidators = async () => (await adminRequest(node, '/v1/config')).agreed.unl
+    await expect.poll(listValidators, { timeout: 120_000 }).toContain(waitingKey)
+    await stopNewcomer()
+    await network.stop()
+    await expectSound(dir)
   })
 })
 

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { verifyReceipt } from '../../src/client/node.js'
+import { fromRecoveryPhrase, verifyReceipt } from '../../src/client/node.js'
 import { checkReceipt } from '../../src/client/receipts/verify.js'
+import { unseal } from '../../src/client/seal.js'
 import { CONFIG_KEYS, type ConfigKey } from '../../src/config/index.js'
+import { USER } from '../helpers/admin-questions.js'
 import { listReleases, readReleaseFile, readReleaseSample, readReleaseSurface } from '../helpers/release.js'
 import { REMOVED } from '../helpers/removed-surface.js'
 import { readSurface } from '../helpers/surface.js'
@@ -70,5 +72,15 @@ for (const name of listReleases()) {
     const { validators } = checkReceipt(saved, { network })
     const proven = verifyReceipt(saved, { network, validators })
     expect(proven).toMatchObject({ request, answer: { payload: answer } })
+  })
+}
+
+for (const name of listReleases()) {
+  const { shared, secret } = readReleaseSample(name)
+  if (shared === undefined) continue
+  it(`a share of release 0.${name} still opens its sealed value`, async () => {
+    const keyPair = fromRecoveryPhrase(USER.phrase)
+    await expect(unseal(shared.sealed, keyPair)).rejects.toMatchObject({ code: 'not_for_you' })
+    expect(await unseal(shared.sealed, keyPair, { shares: [shared.share] })).toBe(secret)
   })
 }
