@@ -12,8 +12,11 @@ import { runOldTests } from '../../helpers/old-tests.js'
 /** The files in which the library, the Python client and the command meet real nodes. */
 const FILES = ['signed-clients', 'never-back-in-time', 'events', 'files', 'moving-user', 'outcomes', 'scripted-user']
 const SETTINGS = { include: [`test/{process,long}/**/{${FILES}}.test.ts`], testTimeout: 240_000, hookTimeout: 240_000 }
-/** `dev` starts nodes of its own release. The worker needs the client's package, which `buildRelease` does not make. */
-const LEFT_OUT = ['`dev` shows the events', "the manual's worker"]
+/**
+ * `dev` starts nodes of its own release. The worker needs the client's package, which `buildRelease` does not make.
+ * The last test reads at an observer that it has cut off, and such a node refuses reads.
+ */
+const LEFT_OUT = ['`dev` shows the events', "the manual's worker", 'no kind of user reads a state older']
 
 /** Builds a release, and lets its tests start today's program wherever they start a node. */
 async function prepare(commit: string): Promise<string> {
