@@ -62,8 +62,13 @@ export async function updateUnderLoad(path: string, filesOf: (release: string) =
     const teller = { request: (body: string) => request(network, path, body), read: () => Promise.reject() }
     await books.open(teller)
     let isOver = false
+    let [answeredMs, longestGapMs] = [performance.now(), 0]
     const users = Array.from({ length: USERS }, async () => {
-      while (!isOver) await books.pay(teller)
+      while (!isOver) {
+        await books.pay(teller)
+        longestGapMs = Math.max(longestGapMs, performance.now() - answeredMs)
+        answeredMs = performance.now()
+      }
     })
     const awaitTransfers = (goal = books.transfers + TRANSFERS) =>
       Promise.race([...users, waitUntil('transfers', () => books.transfers >= goal, WAIT)])
@@ -83,6 +88,8 @@ export async function updateUnderLoad(path: string, filesOf: (release: string) =
       isOver = true
     }
     await Promise.all(users)
+    // It depends on the machine, so it is reported and not judged.
+    console.info(`The longest gap between ${books.transfers} answers took ${Math.round(longestGapMs)} ms.`)
     await books.audit(teller)
     expect(await network.hasOneState()).toBe(true)
     return network.nodes
