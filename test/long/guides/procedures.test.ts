@@ -85,7 +85,7 @@ describe("the manual's procedures under load, with four validators", { timeout: 
     const manual = new Section('Restart or move a node')
     await net.underLoad(async () => {
       await net.stop(manual, b)
-      await editConfig(b.dir, { history: 5000 })
+      await editConfig(b.dir, { history: 100_000 })
       await net.expectProgress()
       await net.run(b.dir)
       await net.expectAllVote(4)
