@@ -7,6 +7,13 @@ import { ContractDriver } from './library-suite.js'
 
 export const FAILED = '! the contract failed on this request'
 
+/** Each function is written out, because the libraries refuse steps that one closure has made. */
+function listSteps(migrations: string[], head: string): string {
+  const toCode = (step: string) =>
+    step.startsWith('()') ? `${head} run(${JSON.stringify(step.slice(2))}, ledger)` : JSON.stringify(step)
+  return `[${migrations.map(toCode).join(', ')}]`
+}
+
 /** A body sees `ledger`, `db` and `Refusal`, and what `head` defines. A migration that begins with `()` is such a body too. */
 const PROGRAMS = {
   node: (head: string, migrations: string[]) => `
@@ -19,7 +26,7 @@ function run(body, ledger) {
   const db = ledger.db
   return eval('(async () => {' + body + '\\n})()')
 }
-const migrations = ${JSON.stringify(migrations)}.map((step) => (step.startsWith('()') ? (ledger) => run(step.slice(2), ledger) : step))
+const migrations = ${listSteps(migrations, '(ledger) =>')}
 serve(async (request, ledger) => ({ value: (await run(request.json(), ledger)) ?? null }), { migrations })
 `,
   python: (head: string, migrations: string[]) => `
@@ -32,7 +39,7 @@ def run(body, ledger):
     current = ledger
     exec("def body(ledger, db):\\n" + textwrap.indent(textwrap.dedent(body), " "), globals())
     return globals()["body"](ledger, ledger.db)
-migrations = [(lambda ledger, body=step[2:]: run(body, ledger)) if step.startswith("()") else step for step in ${JSON.stringify(migrations)}]
+migrations = ${listSteps(migrations, 'lambda ledger:')}
 serve(lambda request, ledger: {"value": run(request.json(), ledger)}, migrations=migrations)
 `
 }
