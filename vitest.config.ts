@@ -72,6 +72,7 @@ const units = {
     'test/helpers/wake-thread-pool.ts',
     'test/helpers/cpu-time.ts',
     'test/helpers/equal-bytes.ts',
+    'test/helpers/left-cleanups.ts',
     'test/helpers/seeded-properties.ts'
   ],
   // The built package is loaded by Node.js itself, as it is for its users.

@@ -1,6 +1,6 @@
 import { type BrowserContextOptions, chromium, type Page } from 'playwright-core'
 import { findInPath } from '../../src/base/util/executable.js'
-import { onCleanup } from './cluster.js'
+import { onCleanup } from './cleanup.js'
 import { PATIENCE_MS } from './wait.js'
 
 const CHROMIUM = findInPath('chromium') ?? findInPath('chromium-browser')

@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline'
 import { HotPocketClient, HotPocketClientError } from '../../src/client/node.js'
 import { toJson } from '../../src/sdk/node/exact-json.js'
 import { callCli } from './call-cli.js'
-import { onCleanup } from './cluster.js'
+import { onCleanup } from './cleanup.js'
 import { PATIENCE_MS } from './wait.js'
 
 export interface Call {

@@ -1,13 +1,13 @@
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, onTestFinished, TestRunner } from 'vitest'
 import { createKeyPair } from '../../src/base/crypto/index.js'
 import { QUIET_ROUNDTIME_MS } from '../../src/base/model/pace.js'
 import { WIRE } from '../../src/base/model/wire.js'
 import { prepareContract } from '../../src/cli/devnet/contract.js'
 import { createContractDir } from '../../src/config/index.js'
 import { adminRequest, type NodeStatus } from '../../src/operator/admin-api/index.js'
+import { onCleanup } from './cleanup.js'
 import { NodeProcess } from './node-process.js'
 import { findFreePort, HOST } from './ports.js'
 import { findSandboxKeys } from './sandbox-lack.js'
@@ -34,12 +34,6 @@ export interface ClusterOptions {
   binargs?: string[]
   /** Keys of hp.cfg, the same for all nodes. */
   config?: Record<string, unknown>
-}
-
-/** Runs after the test, the last one first. What a file makes while it loads is cleaned up after all its tests. */
-export function onCleanup(cleanup: () => Promise<void>): void {
-  if (TestRunner.getCurrentTest() === undefined) afterAll(cleanup)
-  else onTestFinished(cleanup)
 }
 
 export async function makeTempDir(): Promise<string> {

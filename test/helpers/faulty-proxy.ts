@@ -18,7 +18,7 @@ import { ReadError, type ReadErrorCode } from '../../src/users/reads/types.js'
 import type { Answered, Outcome } from '../../src/users/requests/types.js'
 import { encodeNotice } from '../../src/users/websocket/protocol.js'
 import { encodeReadRefusal, HEAD_BYTES } from '../../src/users/websocket/reads.js'
-import { onCleanup } from './cluster.js'
+import { onCleanup } from './cleanup.js'
 
 export interface StreamMessage {
   type: string

@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module'
-import { onCleanup } from './cluster.js'
+import { onCleanup } from './cleanup.js'
 import { PATIENCE_MS, waitUntil } from './wait.js'
 
 type Fields = Record<string, unknown>

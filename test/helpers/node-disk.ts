@@ -1,7 +1,8 @@
 import { symlinkSync } from 'node:fs'
 import { cp, mkdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { makeTempDir, onCleanup } from './cluster.js'
+import { onCleanup } from './cleanup.js'
+import { makeTempDir } from './cluster.js'
 import type { NodeProcess } from './node-process.js'
 import { mountSmallDisk, releaseDisk } from './small-disk.js'
 

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { onCleanup } from './cluster.js'
+import { onCleanup } from './cleanup.js'
 import { needs } from './needs.js'
 import { waitUntil } from './wait.js'
 

@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { callCli } from './call-cli.js'
-import { makeTempDir, onCleanup } from './cluster.js'
+import { onCleanup } from './cleanup.js'
+import { makeTempDir } from './cluster.js'
 import { onFreePorts } from './node-dir.js'
 import type { NodeProcess } from './node-process.js'
 

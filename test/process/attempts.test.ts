@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import { ATTEMPTS_MAX } from '../../src/storage/ledger/index.js'
-import { Cluster, onCleanup } from '../helpers/cluster.js'
+import { onCleanup } from '../helpers/cleanup.js'
+import { Cluster } from '../helpers/cluster.js'
 import type { NodeProcess } from '../helpers/node-process.js'
 
 /** Without a sandbox a contract can end its node, in place of the system where memory runs out. */

@@ -6,7 +6,8 @@ import { describe, expect, it } from 'vitest'
 import { loadLibc } from '../../../src/base/system/libc.js'
 import { ContractRunner, DEFAULT_LIMITS, type SandboxMode } from '../../../src/contract/index.js'
 import { ControlGroup, taskLimit } from '../../../src/contract/process/control-group.js'
-import { Cluster, onCleanup } from '../../helpers/cluster.js'
+import { onCleanup } from '../../helpers/cleanup.js'
+import { Cluster } from '../../helpers/cluster.js'
 
 const BOMB = new URL('../../fixtures/contracts/bomb.py', import.meta.url).pathname
 /** The bomb's own bound. */

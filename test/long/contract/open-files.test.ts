@@ -1,7 +1,8 @@
 import { connect, type Socket } from 'node:net'
 import { expect, it, vi } from 'vitest'
 import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster, onCleanup } from '../../helpers/cluster.js'
+import { onCleanup } from '../../helpers/cleanup.js'
+import { Cluster } from '../../helpers/cluster.js'
 import { HOST } from '../../helpers/ports.js'
 
 vi.setConfig({ testTimeout: 300_000 })

@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { onCleanup } from '../../helpers/cluster.js'
+import { onCleanup } from '../../helpers/cleanup.js'
 import { ProjectNetwork } from '../../helpers/project-network.js'
 
 const CONTRACT = `import { serve } from './hp-contract.mjs'

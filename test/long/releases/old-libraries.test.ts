@@ -7,7 +7,8 @@ import { findOriginalRoot } from '../../../src/config/index.js'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
 import { adminPost, adminRequest } from '../../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
-import { makeTempDir, onCleanup } from '../../helpers/cluster.js'
+import { onCleanup } from '../../helpers/cleanup.js'
+import { makeTempDir } from '../../helpers/cluster.js'
 import { startDevnet, unpackRelease } from '../../helpers/release.js'
 
 const WAIT = ['--wait', '200']

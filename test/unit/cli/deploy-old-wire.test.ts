@@ -3,7 +3,8 @@ import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import { createAdminServer } from '../../../src/operator/admin-api/index.js'
 import { callCli } from '../../helpers/call-cli.js'
-import { makeTempDir, onCleanup } from '../../helpers/cluster.js'
+import { onCleanup } from '../../helpers/cleanup.js'
+import { makeTempDir } from '../../helpers/cluster.js'
 import { createFakeSource } from '../operator/admin-api/fake-source.js'
 
 it('deploys nothing below wire version 10, although a node of 0.12 would take it', async () => {

@@ -1,7 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { StateStore } from '../../../../src/storage/state/store.js'
-import { makeTempDir, onCleanup } from '../../../helpers/cluster.js'
+import { onCleanup } from '../../../helpers/cleanup.js'
+import { makeTempDir } from '../../../helpers/cluster.js'
 import { log } from '../../storage/ledger/chain.js'
 
 export type Files = Record<string, string | Uint8Array>

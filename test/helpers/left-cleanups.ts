@@ -1,0 +1,4 @@
+import { afterAll } from 'vitest'
+import { runLeftCleanups } from './cleanup.js'
+
+afterAll(runLeftCleanups)
