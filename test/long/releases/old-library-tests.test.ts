@@ -13,7 +13,22 @@ import { installBetterSqlite, NEEDS_CXX } from '../../helpers/sqlite-builds.js'
 const { name, commit } = PREVIOUS_RELEASE
 
 /** Patterns for the names of tests that today's libraries fail on purpose. CHANGELOG.md names these changes. */
-const CHANGED: string[] = []
+const CHANGED = [
+  // Editions before 0.6 are gone.
+  'of edition 0.5 may have',
+  'earlier edition the keys of release 0.5',
+  // An edited migration fails, and no longer only warns.
+  'gets a warning while it is edited or missing',
+  'is recorded in a state of an older library',
+  'has the same checksum in every library',
+  'covers the whole body of a function',
+  // The results of `collect` are recorded in an event, which this test takes for an answer.
+  'tells the node whose values were accepted',
+  // A job waits longer after a timeout on the party line.
+  'tries a refused job again within seconds',
+  'serves requests while many jobs would time out',
+  'leaves ledgers without a wait between the jobs'
+]
 
 process.env.PATH = pathToPython()
 
@@ -47,14 +62,14 @@ function readDemands(commit: string): { file: string; demand: string }[] {
   })
 }
 
-/** It tests the behaviour of releases before that one. */
-const OF_EDITIONS = 'test/libraries/editions.test.ts'
+/** The first tests the behaviour of releases before that one. The second waits for warnings about edited migrations. */
+const CHANGED_FILES = ['test/libraries/editions.test.ts', 'test/libraries/migration-order.test.ts']
 
 /** A file that is unchanged in today's tests runs only there. */
 function chooseFiles(): string[] {
   const repeated = new Set(readDemands('HEAD').map(({ demand }) => demand))
   return readDemands(commit).flatMap(({ file, demand }) =>
-    file !== OF_EDITIONS && !repeated.has(demand) ? [file] : []
+    !CHANGED_FILES.includes(file) && !repeated.has(demand) ? [file] : []
   )
 }
 
