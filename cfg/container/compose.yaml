@@ -37,10 +37,10 @@ services:
       - sh
       - -ec
       - |
-        [ -e node/cfg/hp.cfg ] || hp-p2p new --binary /opt/hp-p2p/examples/echo-node/bin/echo.mjs
+        [ -e node/cfg/hp.cfg ] || hp-p2p new --open --binary /opt/hp-p2p/examples/echo-node/bin/echo.mjs
         exec hp-p2p run --adminport 0.0.0.0:9860
     volumes: ["node1:/data"]
-    # Publish 22860 too for peers on other machines, and set `announce` in hp.cfg.
+    # The network is open, so that node2 can join. The port for peers, 22860, is therefore not published.
     ports: ["127.0.0.1:8080:8080", "127.0.0.1:9860:9860"]
 
   node2:
