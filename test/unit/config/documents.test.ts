@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it } from 'vitest'
 import { FOLDER_PAGES, withFolderTables } from '../../../scripts/folder-tables.js'
 import { createConfigSchema } from '../../../scripts/reference/config-schema.js'
+import { WIRE } from '../../../src/base/model/wire.js'
 import { CONFIG_KEY_NAMES, loadConfig, replaceKey } from '../../../src/config/index.js'
 
 const CFG = fileURLToPath(new URL('../../../cfg', import.meta.url))
@@ -43,6 +44,10 @@ describe('documents in step with the code', () => {
       const { publicKey } = await replaceKey(dir)
       const config = await loadConfig(dir, { checkFiles: false })
       expect(config.consensus.unl, sample).toEqual([publicKey])
+      if (sample === 'prototype.cfg') continue
+      // A sample founds as safe a network as `new` does.
+      expect(config.network.restrict, sample).toBe(true)
+      expect(config.consensus, sample).toMatchObject({ wireVersion: WIRE.newest, strictAnswers: 1 })
     }
   })
 })
