@@ -63,7 +63,7 @@ async function printReport(dir: string, report: RecoveryReport): Promise<void> {
   if (report.isWritten) {
     printLine(`The recovery is ledger ${lastSeq + 1} here. Next: \`hp-p2p run ${shellWord(dir)}\`.`)
     printLine(`On every other node, stopped: hp-p2p recover <dir> --accept ${recovery}`)
-    printLine(`For join, client and ledger verify: --recovery ${recovery}`)
+    printLine(`For join, client, verify and ledger verify: --recovery ${lastSeq + 1}:${recovery}`)
     return
   }
   printLine('Nothing is changed yet. Run this on every survivor. On the one with the highest last ledger, then run:')

@@ -10,6 +10,8 @@ export interface RecoveryOption {
   recovery?: Hash[]
 }
 
+const NUMBER = /^\d{1,15}:/
+
 /** Collects the hashes of a repeatable option. */
 export function collectRecovery(text: string, previous: Hash[] = []): Hash[] {
   const hash = readHex32(text)
@@ -21,11 +23,14 @@ export function collectRecovery(text: string, previous: Hash[] = []): Hash[] {
 
 /** Collects recoveries as the client library takes them: `HASH`, or `SEQ:HASH` with the number of the recovery's ledger. */
 export function collectNumberedRecovery(text: string, previous: string[] = []): string[] {
-  const [, seq = '', hash = ''] = /^(\d{1,15}:)?(.*)$/s.exec(text.trim()) ?? []
-  return [...new Set([...previous, seq + collectRecovery(hash)[0]])]
+  const seq = NUMBER.exec(text.trim())?.[0] ?? ''
+  return [...new Set([...previous, seq + collectRecovery(text.trim().slice(seq.length))[0]])]
 }
 
+/** Takes `SEQ:HASH` too, so that one published value suits all commands. Those that read whole ledgers need no number. */
 export function recoveryOption(): Option {
   const description = 'accept this recovery, which replaced the validators without a quorum; repeatable'
-  return new Option('--recovery <hash>', description).argParser(collectRecovery)
+  return new Option('--recovery <hash>', description).argParser((text: string, previous?: Hash[]) =>
+    collectRecovery(text.trim().replace(NUMBER, ''), previous)
+  )
 }

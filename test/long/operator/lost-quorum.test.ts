@@ -59,7 +59,11 @@ it('the survivors of a lost quorum continue the chain, for those who name the re
   const { recovery, lastSeq } = await callJson<RecoveryReport>(['recover', newest.dir, ...unl])
   const accept = ['--accept', recovery]
   expect(await callCli(['recover', behind.dir, ...unl, ...accept])).toMatchObject(failsWith('leave out --unl'))
-  expect(await callJson(['recover', newest.dir, ...unl, ...accept])).toMatchObject({ recovery, isWritten: true })
+  const numbered = `${lastSeq + 1}:${recovery}`
+  expect(await callCli(['recover', newest.dir, ...unl, ...accept])).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining(`--recovery ${numbered}\n`)
+  })
   for (const node of [newest, behind]) await node.start()
   await expectTold(behind, `--accept ${recovery}`)
   await cluster.stopAll()
@@ -74,10 +78,10 @@ it('the survivors of a lost quorum continue the chain, for those who name the re
   await expectTold(lost, `--accept ${recovery} --discard`)
   for (const node of [newest, behind]) await node.waitFor('ledgers', (now) => now.seq > lastSeq + 1)
   expect(await ask(behind, 'note refused', [])).toContain(`--recovery ${recovery}`)
-  expect(await ask(behind, 'note after', [`${lastSeq + 1}:${recovery}`])).toBe('noted after\n')
+  expect(await ask(behind, 'note after', [numbered])).toBe('noted after\n')
 
   await lost.stop()
-  expect(await callCli(['ledger', 'verify', lost.dir, '--recovery', recovery])).toMatchObject(failsWith('abandoned'))
+  expect(await callCli(['ledger', 'verify', lost.dir, '--recovery', numbered])).toMatchObject(failsWith('abandoned'))
   await callJson(['recover', lost.dir, ...accept, '--discard'])
   await lost.start()
 
