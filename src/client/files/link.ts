@@ -52,6 +52,8 @@ export async function makeLink(
   // Behind a development server, a client connects to /v1/, which is the API's own path and no proxy's prefix.
   const base = url
     .replace(/^ws/, 'http')
+    // A link is passed on, so it must not give away a proxy's password.
+    .replace(/^(\w+:\/\/)[^/?#]*@/, '$1')
     .replace(/\/*([?#].*)?$/, '')
     .replace(/([^/])\/v1$/, '$1')
   return `${base}/v1/read?message=${Array.from(bytes, escapeByte).join('')}&after=${line.seen.seq}&${proof}`

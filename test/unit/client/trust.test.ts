@@ -480,6 +480,11 @@ describe('an untrusted node', () => {
     expect(await codeOf((await visit()).client.link('file'))).toBe('unproven')
     expect(await (await visit({}, { trust: [DEAD_URL] })).client.link('file')).toMatch('http://127.0.0.1:1/v1/read?')
   })
+
+  it("gets no proxy's password into a link", async () => {
+    const { client } = await visit({}, { trust: [DEAD_URL.replace('//', '//ada:p@ss%2F@')] })
+    expect(await client.link('a@b')).toMatch(/^http:\/\/127\.0\.0\.1:1\/v1\/read\?message=a%40b&/)
+  })
 })
 
 describe("a network's only founder", () => {
