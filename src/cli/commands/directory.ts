@@ -73,7 +73,7 @@ async function fillNew(dir: string, fill: () => Promise<void>): Promise<void> {
 }
 
 async function createForHotPocket(dir: string, folder: string, options: NewOptions, extra: object): Promise<void> {
-  const { keys = {}, note, install } = await readDevkitFolder(folder, dir)
+  const { keys = {}, note, install } = await readDevkitFolder(folder, dir, { mode: 'private' })
   const taken = Object.entries(keys).filter(([name]) => KEYS_OF_CONTRACT.includes(name))
   await createContractDir(dir, { ...options, extra: { ...Object.fromEntries(taken), ...extra } })
   await fillNew(dir, async () => {

@@ -20,7 +20,7 @@ import { nameOfFile } from '../project/contract-json.js'
 import { refuseSecretKeys } from '../project/node-keys.js'
 import { printable } from '../terminal/output.js'
 import type { Contract } from './contract.js'
-import { type Override, translateOverride } from './override.js'
+import { type DefaultMode, type Override, translateOverride } from './override.js'
 import { NODES_MAX, type PortPlan } from './ports.js'
 
 const OVERRIDE = 'hp.cfg.override'
@@ -63,7 +63,7 @@ export function isDevkitFolder(named: string): boolean {
 export async function readDevkitFolder(
   named: string,
   networkDir: string,
-  contractId: string = randomUUID()
+  { contractId = randomUUID(), mode = 'public' }: { contractId?: string | undefined; mode?: DefaultMode } = {}
 ): Promise<Seed> {
   if ((await statOrNull(named))?.isDirectory() !== true) {
     throw new CliError(`${named} is not a folder: name the one with the built contract, such as dist/`)
@@ -72,7 +72,7 @@ export async function readDevkitFolder(
   if (join(await realpath(networkDir).catch(() => resolve(networkDir)), '/').startsWith(join(folder, '/'))) {
     throw new CliError(`${networkDir} is inside ${folder}, which becomes the state: choose a directory outside`)
   }
-  const { keys, notes } = await readOverride(folder)
+  const { keys, notes } = await readOverride(folder, mode)
   const { binary, binargs } = keys as Pick<Seed, 'binary' | 'binargs'>
   checkScript(folder, binary, binargs)
   const leftOut = [OVERRIDE, DISPARATE].map((name) => join(folder, name))
@@ -97,14 +97,14 @@ export async function readDevkitFolder(
   }
 }
 
-async function readOverride(folder: string): Promise<Override> {
+async function readOverride(folder: string, mode: DefaultMode): Promise<Override> {
   const path = join(folder, OVERRIDE)
-  if (!existsSync(path)) return translateOverride({})
+  if (!existsSync(path)) return translateOverride({}, mode)
   try {
     if (!(await stat(path)).isFile()) throw new Error('it is not a file')
     const text = decodeSavedText(await readFile(path))
     if (text === null) throw new Error(`it ${NOT_UTF8}`)
-    return translateOverride(parseConfigText(text))
+    return translateOverride(parseConfigText(text), mode)
   } catch (error) {
     throw new CliError(`${path}: ${printable(messageOf(error).replace(/^hp\.cfg:? ?|: \{ "hotpocket".*/g, ''))}`)
   }

@@ -253,7 +253,7 @@ async function renewProgram(
 async function redeploy(dir: string, plan: PortPlan, named: string): Promise<OpenedNetwork> {
   const nodeDirs = listNodeDirs(dir, plan.nodes)
   const configs = await Promise.all(nodeDirs.map((path) => loadConfig(path, { checkFiles: false })))
-  const contract = await readDevkitFolder(named, dir, configs[0]?.contractId)
+  const contract = await readDevkitFolder(named, dir, { contractId: configs[0]?.contractId })
   // The new nodes are made aside, so that a mistake in the folder leaves the old network as it is.
   await withTempDir(join(dir, 'deploy-'), async (aside) => {
     const keys = configs.map((config) => config.keys)

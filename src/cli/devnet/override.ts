@@ -24,7 +24,7 @@ const MIB = 1024 * 1024
 const DEVKIT_PATCH = {
   bin_path: '/usr/bin/node',
   bin_args: 'index.js',
-  consensus: { mode: 'public', roundtime: 2000, threshold: 80 },
+  consensus: { roundtime: 2000, threshold: 80 },
   round_limits: { user_output_bytes: 0, npl_output_bytes: 0, exec_timeout: 300_000 }
 }
 const DEVKIT_KEYS = { pubmaxsize: 5 * MIB, contractkey: true, sandboxnetwork: 'host' }
@@ -49,15 +49,21 @@ const COUNTERPARTS = new Map<string, (value: unknown) => Keys>([
   ['log.log_level', (level) => ({ loglevel: LOG_LEVELS.get(level) ?? level })]
 ])
 
+/** `public` shows every user all inputs and outputs. It is hpdevkit's default, and `private` is that of HotPocket's nodes. */
+export type DefaultMode = 'public' | 'private'
+
 /** Throws an Error that names the field at fault. */
-export function translateOverride(override: Keys): Override {
+export function translateOverride(override: Keys, mode: DefaultMode): Override {
   const own = sectionOf(override, OWN_SECTION)
   const fixed = DEVNET_KEYS.find((key) => key in own)
   if (fixed !== undefined) throw new Error(`${OWN_SECTION}.${fixed} is set by the devnet: remove it`)
   // The validators are the devnet's nodes.
   const { unl: _, ...contract } = sectionOf(override, 'contract')
   // The default argument belongs to the default program.
-  const { config, notes } = applyPatch(devkitConfig(), { ...('bin_path' in contract && { bin_args: '' }), ...contract })
+  const { config, notes } = applyPatch(devkitConfig(mode), {
+    ...('bin_path' in contract && { bin_args: '' }),
+    ...contract
+  })
   const patched = new Set(listFields(patchOf(config), 'contract.').map(([name]) => name))
   patched.delete('contract.unl')
   const keys: Keys = { ...DEVKIT_KEYS, ...agreedKeysOf(config) }
@@ -73,10 +79,11 @@ export function translateOverride(override: Keys): Override {
   return { keys: { ...keys, ...pace, ...own }, notes }
 }
 
-function devkitConfig(): ConsensusConfig {
+function devkitConfig(mode: DefaultMode): ConsensusConfig {
   const defaults = AGREED_NUMBERS.map((name) => [name, CONFIG_RANGES[name].default])
   const { strictAnswers: _, ...numbers } = Object.fromEntries(defaults) as Record<ConfigNumber, number>
-  return applyPatch({ ...numbers, unl: [], interface: 'hotpocket', signedOnly: true }, DEVKIT_PATCH).config
+  const patch = { ...DEVKIT_PATCH, consensus: { ...DEVKIT_PATCH.consensus, mode } }
+  return applyPatch({ ...numbers, unl: [], interface: 'hotpocket', signedOnly: true }, patch).config
 }
 
 function sectionOf(override: Keys, name: string): Keys {

@@ -100,6 +100,16 @@ describe('a folder for hpdevkit', () => {
   })
 
   it.each([
+    [{}, 'private'],
+    [{ contract: { consensus: { roundtime: 5000 } } }, 'private'],
+    [{ contract: { consensus: { mode: 'public' } } }, 'public']
+  ])("shows a real network's inputs and outputs to all users only if told so: %j", async (override, mode) => {
+    const { at } = await project({ [OVERRIDE]: JSON.stringify(override) })
+    expect(await callCli(['new', at('node'), '--hotpocket', at('dist')])).toMatchObject({ code: 0 })
+    expect(patchOf((await loadConfig(at('node'))).consensus).consensus.mode).toBe(mode)
+  })
+
+  it.each([
     [{}, 2000, 2000],
     [{ contract: { consensus: { roundtime: 5000 } } }, 5000, 5000],
     [{ 'hp-p2p': { roundtime: 300 } }, 300, 300],
