@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { NodeProcess } from '../../dist/cli/devnet/node-process.js'
 import { adminRequest } from '../../dist/operator/admin-api/index.js'
 import { BANK_NAMES } from '../../test/helpers/bank.js'
-import { runCli } from '../../test/helpers/cli.js'
+import { runCli, runJson } from '../../test/helpers/cli.js'
 import { waitUntil } from '../../test/helpers/wait.js'
 import { parseOptions, readCount, refuse } from '../options.js'
 import { createBankCluster } from './bank/cluster.js'
@@ -67,9 +67,11 @@ try {
   console.log(`a killed node is synced again: ${await secondsOf(restart)}`)
 
   const { multiaddrs } = await adminRequest(first, '/v1/id')
+  const invite = ['invite', first, '--observer', '--address', multiaddrs[0] as string]
+  const { invitation } = await runJson<{ invitation: string }>(invite)
   const joinAndRun = async () => {
     const ports = ['--peerport', '0', '--pubport', '0', '--hpport', '0']
-    const { code, stderr } = await runCli(['join', newcomer, multiaddrs[0] as string, '--no-start', ...ports], 600_000)
+    const { code, stderr } = await runCli(['join', newcomer, invitation, '--no-start', ...ports], 600_000)
     if (code !== 0) throw new Error(stderr)
     joined = new NodeProcess(newcomer)
     await waitUntilSynced(newcomer, seq)
