@@ -12,9 +12,9 @@ export interface RecoveryOption {
 
 const NUMBER = /^\d{1,15}:/
 
-/** Collects the hashes of a repeatable option. */
+/** Collects the hashes of a repeatable option. It takes `SEQ:HASH` too, so that one published value suits all commands. */
 export function collectRecovery(text: string, previous: Hash[] = []): Hash[] {
-  const hash = readHex32(text)
+  const hash = readHex32(text.trim().replace(NUMBER, ''))
   if (hash === null) {
     throw new InvalidArgumentError('It must be 64 hex digits, as `hp-p2p recover` prints them.')
   }
@@ -24,13 +24,10 @@ export function collectRecovery(text: string, previous: Hash[] = []): Hash[] {
 /** Collects recoveries as the client library takes them: `HASH`, or `SEQ:HASH` with the number of the recovery's ledger. */
 export function collectNumberedRecovery(text: string, previous: string[] = []): string[] {
   const seq = NUMBER.exec(text.trim())?.[0] ?? ''
-  return [...new Set([...previous, seq + collectRecovery(text.trim().slice(seq.length))[0]])]
+  return [...new Set([...previous, seq + collectRecovery(text)[0]])]
 }
 
-/** Takes `SEQ:HASH` too, so that one published value suits all commands. Those that read whole ledgers need no number. */
 export function recoveryOption(): Option {
   const description = 'accept this recovery, which replaced the validators without a quorum; repeatable'
-  return new Option('--recovery <hash>', description).argParser((text: string, previous?: Hash[]) =>
-    collectRecovery(text.trim().replace(NUMBER, ''), previous)
-  )
+  return new Option('--recovery <hash>', description).argParser(collectRecovery)
 }

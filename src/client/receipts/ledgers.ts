@@ -134,7 +134,7 @@ function checkRecovery({ attempt, signatures }: ReceiptLink, header: Header, rec
   if (attempt !== 0 || signatures.length > 0) throw malformed(`ledger ${seq} is a recovery, which has no signatures`)
   if (recoveries.includes(hash)) return { seq, hash }
   const reason = `it rests on the recovery ${hash} at ledger ${seq}, which replaced the validators without a quorum`
-  throw new ReceiptError('recovery', `${reason}: name that hash only if the network's operators confirm it`)
+  throw new ReceiptError('recovery', `${reason}: name it as ${seq}:${hash} only if the network's operators confirm it`)
 }
 
 /** Returns the signers. Every signature must be valid, also one beyond the quorum. */

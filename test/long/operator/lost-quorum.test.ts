@@ -82,7 +82,7 @@ it('the survivors of a lost quorum continue the chain, for those who name the re
 
   await lost.stop()
   expect(await callCli(['ledger', 'verify', lost.dir, '--recovery', numbered])).toMatchObject(failsWith('abandoned'))
-  await callJson(['recover', lost.dir, ...accept, '--discard'])
+  await callJson(['recover', lost.dir, '--accept', numbered, '--discard'])
   await lost.start()
 
   const refused = await runCli(['join', join(cluster.dir, 'refused'), await addressOf(newest), '--no-start'])
