@@ -2,10 +2,12 @@ import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { contractPaths } from '../../../src/config/index.js'
+import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
 import { callCli, callJson } from '../../helpers/call-cli.js'
 import { Cluster } from '../../helpers/cluster.js'
 import { findFreePort } from '../../helpers/ports.js'
-import { warningsOf } from '../../helpers/warnings.js'
+
+const warns = ({ conditions = [] }: NodeStatus) => conditions.some(({ code }) => code === 'validator-equivocates')
 
 it('the alert after a restore among three validators ends by itself, and the evidence stays', async () => {
   const cluster = await Cluster.create({ nodes: 3, contract: 'obedient.sh' })
@@ -37,15 +39,13 @@ it('the alert after a restore among three validators ends by itself, and the evi
   await rm(restored.dir, { recursive: true })
   await callJson(['restore', backup, restored.dir])
   await restored.start()
-  await witness.waitFor('the warning', (status) => warningsOf(status).join().includes('signed two'))
+  await witness.waitFor('the warning', warns)
   await waitForMetric('validators_equivocating', 1)
 
   await absent.start()
   await cluster.waitUntilReady()
   await cluster.closeLedgers(2, await cluster.connect(0), 'count\n')
-  for (const node of cluster.nodes) {
-    await node.waitFor('the end of the warning', (status) => !warningsOf(status).join().includes('signed two'))
-  }
+  for (const node of cluster.nodes) await node.waitFor('the end of the warning', (status) => !warns(status))
   await waitForMetric('validators_equivocating', 0)
   await witness.stop()
   await witness.start()

@@ -219,7 +219,7 @@ it('`client` sends lines, requests and reads', async () => {
   expect(await sending).toMatchObject({ code: 0, stdout: 'a\nb\n' })
   expect(await client('--read', '["keys","cli"]')).toMatchObject({ code: 0, stdout: '["cli"]\n' })
   expect(await client('--request', 'echo1\n2', '--request', '["refuse","a"]')).toEqual({
-    code: 1,
+    code: 3,
     stdout: '1\n2\n',
     stderr: 'stopped at request 2 of 2: do not repeat those before it, which have run\nhp-p2p: no\n'
   })
