@@ -31,6 +31,7 @@ describe('a server', skipFor(findTracingLack()), () => {
     const drawn = await ask({}, '/', '/')
     expect(drawn).toEqual([expect.stringMatching(/^200 \d+$/), expect.not.stringMatching(`^${drawn[0]}$`)])
     expect(await ask({}, '/', '/')).toEqual(drawn)
-    expect(await ask({ entropy: false }, '/preload')).toEqual(['200 /proc/hp-preload.so'])
+    // The second library gives callers their remote address.
+    expect(await ask({ entropy: false }, '/preload')).toEqual(['200 /proc/hp-preload.so:/tmp/hp-adapter/server/peer'])
   })
 })
