@@ -9,7 +9,7 @@ import { linesWith } from '../helpers/container-guide.js'
 it.for([
   ['nothing', 'node1 node2 node3 node4 all'],
   ['build', ''],
-  ['exec node3 hp-container ready', ''],
+  ['exec node3 timeout 60 sh -c until hp-container ready; do sleep 1; done', ''],
   ['up --wait node1', 'node1'],
   ['up --wait node3', 'node1 node2 node3']
 ])('an upgrade in which "%s" fails replaces "%s"', ([failing, replaced]) => {
