@@ -41,14 +41,21 @@ const COMPILED_IN = {
     ]
   },
   'sodium-native': {
-    version: '5.2.0',
+    version: '5.3.0',
     parts: [
       {
         name: 'libsodium',
-        version: '1.0.21',
+        version: '1.0.22',
         license: 'ISC AND BSD-2-Clause',
-        purl: 'pkg:github/jedisct1/libsodium@79a59b7',
+        purl: 'pkg:github/jedisct1/libsodium@05de1ce',
         texts: [keptText('libsodium')]
+      },
+      {
+        name: 'libnapish',
+        version: '8cbfe78',
+        license: 'Apache-2.0',
+        purl: 'pkg:github/holepunchto/libnapish@8cbfe78',
+        texts: []
       },
       {
         name: 'libjstl',
