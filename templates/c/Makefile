@@ -1,4 +1,4 @@
-CFLAGS ?= -O2 -Wall -Wextra
+CFLAGS ?= -std=gnu23 -O2 -Wall -Wextra
 
 bin/contract: $(wildcard *.c *.h)
 	mkdir -p bin

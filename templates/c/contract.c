@@ -6,7 +6,7 @@
 
 #define TOTAL "state/total"
 
-static long long load_total(void) {
+static long long load_total() {
   long long total = 0;
   FILE *file = hp_fopen(TOTAL, "r");
   if (file && (fscanf(file, "%lld", &total) != 1 || fclose(file))) errx(1, TOTAL " is damaged");
@@ -37,4 +37,4 @@ static void handle(const struct hp_request *request) {
   }
 }
 
-int main(void) { hp_serve(handle); }
+int main() { hp_serve(handle); }

@@ -71,7 +71,7 @@ export const TEMPLATES = {
   },
   go: {
     tools: ['go'],
-    needs: 'Go 1.19 or later',
+    needs: 'Go 1.27 or later',
     source: 'contract.go',
     library: 'hp/hp.go',
     test: 'go test',
@@ -80,7 +80,7 @@ export const TEMPLATES = {
   },
   rust: {
     tools: ['cargo'],
-    needs: 'Rust with cargo',
+    needs: 'Rust 1.100 or later with cargo',
     source: 'src/main.rs',
     library: 'src/hp.rs',
     test: 'cargo test',
@@ -89,7 +89,7 @@ export const TEMPLATES = {
   },
   c: {
     tools: ['cc', 'make'],
-    needs: 'a C compiler with make',
+    needs: 'a compiler of C23 with make',
     source: 'contract.c',
     library: 'hp.c',
     test: 'make test',

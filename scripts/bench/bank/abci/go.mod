@@ -1,6 +1,6 @@
 module bank
 
-go 1.25.0
+go 1.27
 
 require (
 	github.com/cometbft/cometbft v0.40.1
