@@ -7,6 +7,7 @@ x-backups: &backups
     context: ../../..
     dockerfile: cfg/container/Containerfile
     args:
+      BASE: ${BASE:-docker.io/library/node:26-bookworm-slim}
       PACKAGES: ${PACKAGES:-}
   command:
     - sh

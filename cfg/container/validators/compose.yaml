@@ -19,6 +19,7 @@ x-node: &node
     context: ../../..
     dockerfile: cfg/container/Containerfile
     args:
+      BASE: ${BASE:-docker.io/library/node:26-bookworm-slim}
       PACKAGES: ${PACKAGES:-}
   command:
     - sh

@@ -25,9 +25,13 @@ export async function startDocker() {
   await writeFile(at('.docker/config.json'), JSON.stringify({ cliPluginsExtraDirs: [join(lab.tools, 'bin')] }))
   await lab.serve('dockerd', '--group', 'root', '--dns', ADDRESS)
   await lab.retry('docker version')
-  const name = /^ARG BASE=(.+)/m.exec(await readFile(join(current, 'cfg/container/Containerfile'), 'utf8'))![1]!
+  const baseOf = async (checkout: string) =>
+    /^ARG BASE=(.+)/m.exec(await readFile(join(checkout, 'cfg/container/Containerfile'), 'utf8'))![1]!
+  const name = await baseOf(current)
   const path = 'ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
   await lab.run('docker', 'import', '--change', path, await fetchBaseImage([current, previous]), name)
+  // The changelog has an existing network keep its Node.js, so one image serves both releases.
+  await lab.run('docker', 'tag', name, await baseOf(previous))
 
   /** The guide's block of commands with these words, with its placeholders filled in. */
   const guide = (words: string, checkout = current) =>

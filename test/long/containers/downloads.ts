@@ -33,7 +33,7 @@ export async function fetchBaseImage(checkouts: string[]): Promise<string> {
       mkdir /debs; mv /var/cache/apt/archives/*.deb /debs; rm -rf /var/lib/apt/lists/* /usr/share/doc/* /usr/share/locale/*
       echo "deb [trusted=yes] file:/debs ./" >/etc/apt/sources.list'
     (cd root/debs; dpkg-scanpackages . >Packages)
-    micromamba create -y -q -p "$PWD/node" -c conda-forge nodejs=24
+    micromamba create -y -q -p "$PWD/node" -c conda-forge nodejs=26
     PATH=$PWD/node/bin:$PATH
     mkdir root/usr/local/node
     cp -a node/{bin,lib} root/usr/local/node
