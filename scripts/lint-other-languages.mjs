@@ -16,7 +16,7 @@ import {
 import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-const PYPI_TOOLS = ['ruff==0.17.8', 'mypy==2.5.0']
+const PYPI_TOOLS = ['ruff==0.17.9', 'mypy==2.5.0']
 /** PyPI has no build of these for Linux on ARM64. */
 const CONDA_TOOLS = ['shellcheck==0.11.0', 'actionlint==1.7.12']
 const files = ['cfg', 'examples', 'scripts', 'src', 'templates', 'test']

@@ -37,7 +37,7 @@ jobs:
             properties,
             core,
             search,
-            node-26,
+            node-20,
             long-load,
             long-releases,
             long-kernel,
@@ -55,8 +55,9 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: "24"
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v3
+      - uses: ./.github/compilers
       - run: .github/prepare-runner long
       - run: npm ci
       # A command that root runs becomes the owner of its directory, and so would a test's process that calls one.
@@ -78,7 +79,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: "24"
+          node-version: "26"
       - run: npm ci && npm run build
       - uses: anchore/scan-action@v7.4.0
         with:

@@ -31,6 +31,7 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
           cache: npm
+      - uses: ./.github/compilers
       - name: Allow the sandbox
         if: runner.os == 'Linux'
         run: |
@@ -60,9 +61,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: "24"
-      # It brings Node.js 26, linters, and other builds of SQLite.
+          node-version: "26"
+      # It brings Node.js 20, linters, and other builds of SQLite.
       - uses: mamba-org/setup-micromamba@v3
+      - uses: ./.github/compilers
       - run: .github/prepare-runner ci
       # A command that root runs becomes the owner of its directory, and so would a test's process that calls one.
       - run: sudo chown -R root .

@@ -68,7 +68,7 @@ const PLANS: Plan[] = [
     minutes: 8,
     isConcurrent: true,
     env: { VITEST_MAX_WORKERS: '1', HP_FIRST_PORT_SHARE: '3' },
-    command: onNode('24', `${CHECK_INSTALL}\n  HP_BUILT=1 HP_TIER=ci vitest run ${SQLITE_TESTS.join(' ')}`),
+    command: onNode('26', `${CHECK_INSTALL}\n  HP_BUILT=1 HP_TIER=ci vitest run ${SQLITE_TESTS.join(' ')}`),
     needs: [MICROMAMBA, COMMITTED]
   },
   {
@@ -87,13 +87,13 @@ const PLANS: Plan[] = [
     needs: [MICROMAMBA, MALLOC_DEBUG]
   },
   {
-    name: 'node-26',
+    name: 'node-20',
     minutes: 6,
     isConcurrent: true,
     workers: 2,
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '14' },
     command: onNode(
-      '26',
+      '20.19',
       `HP_BUILT=1 HP_TIER=quick,long HP_FAIL_ON_SKIP=1 vitest run test/unit/ test/smoke/ ${SERIAL_PARTS.webGuide.join(' ')}`
     ),
     dependsOn: (file) => isQuickTest(file) || SERIAL_PARTS.webGuide.some((test) => dependenciesOf(test)(file)),

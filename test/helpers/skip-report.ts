@@ -66,7 +66,7 @@ const EXPECTED_REASONS = [
   'the queue of inotify is too long to overflow',
   'nothing bounds them on this machine: the doctor says so',
   ...(IS_DEBIAN_12 ? [] : ['needs Debian 12']),
-  // Node.js 20 lacks it. `.ci/run` repeats these tests on the newest Node.js, where they must run.
+  // Node.js 20 lacks it. `.ci/run` also runs these tests on the newest Node.js, where they must run.
   ...(process.versions.node.startsWith('20.') ? ['needs node:sqlite'] : [])
 ]
 

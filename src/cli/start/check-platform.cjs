@@ -9,4 +9,4 @@ if (process.platform === 'win32')
     'hp-p2p: nodes do not run on native Windows: use WSL2 (`wsl --install`), with a Node.js installed in it'
   )
 else if (major < 20 || (major === 20 && minor < 19))
-  console.error(`hp-p2p: Node.js ${process.versions.node} is too old: install Node.js 24 or later (at least 20.19)`)
+  console.error(`hp-p2p: Node.js ${process.versions.node} is too old: install Node.js 26 (at least 20.19)`)
