@@ -104,7 +104,7 @@ export async function runScene({ wallet, payments, dir, signal, log }: SceneOpti
     const { seq: openedSeq } = await retry(() => adminRequest(dirOf(0), '/v1/status'))
     /** The recorder names each ledger in which the party line begins to talk. It may still be hearing `open`. */
     async function isSigning(): Promise<void> {
-      for (let seq = 0; seq <= openedSeq; ) [seq] = await once(recorder, 'message', { signal: ended })
+      for (let seq = 0; seq <= openedSeq;) [seq] = await once(recorder, 'message', { signal: ended })
     }
     async function stall(ms: number): Promise<void> {
       const pid = network.pids()[STALLING] as number

@@ -63,7 +63,7 @@ export function copyBlocks(original: string, copy: string, blocks: Set<number>, 
       let count = 0
       for (const block of blocks) {
         const bytes = readBlock(source, block)
-        for (let at = 0; at < bytes.length; )
+        for (let at = 0; at < bytes.length;)
           at += fs.writeSync(target, bytes, at, bytes.length - at, block * BLOCK_BYTES + at)
         blocks.delete(block)
         // Otherwise the server's first commit would have to flush the whole file.

@@ -43,7 +43,7 @@ function readVarint(bytes: Buffer, start: number): [value: bigint, next: number]
 function splitRecord(record: Buffer): Buffer[] {
   const [headBytes, first] = readVarint(record, 0)
   const values: Buffer[] = []
-  for (let at = first, body = Number(headBytes); at < headBytes; ) {
+  for (let at = first, body = Number(headBytes); at < headBytes;) {
     const [code, next] = readVarint(record, at)
     const type = Number(code)
     const size = SIZES[type] ?? Math.floor((type - 12) / 2)
@@ -107,7 +107,7 @@ class Database {
 
   listFreePages(): Set<number> {
     const free = new Set<number>()
-    for (let trunk = this.page(1).readUInt32BE(AT.freeList); trunk !== 0 && !free.has(trunk); ) {
+    for (let trunk = this.page(1).readUInt32BE(AT.freeList); trunk !== 0 && !free.has(trunk);) {
       const page = this.page(trunk)
       free.add(trunk)
       for (let leaf = 0; leaf < page.readUInt32BE(4); leaf++) free.add(page.readUInt32BE(8 + 4 * leaf))
@@ -139,7 +139,7 @@ class Database {
 
   /** All leaves are equally deep, so only one of them is read. */
   #walk(root: number, owner: string | null, owners: Map<number, string | null>): void {
-    for (let level = [root]; level[0] !== undefined; ) {
+    for (let level = [root]; level[0] !== undefined;) {
       for (const number of level) {
         if (owners.has(number) || number > this.pageCount) throw new RangeError('no tree')
         owners.set(number, owner)

@@ -94,7 +94,7 @@ export class Reader {
     if (!host.inDoubt.isEmpty) await host.inDoubt.settle(ending)
     let marked: ReadResult | null = null
     let unproven: HotPocketClientError | null = null
-    for (let losses = 0, moves = 0; ; ) {
+    for (let losses = 0, moves = 0; ;) {
       let reads: ConnectionReads | null = null
       try {
         const connecting = host.connect(ending)

@@ -180,7 +180,7 @@ function joinOutputs(list: Uint8Array): Uint8Array {
   if (list.length >= 4 && view.getUint32(0) === list.length - 4) return list.subarray(4)
   const joined = new Uint8Array(list.length)
   let length = 0
-  for (let at = 0; at < list.length; ) {
+  for (let at = 0; at < list.length;) {
     const end = at + 4 + view.getUint32(at)
     if (end > list.length) throw new RangeError('an output is cut short')
     if (at > 0) joined[length++] = 0x0a

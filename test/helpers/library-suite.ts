@@ -157,7 +157,7 @@ export class ContractDriver {
         text += chunk
         if (!text.endsWith('done - 0\n')) return
         const bodies = { output: '', events: '', party: '', sqlite: '', done: '' }
-        for (let rest = Buffer.from(text, 'latin1'); rest.length > 0; ) {
+        for (let rest = Buffer.from(text, 'latin1'); rest.length > 0;) {
           const start = rest.indexOf(10) + 1
           const [kind, , length] = rest.toString('latin1', 0, start).split(' ')
           bodies[kind as keyof typeof bodies] += rest.toString('latin1', start, start + Number(length))

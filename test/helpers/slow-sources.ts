@@ -88,7 +88,7 @@ export class SlowSources {
         if (waitMs > firstByteMs) throw new RequestError('timeout', 'no answer')
         this.#sending += 1
         try {
-          for (let left = message.length; left > 0; ) {
+          for (let left = message.length; left > 0;) {
             const perMs = Math.min(bytesPerSecond, this.#linkBytesPerSecond / this.#sending) / 1000
             const count = Math.min(left, Math.ceil(perMs * STEP_MS))
             await sleep(Math.floor(count / perMs), signal)

@@ -146,7 +146,7 @@ function* splitObjects(text) {
 
 function writeAll(fd, text) {
   const bytes = Buffer.from(text)
-  for (let sent = 0; sent < bytes.length; ) sent += writeSync(fd, bytes, sent)
+  for (let sent = 0; sent < bytes.length;) sent += writeSync(fd, bytes, sent)
 }
 
 mkdirSync(STATE, { recursive: true })

@@ -202,7 +202,7 @@ class Rounds {
 
 function writeLine(fd, value) {
   const bytes = Buffer.from(`${JSON.stringify(value)}\n`)
-  for (let sent = 0; sent < bytes.length; ) sent += writeSync(fd, bytes, sent)
+  for (let sent = 0; sent < bytes.length;) sent += writeSync(fd, bytes, sent)
 }
 
 const list = JSON.parse(readFileSync(0, 'utf8'))

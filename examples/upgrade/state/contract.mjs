@@ -53,7 +53,7 @@ function answer(user, line) {
 
 function reply(fd, text) {
   const bytes = Buffer.from(text)
-  for (let sent = 0; sent < bytes.length; ) {
+  for (let sent = 0; sent < bytes.length;) {
     try {
       sent += writeSync(fd, bytes, sent)
     } catch (error) {

@@ -62,7 +62,7 @@ export async function writeHistory(path: string, plan: HistoryPlan): Promise<His
   // The large buffer saves most of the compactions.
   const level = new ClassicLevel<string, Uint8Array>(path, { valueEncoding: 'view', writeBufferSize: 256 * 2 ** 20 })
   await level.open()
-  for (let seq = plan.first; seq <= plan.last; ) {
+  for (let seq = plan.first; seq <= plan.last;) {
     const batch = level.batch()
     for (; seq <= plan.last && batch.length < 5000; seq++) {
       for (const op of [...(await chain.next(seq)), ...activity.appendOps(chain.tip)]) {

@@ -111,7 +111,7 @@ export class Office {
     return this.#measure(async () => {
       const startMs = performance.now()
       const answers: Promise<number>[] = []
-      for (let dueMs = startMs; answers.length < seconds * ORDERS_PER_SECOND; ) {
+      for (let dueMs = startMs; answers.length < seconds * ORDERS_PER_SECOND;) {
         answers.push(this.#order(dueMs))
         dueMs += 1000 / ORDERS_PER_SECOND
         await delay(Math.max(0, dueMs - performance.now()), null, { signal: this.signal })
@@ -190,7 +190,7 @@ export class Office {
   }
 
   async #untilShown(): Promise<void> {
-    for (const endMs = performance.now() + PATIENCE_MS; this.#desks.some(({ awaited }) => awaited.size > 0); ) {
+    for (const endMs = performance.now() + PATIENCE_MS; this.#desks.some(({ awaited }) => awaited.size > 0);) {
       if (performance.now() > endMs) throw new Error('some pages have never shown an order')
       await delay(5, null, { signal: this.signal })
     }

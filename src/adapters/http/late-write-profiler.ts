@@ -154,7 +154,7 @@ export class LateWriteProfiler {
   /** Lets time pass in growing steps, and yields the writes of each step that has any. */
   async *#follow(share: number, isReal = (_: number) => false): AsyncGenerator<{ paths: string[]; afterMs: number }> {
     let sinceNs = await nextFileTime()
-    for (let afterMs = 0; afterMs < this.#watchMs; ) {
+    for (let afterMs = 0; afterMs < this.#watchMs;) {
       const stepMs = Math.max(STEP_MS_MIN, Math.round(afterMs * share))
       const clampedMs = afterMs < SHORT_MS ? Math.min(stepMs, SHORT_MS - afterMs) : stepMs
       if (world.isLogical && !isReal(afterMs)) world.skip(clampedMs)

@@ -189,7 +189,7 @@ export class WebServer {
     const beganMs = runningNow()
     const seenMs = new Map<number, number>()
     let busyMs = 0
-    for (let lastMs = beganMs; !(await this.waitUntilListening(SAMPLE_MS)); ) {
+    for (let lastMs = beganMs; !(await this.waitUntilListening(SAMPLE_MS));) {
       const nowMs = runningNow()
       const pids = this.pids()
       for (const pid of pids) if (!seenMs.has(pid)) seenMs.set(pid, nowMs)

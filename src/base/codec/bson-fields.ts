@@ -20,7 +20,7 @@ export function readBsonFields(document: Buffer, names: readonly string[]): Valu
   const end = document.length - 1
   if (end < 4 || document.readUInt32LE(0) !== document.length || document[end] !== 0) throw malformed('a wrong length')
   const values: Value[] = names.map(() => undefined)
-  for (let offset = 4; offset < end; ) {
+  for (let offset = 4; offset < end;) {
     const type = document[offset] as number
     const start = document.indexOf(0, offset + 1) + 1
     const index = names.indexOf(document.toString('latin1', offset + 1, start - 1))

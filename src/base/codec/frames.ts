@@ -87,7 +87,7 @@ function decodeFrame(body: Uint8Array): Frame | null {
 export function splitFrames(output: Uint8Array): (Frame | Uint8Array)[] {
   const parts: (Frame | Uint8Array)[] = []
   let taken = 0
-  for (let first = output.indexOf(START); first >= 0; ) {
+  for (let first = output.indexOf(START); first >= 0;) {
     const end = output.indexOf(END, first)
     if (end < 0) break
     const start = output.lastIndexOf(START, end)

@@ -79,7 +79,7 @@ export function splitOutput(content: Uint8Array, config: Pick<ConsensusConfig, '
   if (config.interface !== 'hotpocket') return [content]
   const view = new DataView(content.buffer, content.byteOffset, content.length)
   const messages: Uint8Array[] = []
-  for (let start = 4; start <= content.length; ) {
+  for (let start = 4; start <= content.length;) {
     const end = start + view.getUint32(start - 4)
     if (end <= content.length) messages.push(content.subarray(start, end))
     start = end + 4

@@ -62,7 +62,7 @@ export class RequestFrames {
   /** The first well-formed answer to each number in a user's output. */
   findAnswers(output: Uint8Array): Map<number, AnswerFrame> {
     const answers = new Map<number, AnswerFrame>()
-    for (let first = output.indexOf(START); first >= 0; ) {
+    for (let first = output.indexOf(START); first >= 0;) {
       const end = output.indexOf(END, first) + 1
       if (end === 0) break
       // An RS always begins a frame, so an unfinished frame does not swallow the next.

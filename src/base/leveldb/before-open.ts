@@ -68,7 +68,7 @@ function readOrEmpty(path: string): Promise<Buffer> {
 function parseManifest(bytes: Buffer): { oldestLog: number; hasHole: boolean } {
   let oldestLog = 0
   let fragments: Buffer[] = []
-  for (let at = 0; at + HEAD_BYTES <= bytes.length; ) {
+  for (let at = 0; at + HEAD_BYTES <= bytes.length;) {
     const type = bytes[at + HEAD_BYTES - 1]
     if (type === RECORD.zeros) return { oldestLog, hasHole: bytes.subarray(at + HEAD_BYTES).some((byte) => byte !== 0) }
     const end = at + HEAD_BYTES + bytes.readUInt16LE(at + 4)

@@ -52,7 +52,7 @@ export async function writeParts(dir: string, { name, size, parts }: FileWrites)
       for (const { start, end } of findDifferingRanges(bytes, (into, at) => readOld(fd, into, offset + at))) {
         changes.push({ offset: offset + start, bytes: Buffer.from(bytes.subarray(start, end)) })
       }
-      for (let done = 0; done < bytes.length; ) done += fs.writeSync(fd, bytes, done, undefined, offset + done)
+      for (let done = 0; done < bytes.length;) done += fs.writeSync(fd, bytes, done, undefined, offset + done)
     }
     if (BigInt(size) !== before.size) fs.ftruncateSync(fd, size)
     return { name, before, after: fs.fstatSync(fd, { bigint: true }), parts, changes }

@@ -126,7 +126,7 @@ export class Inotify {
     for (let reads = 0; reads < READS_MAX; reads++) {
       const length = libc.read(this.#fd, buffer, READ_BYTES)
       if (length < 0) return koffi.errno() === os.constants.errno.EAGAIN
-      for (let at = 0; at < length; ) {
+      for (let at = 0; at < length;) {
         const mask = buffer.readUInt32LE(at + 4)
         if (mask & IN.Q_OVERFLOW) return false
         const nameAt = at + EVENT_HEAD_BYTES

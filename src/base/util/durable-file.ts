@@ -82,7 +82,7 @@ async function overwriteJson(path: string, content: string): Promise<void> {
   try {
     const { size } = await file.stat()
     const padded = Buffer.alloc(Math.max(size, bytes.length), ' ')
-    for (let at = size; at < padded.length; ) at += (await file.write(padded, at, padded.length - at, at)).bytesWritten
+    for (let at = size; at < padded.length;) at += (await file.write(padded, at, padded.length - at, at)).bytesWritten
     await file.sync()
     bytes.copy(padded)
     await file.writeFile(padded)

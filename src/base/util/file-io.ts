@@ -31,7 +31,7 @@ export async function readAt(fd: number, buffer: Uint8Array, at: number, syncByt
 
 /** Writes all of `bytes`. Up to `syncBytesMax` are written on the main thread. */
 export async function writeAt(fd: number, bytes: Uint8Array, at: number, syncBytesMax = 0): Promise<void> {
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     const left = bytes.length - done
     if (bytes.length <= syncBytesMax) done += fs.writeSync(fd, bytes, done, left, at + done)
     else done += (await write(fd, bytes, done, left, at + done)).bytesWritten

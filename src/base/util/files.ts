@@ -106,7 +106,7 @@ export async function readRange(file: FileHandle, position: number, length: numb
 
 /** Reads the first `size` bytes of a file in pieces. A shorter file ends the pieces early. */
 export async function* readPieces(file: FileHandle, size: number, pieceBytes: number): AsyncGenerator<Buffer> {
-  for (let position = 0; position < size; ) {
+  for (let position = 0; position < size;) {
     const piece = await readRange(file, position, Math.min(pieceBytes, size - position))
     if (piece.length === 0) return
     position += piece.length

@@ -78,7 +78,7 @@ export function isJson(text: string): boolean {
   /** The closing bracket of each open level. */
   let closers = new Uint8Array(32)
   let level = 0
-  for (let at = 0; at >= 0; ) {
+  for (let at = 0; at >= 0;) {
     at = skipBlanks(text, at)
     const code = text.charCodeAt(at)
     if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
@@ -124,7 +124,7 @@ function skipKey(text: string, start: number): number {
 }
 
 function skipString(text: string, start: number): number {
-  for (let at = start + 1; at >= 0 && at < text.length; ) {
+  for (let at = start + 1; at >= 0 && at < text.length;) {
     const code = text.charCodeAt(at)
     if (code === QUOTE) return at + 1
     if (code < 0x20) return -1

@@ -48,7 +48,7 @@ async function askOrForget(
 async function follow(ask: () => Promise<VotesOutcome>, first: VotesOutcome, timeoutS: number): Promise<VotesOutcome> {
   const endMs = performance.now() + timeoutS * 1000
   let shown = ''
-  for (let last = first; ; ) {
+  for (let last = first; ;) {
     if (last.outcome !== 'waits' && last.outcome !== 'forgets') return last
     const awaited = printable(last.awaited?.join(' and ') ?? '')
     const isLate = performance.now() > endMs

@@ -96,7 +96,7 @@ async function followProgress(node: () => RunningNode): Promise<void> {
   const from = node().progress().seq
   const timeLeft = new TimeLeft()
   let printedMs = 0
-  for (let isSynced = false; !isSynced; ) {
+  for (let isSynced = false; !isSynced;) {
     await delay(POLL_MS, undefined, { ref: false })
     const progress = node().progress()
     const { sync, copy, seq, target, backlog } = progress

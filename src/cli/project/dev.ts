@@ -103,7 +103,7 @@ class DevRun {
   }
 
   async develop(): Promise<void> {
-    for (let next: DevNetworkOptions | null = this.options; next !== null; ) {
+    for (let next: DevNetworkOptions | null = this.options; next !== null;) {
       const options: DevNetworkOptions = next
       const { network, signal } = await this.#withCluster(
         (abort) => openDevNetwork(this.project, options, abort),

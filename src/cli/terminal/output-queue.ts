@@ -85,7 +85,7 @@ export class OutputQueue {
 const writeSome = promisify(write)
 
 async function writeAll(fd: number, bytes: Uint8Array): Promise<void> {
-  for (let at = 0, retries = 0; at < bytes.length; ) {
+  for (let at = 0, retries = 0; at < bytes.length;) {
     try {
       at += (await writeSome(fd, bytes, at)).bytesWritten
       retries = 0

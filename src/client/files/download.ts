@@ -57,7 +57,7 @@ async function readParts(
   decodeAnswer(offer)
   if (offer.id !== 'file') throw badAnswer(NOT_A_FILE)
   let version: string | undefined
-  for (let start = 0, length = PART_BYTES.first; ; ) {
+  for (let start = 0, length = PART_BYTES.first; ;) {
     const askedMs = performance.now()
     const { head, facts, bytes } = await retry(() => readPart(read, line, start, length), signal)
     const tookMs = performance.now() - askedMs

@@ -119,7 +119,7 @@ class Upload {
     // This much of a step's time is not spent on its bytes.
     let baseMs = performance.now() - beganMs
     options.onProgress?.(stored, blob.size)
-    for (let length = PIECE_BYTES.first; stored < blob.size; ) {
+    for (let length = PIECE_BYTES.first; stored < blob.size;) {
       beganMs = performance.now()
       stored = await this.#sendPiece(stored, length)
       const tookMs = performance.now() - beganMs

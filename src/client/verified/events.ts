@@ -50,7 +50,7 @@ export function followVerified(calls: Calls, confirmer: Confirmer, feed: Verifie
     loss: feed.loss
   })
   const poll = async (): Promise<void> => {
-    for (let restMs = 0; !signal.aborted; ) {
+    for (let restMs = 0; !signal.aborted;) {
       if (feed.read !== null && feed.cursor() === null) await readState(confirmer, feed, feed.read, signal)
       const askedMs = performance.now()
       isDue = false

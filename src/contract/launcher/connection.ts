@@ -52,7 +52,7 @@ export class LauncherConnection {
   /** Sends the contract's descriptors, unless the launcher has exited. Throws a system error. */
   async order(order: Order, fds: readonly number[]): Promise<void> {
     const bytes = encodeOrder(order)
-    for (let index = 0; index < fds.length && this.#isOpen; ) {
+    for (let index = 0; index < fds.length && this.#isOpen;) {
       const result = this.#libc.send(this.#orders, bytes, fds.slice(index, index + FDS_PER_MESSAGE))
       if (result === 'closed') return
       if (result === 'full') await delay(1)

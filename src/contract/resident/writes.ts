@@ -25,7 +25,7 @@ export function parseWrites(bodies: readonly Buffer[], fileBytes: number): FileW
     if (head === undefined || name === undefined) return MALFORMED
     const file: FileWrites = { name, size: Number(digits), parts: [] }
     if (file.size > fileBytes) return `limit of ${fileBytes} bytes for a file`
-    for (let at = head.length; at < body.length; ) {
+    for (let at = head.length; at < body.length;) {
       const start = at + PART_HEAD_BYTES
       if (start > body.length) return MALFORMED
       const offset = Number(body.readBigUInt64BE(at))

@@ -26,7 +26,7 @@ export async function executeUndoing(
   const undone: UndoneRequest[] = []
   const wasted = new Map<PublicKey, number>()
   let spentMs = 0
-  for (let outcome = await execute(execution); ; ) {
+  for (let outcome = await execute(execution); ;) {
     const { undo, report, durationMs, nplMessages } = outcome
     const { user, index = 0 } = report?.suspect ?? {}
     // The other nodes must not hear a second run on the party line.

@@ -34,7 +34,7 @@ export async function waitForAdmission<T>(
   waiting: Waiting
 ): Promise<T> {
   const endMs = performance.now() + waiting.forMs
-  for (let last: 'refused' | 'unreachable' | null = null; ; ) {
+  for (let last: 'refused' | 'unreachable' | null = null; ;) {
     try {
       return await attempt(last !== null)
     } catch (error) {

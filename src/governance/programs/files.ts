@@ -69,7 +69,7 @@ export interface Found {
 /** Follows no link, and leaves out special files. */
 export async function listBelow(root: string): Promise<Found> {
   const found: Found = { folders: [], files: [], links: [] }
-  for (let level = ['']; level.length > 0; ) {
+  for (let level = ['']; level.length > 0;) {
     const known = found.folders.length
     await forEachFile(level, async (folder) => {
       for (const entry of await readdir(join(root, folder), { withFileTypes: true })) {

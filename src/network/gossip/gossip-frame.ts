@@ -60,7 +60,7 @@ export type FramePart = { rpc: Uint8Array } & (
 export function splitFrame(frame: Uint8Array): FramePart[] {
   const parts: FramePart[] = []
   const left = { message: MAX_MESSAGES, subscription: MAX_SUBSCRIPTIONS, control: 1, tip: 1, unknown: MAX_OTHERS }
-  for (const fields = new FieldReader(frame); fields.hasMore(); ) {
+  for (const fields = new FieldReader(frame); fields.hasMore();) {
     const start = fields.offset
     const number = fields.readNumber()
     const body = fields.readBody()
@@ -85,7 +85,7 @@ const utf8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
 function readMessage(bytes: Uint8Array): Partial<RPC.Message> {
   const message: Partial<RPC.Message> = {}
-  for (const fields = new FieldReader(bytes); fields.hasMore(); ) {
+  for (const fields = new FieldReader(bytes); fields.hasMore();) {
     const number = fields.readNumber()
     const name = MESSAGE_FIELDS[number - 1]
     if (name === undefined || message[name] !== undefined) throw new Error(`a message has a field ${number} too many`)

@@ -76,7 +76,7 @@ export class UpnpRouter {
   async map(port: number, lifetimeS: number, description: string, signal: AbortSignal): Promise<number> {
     let externalPort = this.#given.get(port) ?? port
     let leaseS = lifetimeS
-    for (let left = OTHER_PORTS; ; ) {
+    for (let left = OTHER_PORTS; ;) {
       try {
         await this.#add(port, externalPort, leaseS, description, signal)
         this.#given.set(port, externalPort)

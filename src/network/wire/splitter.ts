@@ -24,7 +24,7 @@ export class Splitter {
   }
 
   push(chunk: Uint8Array): void {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const size = this.#filled === 0 ? this.#sizeOf(chunk, at, chunk.length) : this.#partialSize
       const piece =
         at === 0 && size - this.#filled >= chunk.length ? chunk : chunk.subarray(at, at + size - this.#filled)

@@ -383,7 +383,7 @@ class PieceReader {
   /** Returns a copy of exactly `length` bytes, or null if fewer are left. */
   async take(length: number): Promise<Buffer | null> {
     const bytes = Buffer.allocUnsafe(length)
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       if (this.#piece.length === 0 && !(await this.hasMore())) return null
       const taken = this.#piece.copy(bytes, done)
       this.#piece = this.#piece.subarray(taken)

@@ -135,7 +135,7 @@ export class EntryWriter {
     const mode = path.startsWith('cfg/') ? 0o600 : usualMode
     const file = openSync(place, 'wx', mode)
     try {
-      for (let left = bytes; left > 0; ) {
+      for (let left = bytes; left > 0;) {
         const frame = await this.frames.take(BACKUP_FRAMES.piece)
         if (frame === null || frame.payload.length === 0 || frame.payload.length > left) {
           throw this.archive.damaged(`${showPath(path)} is not ${bytes} bytes long`)

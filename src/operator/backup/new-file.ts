@@ -58,7 +58,7 @@ export async function writeNewFile<T>(
     spare -= piece.length
     fits = spare >= 0
     if (!fits) return await file.truncate(0)
-    for (let done = 0; done < piece.length; ) done += (await file.write(piece, done)).bytesWritten
+    for (let done = 0; done < piece.length;) done += (await file.write(piece, done)).bytesWritten
   }
   const finish = async () => {
     // Some file systems, such as FAT, have no owners.

@@ -20,7 +20,7 @@ export function listKeys(prefix: string): Rows {
   for (const folder of ['kv', 'kv.tree']) checkLinks(folder)
   const store = new Store(new Tree(), true, allowAlways)
   function* rows(): Generator<Cell[]> {
-    for (let from: string | null = ''; from !== null; ) {
+    for (let from: string | null = ''; from !== null;) {
       const page: { entries: [string, unknown][]; next: string | null } = store.range({ prefix, from })
       for (const [key, value] of page.entries) yield [key, { json: toJsonLine(value) }]
       from = page.next

@@ -32,7 +32,7 @@ let unsent = ''
 function flush(): void {
   const bytes = Buffer.from(unsent)
   unsent = ''
-  for (let at = 0; at < bytes.length; ) at += fs.writeSync(1, bytes, at)
+  for (let at = 0; at < bytes.length;) at += fs.writeSync(1, bytes, at)
 }
 
 function send(line: QueryHead | Cell[] | QueryEnd): void {

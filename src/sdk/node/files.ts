@@ -50,7 +50,7 @@ export class FileStore implements Files {
 
   /** @param size of the blocks that the file has so far */
   append(id: string, size: number, bytes: Buffer): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const index = Math.floor((size + at) / BLOCK_BYTES)
       const used = (size + at) % BLOCK_BYTES
       const piece = bytes.subarray(at, at + BLOCK_BYTES - used)

@@ -176,7 +176,7 @@ export class Jobs {
 
   /** Yields all jobs in their order, each with the cause if its last try has failed or its function is paused. */
   *list(): Generator<ScheduledJob & { failure: string | null }> {
-    for (let from: string | null = isThere(this.#dir) ? '' : null; from !== null; ) {
+    for (let from: string | null = isThere(this.#dir) ? '' : null; from !== null;) {
       const page: { entries: [string, number][]; next: string | null } = this.#store.range({ prefix: 'due/', from })
       for (const job of page.entries.map((entry) => this.#jobOf(entry))) {
         const until = pausedUntil(this.#store, kindOf(job.name))

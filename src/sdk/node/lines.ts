@@ -30,7 +30,7 @@ export const keyOfLine = (line: string): string => line.slice(0, line.indexOf('\
 
 /** The index of the first line that is not below `key`. */
 export function bisect(lines: readonly string[], key: string, low = 0): number {
-  for (let high = lines.length; low < high; ) {
+  for (let high = lines.length; low < high;) {
     const middle = (low + high) >>> 1
     if ((lines[middle] as string) < key) low = middle + 1
     else high = middle

@@ -146,7 +146,7 @@ export class Store implements State {
     const start = boundOf(from)
     const last = boundOf(to ?? '')
     const stem = first.slice(0, -1)
-    for (let at: string | undefined = [first, start].sort()[1]; at?.startsWith(stem); ) {
+    for (let at: string | undefined = [first, start].sort()[1]; at?.startsWith(stem);) {
       const step = this.#keysFrom(at)
       for (const key of step.keys) {
         if (!key.startsWith(stem) || (to !== undefined && key >= last)) return

@@ -32,7 +32,7 @@ function tokenizeStep(source: string): string[] {
     pattern.lastIndex = at
     return pattern.exec(source)?.[0]
   }
-  for (let at = 0; at < source.length; ) {
+  for (let at = 0; at < source.length;) {
     let token = match(STEP_TOKEN, at) as string
     const isLayout = /^(?:[ \t\r\n]|\/[/*])/.test(token)
     if (token === '{') braces.push(false)

@@ -124,7 +124,7 @@ export class Tree {
   listsAt(key: string): { lists: string[][]; end: string | undefined } {
     const lists: string[][] = []
     let end: string | undefined
-    for (let node = this.#getRoot(); ; ) {
+    for (let node = this.#getRoot(); ;) {
       lists.push(node.lines)
       if (node.children.length === 0) return { lists, end }
       const index = childAt(node, key)
@@ -162,7 +162,7 @@ export class Tree {
   #purgeFrom(from: string): string {
     const lists: string[][] = []
     let [end, endOfChild] = ['', '']
-    for (let node = this.#getRoot(); node.children.length > 0; ) {
+    for (let node = this.#getRoot(); node.children.length > 0;) {
       lists.push(node.lines)
       end = endOfChild
       const index = childAt(node, from)

@@ -37,7 +37,7 @@ class UnusedBytes {
     this.#usableBytes = this.#pageBytes - header.readUInt8(20)
     this.#hasPointerMaps = header.readUInt32BE(52) !== 0
     // SQLite takes and returns free pages at the front of the list, so the walk ends at the first unchanged trunk.
-    for (let number = header.readUInt32BE(32); number !== 0 && !this.#freePages.has(number); ) {
+    for (let number = header.readUInt32BE(32); number !== 0 && !this.#freePages.has(number);) {
       const trunk = changedPage(number)
       if (trunk === undefined) break
       const end = 8 + 4 * trunk.readUInt32BE(4)

@@ -116,7 +116,7 @@ export class Uploads {
 
   /** Returns the uploads that stay. The list begins with those that have been idle longest. */
   #makeRoom(all: Unfinished[], { user, size }: Unfinished): Unfinished[] {
-    for (let kept = all; ; ) {
+    for (let kept = all; ;) {
       const own = kept.filter((each) => each.user === user)
       const bytes = kept.reduce((sum, each) => sum + each.size, size)
       const isOwnFull = own.length >= limits.userUploads

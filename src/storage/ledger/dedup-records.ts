@@ -53,7 +53,7 @@ export class DedupRecords {
 
   /** Drops the records of all ledgers before `seq`. */
   async dropBefore(seq: number): Promise<void> {
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const seqs = await this.#list({ from, to: seq - 1 })
       if (seqs.length === 0) return
       const ops = seqs.map((old): WriteOp => ({ type: 'del', key: KEYS.taken(old) }))
@@ -63,7 +63,7 @@ export class DedupRecords {
   }
 
   async *#readBackFrom(seq: number): AsyncGenerator<DedupRecord> {
-    for (let to = seq; to > 0; ) {
+    for (let to = seq; to > 0;) {
       const seqs = await this.#list({ from: 0, to, reverse: true }).catch(ifDamaged<number[]>([]))
       const records = await Promise.all(seqs.map((each) => this.#read(each).catch(ifDamaged(null))))
       yield* records.filter((record) => record !== null)

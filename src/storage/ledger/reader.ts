@@ -196,7 +196,7 @@ export abstract class LedgerReader {
   /** Yields a range of any length in runs, checked against damage. Like `records`, it stops at a missing ledger. */
   async *scan(from: number, toInclusive: number, { withOutputs = false } = {}): AsyncGenerator<ScannedLedger[]> {
     const to = Math.min(toInclusive, this.tip().seq)
-    for (let seq = Math.max(from, 1); seq <= to; ) {
+    for (let seq = Math.max(from, 1); seq <= to;) {
       const run = to - seq < FEW_TO_SCAN ? [] : await this.#scanRun(seq, to, withOutputs)
       if (seq < this.first()) return
       if (run.length > 0) {

@@ -20,7 +20,7 @@ export async function* visitBusy(
   { from, to, upwards = false }: { from: number; to: number; upwards?: boolean },
   outputs?: 'own'
 ): AsyncGenerator<Visit> {
-  for (let next = from; ; ) {
+  for (let next = from; ;) {
     const [low, high] = upwards ? [next, to] : [to, next]
     // Older ledgers may be fetched or pruned during the walk.
     const left = [...store.earlier(), { first: store.first(), last: store.tip().seq }]

@@ -121,7 +121,7 @@ export class EventRanges {
       const ledger = find()
       if (ledger === null) continue
       if (typeof ledger !== 'object') return { lines, last: seq - 1, loss: ledger }
-      for (let from = seq === cursor?.seq ? cursor.count : 0; from !== null; ) {
+      for (let from = seq === cursor?.seq ? cursor.count : 0; from !== null;) {
         asker.signal.throwIfAborted()
         const index: number = from
         const chunk = await asker.pace(() => chunks.next(ledger, index, choice))

@@ -14,7 +14,7 @@ export async function minimise(
     return true
   }
   for (let size = Math.ceil(best.length / 2); size >= 1 && tries < TRIES; size = Math.floor(size / 2)) {
-    for (let at = 0; at < best.length && tries < TRIES; ) {
+    for (let at = 0; at < best.length && tries < TRIES;) {
       const without = Buffer.concat([best.subarray(0, at), best.subarray(at + size)])
       if (!(await attempt(without))) at += size
     }

@@ -92,7 +92,7 @@ export class Subject {
     const isRunnable = (): boolean => readFileSync(`/proc/${this.node.pid}/stat`, 'latin1').includes(') R ')
     const before = this.restless
     this.restless = 0
-    for (const endMs = Date.now() + patienceMs; Date.now() < endMs; ) {
+    for (const endMs = Date.now() + patienceMs; Date.now() < endMs;) {
       try {
         const beforeMs = busyMs()
         await delay(MOMENT_MS)

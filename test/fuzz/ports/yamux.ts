@@ -35,7 +35,7 @@ export class Yamux {
   async open(): Promise<Pipe> {
     const id = 2 * this.#streams.size + 1
     const pipe = new Pipe(async (bytes) => {
-      for (let at = 0; at < bytes.length && !pipe.isClosed; ) {
+      for (let at = 0; at < bytes.length && !pipe.isClosed;) {
         const piece = bytes.subarray(at, at + Math.min(stream.window, FRAME_MAX))
         at += piece.length
         stream.window -= piece.length

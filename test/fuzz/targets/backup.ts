@@ -33,7 +33,7 @@ function split(file: Uint8Array): { line: Uint8Array; frames: Frame[] } | null {
   const bytes = Buffer.from(file)
   const start = bytes.indexOf(10) + 1
   const frames: Frame[] = []
-  for (let at = start; at + HEAD_BYTES <= bytes.length; ) {
+  for (let at = start; at + HEAD_BYTES <= bytes.length;) {
     const type = bytes.readUInt8(at)
     const end = at + HEAD_BYTES + bytes.readUInt32BE(at + 1)
     if (type === END || end > bytes.length) break

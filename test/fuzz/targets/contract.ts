@@ -18,7 +18,7 @@ const SELF = UNL[0] as string
 /** What the contract reads, taken apart by the text of contract.md. */
 function readMessages(text: string): { sender: string; data: string }[] {
   const messages: { sender: string; data: string }[] = []
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const head = /^Length: (\d+)\nPubkey: ([0-9a-f]{64})\n\n/.exec(text.slice(at, at + 120))
     claim(head !== null, 'what the contract reads is no message')
     const start = at + head[0].length
@@ -111,7 +111,7 @@ export const contractTargets = [
         })
         line.start(() => stream)
         try {
-          for (const steps = new Steps(input); !steps.isOver && !isStopped; ) {
+          for (const steps = new Steps(input); !steps.isOver && !isStopped;) {
             const kind = steps.next() % 4
             const sender = UNL[steps.next() % 5] ?? hashHex('a stranger')
             const ordinal = wide(steps.next())
@@ -159,7 +159,7 @@ export const contractTargets = [
         const room = new EarlyPartyMessages({ senderMessages: 100, senderBytes: 200, totalBytes: 500 })
         const added = new Set<ReceivedNplMessage>()
         let taken = 0
-        for (const steps = new Steps(input); !steps.isOver; ) {
+        for (const steps = new Steps(input); !steps.isOver;) {
           const kind = steps.next() % 3
           const sender = UNL[steps.next() % 4] as string
           const seq = wide(steps.next())

@@ -21,7 +21,7 @@ const LIST = 'bids/7 {"price": 5, "by": "é"}\nbids/12/top [1,null]\nclosed "a\\
 /** All that a subscriber gets of a ledger. */
 function streamOf(ledger: LedgerEvents, patterns: string[], format: StreamFormat): Buffer {
   const parts: Buffer[] = []
-  for (let from: number | null = 0; from !== null; ) {
+  for (let from: number | null = 0; from !== null;) {
     const { bytes, cursor } = new Chunks().next(ledger, from, choose({ patterns, format }, ALL_TOPICS))
     parts.push(bytes)
     from = cursor.count

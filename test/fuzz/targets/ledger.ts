@@ -129,7 +129,7 @@ function encodeEdit(index: number, value: Uint8Array): Uint8Array {
 
 function applyEdits(template: Entries, names: readonly string[], input: Uint8Array): Entries {
   const entries: Entries = new Map(template)
-  for (let at = 0; at + 3 <= input.length; ) {
+  for (let at = 0; at + 3 <= input.length;) {
     const name = names[(input[at] as number) % names.length] as string
     const length = ((input[at + 1] as number) << 8) | (input[at + 2] as number)
     const value = input.slice(at + 3, at + 3 + length)

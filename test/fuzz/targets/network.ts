@@ -150,7 +150,7 @@ function makeRequestHost() {
 /** The frames in `bytes` by the text of network.md: a varint of at most 5 bytes, a kind, a body. */
 function readFrames(bytes: Uint8Array, maxBytes: number): { kind: number; size: number }[] {
   const frames: { kind: number; size: number }[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     let length = 0
     let read = 0
     for (let more = true; more; read++) {

@@ -221,7 +221,7 @@ async function makeJournal(): Promise<Uint8Array> {
 function splitJournal(bytes: Uint8Array): Uint8Array[] {
   const buffer = Buffer.from(bytes)
   const payloads: Uint8Array[] = []
-  for (let at = 0; at + JOURNAL_HEAD <= buffer.length; ) {
+  for (let at = 0; at + JOURNAL_HEAD <= buffer.length;) {
     const length = buffer.readUInt32BE(at + 4)
     payloads.push(buffer.subarray(at + JOURNAL_HEAD, at + JOURNAL_HEAD + length))
     at += JOURNAL_HEAD + length

@@ -60,7 +60,7 @@ it("finds a user's kept ledgers in both directions, a part at a time", async () 
     if ((await store.get(seq))?.ledger.inputs.some((input) => input.user === user)) expected.push(seq)
   for (const upwards of [true, false]) {
     const found: number[] = []
-    for (let from: number | null | undefined; from !== null; ) {
+    for (let from: number | null | undefined; from !== null;) {
       const { ledgers, next } = await searchLedgers(store, { user: user.slice(0, 8), from, upwards, count: 3 })
       found.push(...ledgers.map(({ seq }) => seq))
       from = next

@@ -85,7 +85,7 @@ describe('a validator that is alone', () => {
       const at = bytes.lastIndexOf('fe0100'.repeat(100), undefined, 'hex')
       if (name.endsWith('.ldb') && at >= 0) await writeFile(join(ledgers, name), bytes.fill(0, at, at + 300))
     }
-    for (let tables = 0; tables < 3; ) tables = await write('a')
+    for (let tables = 0; tables < 3;) tables = await write('a')
     await cluster.startAll()
     await node.waitFor('a new start', () => node.log().some(({ msg }) => msg.includes('cannot continue')))
     const { seq } = await node.waitFor('an answer', () => true)

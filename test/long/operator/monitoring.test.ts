@@ -281,7 +281,7 @@ async function compareLists(): Promise<void> {
   expect(outcomes).toContainEqual(['exit', 'failed', undefined])
   expect(outcomes).toContainEqual(['price tea', 'ok', '250'])
   const paged: RequestRow[] = []
-  for (let from: RequestsFound['next'] | undefined; from !== null; ) {
+  for (let from: RequestsFound['next'] | undefined; from !== null;) {
     const found: RequestsFound = await adminPost(watched.dir, '/v1/ledgers/requests', { from, count: 1 })
     paged.unshift(...found.requests)
     from = found.next

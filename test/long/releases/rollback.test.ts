@@ -151,7 +151,7 @@ async function appendIdleLedgers(dir: string, last: number): Promise<void> {
   const signer = new Signer((await loadConfig(dir)).keys)
   await withStoppedLedgers(dir, async (store) => {
     const run: ClosedLedger[] = []
-    for (let { header, hash } = store.tipLink(); header.seq < last; ) {
+    for (let { header, hash } = store.tipLink(); header.seq < last;) {
       const result = { ...header.result, outputsRoot: EMPTY_OUTPUTS_ROOT }
       header = {
         ...header,

@@ -99,7 +99,7 @@ it('refuses no read in a rolling upgrade, when idle or busy, or with one validat
   await expectAnswers('idle')
 
   const write = () => Promise.all(Array.from({ length: 20 }, () => writer.request('add')))
-  for (const endMs = performance.now() + 15_000; performance.now() < endMs; ) await write()
+  for (const endMs = performance.now() + 15_000; performance.now() < endMs;) await write()
   await expectAnswers('busy')
 
   await cluster.node(3).kill()

@@ -153,7 +153,7 @@ it('a group of reads gets no more than one budget, even if that is less than the
   const pause = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 160)'
   // A node that is held up may see a group's answers before its timer.
   let isEnded = false
-  for (let attempt = 1; attempt <= 10 && !isEnded; ) {
+  for (let attempt = 1; attempt <= 10 && !isEnded;) {
     await waitForGroups(user)
     const pid = (await read(user, 'return process.pid'))?.split(' ')[1]
     const once = `if (!("marks" in ledger)) globalThis.paused${attempt} ??= ${pause}`

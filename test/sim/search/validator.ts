@@ -129,7 +129,7 @@ export class Validator {
 
   #run(first: ConsensusEffect[]): void {
     this.#isRunning = true
-    for (let effects = first; ; ) {
+    for (let effects = first; ;) {
       if (this.#place.seq !== this.core.seq || this.#place.round !== this.core.round) {
         this.#place = { seq: this.core.seq, round: this.core.round }
         this.#around.entered?.(this)

@@ -79,7 +79,7 @@ export class LoadScenes {
   #burst(): void {
     const { burstMs, utilization } = this.#load
     const { clock, checks } = this.#stage
-    for (let leftMs = burstMs; leftMs > 0; ) {
+    for (let leftMs = burstMs; leftMs > 0;) {
       const ms = Math.min(leftMs, this.#drawMs())
       this.#users.send(ms)
       leftMs -= ms

@@ -123,7 +123,7 @@ const TICK_NS = BigInt(TICK_MS * 1_000_000)
 /** The disk takes them in any order. */
 function pagesOf({ at, bytes }: { at: number; bytes: Buffer }): DataChange[] {
   const pages: DataChange[] = []
-  for (let from = 0; from < bytes.length; ) {
+  for (let from = 0; from < bytes.length;) {
     const to = from + PAGE_BYTES - ((at + from) % PAGE_BYTES)
     pages.push({ at: at + from, bytes: bytes.subarray(from, to) })
     from = to

@@ -28,7 +28,7 @@ function* fieldsOf(bytes: Uint8Array): Generator<Field> {
       if (byte < 128) return value
     }
   }
-  for (let last: Field | undefined; at < bytes.length; ) {
+  for (let last: Field | undefined; at < bytes.length;) {
     const [tag, head] = [varint(), varint()]
     const number = tag >> 3
     const hasLength = (tag & 7) === 2

@@ -52,7 +52,7 @@ async function createGossip(maxBytes = Number.POSITIVE_INFINITY) {
       of.open(Number.POSITIVE_INFINITY)
       await Promise.resolve()
       const names: string[] = []
-      for (const rest = of.sent.sublist(); rest.byteLength > 0; ) {
+      for (const rest = of.sent.sublist(); rest.byteLength > 0;) {
         const length = (rest.get(0) & 0x7f) + (rest.get(0) < 0x80 ? 0 : rest.get(1) * 0x80)
         rest.consume(rest.get(0) < 0x80 ? 1 : 2)
         names.push(Buffer.from(rest.slice(0, length)).toString().split('.')[0] as string)

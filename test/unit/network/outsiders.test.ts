@@ -17,7 +17,7 @@ async function startServer(share: number) {
     socket.on('data', (chunk) => {
       bytes.set(port, (bytes.get(port) ?? 0) + chunk.length)
       // Work that follows from it.
-      for (const endMs = performance.now() + 5; performance.now() < endMs; );
+      for (const endMs = performance.now() + 5; performance.now() < endMs;);
     })
     sockets.set(port, socket)
     outsiders.add(socket)

@@ -13,7 +13,7 @@ const has = (ranges: KeptRange[], seq: number) => ranges.some(({ first, last }) 
 
 function drawRanges(random: Random): KeptRange[] {
   const ranges: KeptRange[] = []
-  for (let first = random.between(1, 20); first < 50; ) {
+  for (let first = random.between(1, 20); first < 50;) {
     const last = first + random.between(0, 15)
     ranges.push({ first, last })
     first = last + random.between(1, 15)

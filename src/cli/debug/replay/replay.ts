@@ -133,7 +133,7 @@ async function replayFrom(source: LedgerSource, options: ReplayOptions): Promise
 async function replayRange(options: OpenedOptions, workspace: Workspace): Promise<ReplayReport> {
   const { source, config, from, to, signal } = options
   const { states } = workspace
-  for (let start = await states.start(from, to); ; ) {
+  for (let start = await states.start(from, to); ;) {
     const replay = new Replay(options, workspace, { from: from ?? start, to })
     if (from === undefined && start > 1) replay.note(`ledgers before ${start} or their states are not kept here`)
     for await (const entry of readAgreed(source, { dir: config.dir, from: start, to, signal })) await replay.take(entry)

@@ -299,7 +299,7 @@ class Copy {
 
   async #store(fetched: Fetched[]): Promise<void> {
     const { pack, staging, local } = this.#parts
-    for (let i = 0; i < fetched.length; ) {
+    for (let i = 0; i < fetched.length;) {
       const { want, bytes } = fetched[i]!
       const file = this.#staged.get(want.path)
       const run = [bytes]

@@ -87,7 +87,7 @@ export function updateEntry(entry: Buffer, pages: readonly Part[]): Uint8Array {
 /** Cuts a part at the borders of pages. */
 export function cutIntoPages({ offset, bytes }: Part): Part[] {
   const pages: Part[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + PAGE_BYTES - ((offset + at) % PAGE_BYTES)
     pages.push({ offset: offset + at, bytes: at === 0 && end >= bytes.length ? bytes : bytes.subarray(at, end) })
     at = end

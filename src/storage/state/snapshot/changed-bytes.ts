@@ -97,7 +97,7 @@ function* operationsOfParts(
   for (const { offset: start, bytes } of parts) {
     // The snapshot's copy of a page is seldom in memory, and the write-back would wait for the disk at each.
     prefetchOld(path, start, bytes.length)
-    for (let at = start, end = Math.min(start + bytes.length, node.size); at < end; ) {
+    for (let at = start, end = Math.min(start + bytes.length, node.size); at < end;) {
       const offset = at % BLOCK_BYTES
       const data = bytes.subarray(at - start, Math.min(end, at - offset + BLOCK_BYTES) - start)
       yield { kind: 'block', index: (at - offset) / BLOCK_BYTES, offset, data }

@@ -96,7 +96,7 @@ export async function* readFrames(
 ): AsyncGenerator<Frame> {
   const read = readAhead(fd, readAt)
   const pacer = new Pacer()
-  for (let at = start; ; ) {
+  for (let at = start; ;) {
     const head = read(at, FRAME_HEAD_BYTES)
     if (head === undefined) return
     const length = head.readUInt32BE(0)
@@ -149,7 +149,7 @@ function decodeFrame(payload: Buffer, withRuns: boolean): Entry[] {
   if (head.kind === 'block') return [{ ...head, data: payload.subarray(headEnd) }]
   if (head.kind !== 'runs') return [head]
   const runs: Block[] = []
-  for (let at = headEnd; withRuns && at < payload.length; ) {
+  for (let at = headEnd; withRuns && at < payload.length;) {
     const end = at + RUN_HEAD_BYTES + payload.readUInt32BE(at + 6)
     const data = payload.subarray(at + RUN_HEAD_BYTES, end)
     runs.push({ kind: 'block', index: payload.readUInt32BE(at), offset: payload.readUInt16BE(at + 4), data })

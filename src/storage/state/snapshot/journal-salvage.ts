@@ -131,7 +131,7 @@ class DamagedJournal {
       else groups.push({ ...open, ...(!isCommitted && { base: mark.base }), end: start, root: mark.root, isCommitted })
       open = { start: end, base: mark.root, isWhole: true }
     }
-    for (let at = HEADER_BYTES; at < this.#size; ) {
+    for (let at = HEADER_BYTES; at < this.#size;) {
       for await (const { entries, end } of this.#frames(at)) {
         const [entry] = entries
         if (entry?.kind === 'commit' || entry?.kind === 'result') addMark(entry, at, end)

@@ -192,7 +192,7 @@ export class SnapshotJournal {
     const bytes = Buffer.from(this.#pending.subarray(0, this.#pendingBytes))
     this.#pendingBytes = 0
     // If this fails, the next try overwrites the torn mark.
-    for (let done = 0; done < bytes.length; ) done += fs.writeSync(this.#fd, bytes, done, undefined, at + done)
+    for (let done = 0; done < bytes.length;) done += fs.writeSync(this.#fd, bytes, done, undefined, at + done)
     this.#at += bytes.length
     this.#unsyncedMark = { at, bytes, isLost: false }
     this.#committed(root)

@@ -271,7 +271,7 @@ async function writeBlocks(fd: number, node: FileNode, first: number, blocks: Ui
   try {
     let at = start
     const isSmall = node.size <= BLOCK_BYTES
-    for (let rest = blocks; rest.length > 0; ) {
+    for (let rest = blocks; rest.length > 0;) {
       const count = isSmall ? fs.writevSync(fd, rest, at) : (await writev(fd, rest, at)).bytesWritten
       at += count
       rest = dropBytes(rest, count)

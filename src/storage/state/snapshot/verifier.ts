@@ -48,7 +48,7 @@ export class Verifier {
     const pacer = new Pacer()
     this.opened = []
     try {
-      for (let left = blocks; left > 0 && this.#path !== undefined; ) {
+      for (let left = blocks; left > 0 && this.#path !== undefined;) {
         const path = this.#path
         const file = findTracked(tracked, path)
         // A file with other stat data was changed by somebody, and the next scan reads it anyway.

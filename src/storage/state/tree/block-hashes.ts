@@ -97,7 +97,7 @@ export class BlockHashes {
     for (const { first, hashes } of runs) {
       const end = first + hashes.length / HASH_BYTES
       known += Math.max(0, end - Math.max(first, this.count))
-      for (let index = first; index < end; ) {
+      for (let index = first; index < end;) {
         const skipped = index % PIECE_HASHES
         const next = Math.min(end, index - skipped + PIECE_HASHES)
         const part = hashes.subarray((index - first) * HASH_BYTES, (next - first) * HASH_BYTES)

@@ -172,7 +172,7 @@ export function entriesOf<V>({ names, values }: Page<V>): [string, V][] {
 /** Binary search: returns the last index below `count` that passes, or 0. All passing indices must come first. */
 export function findLast(count: number, passes: (index: number) => boolean): number {
   let low = 0
-  for (let high = count - 1; low < high; ) {
+  for (let high = count - 1; low < high;) {
     const middle = (low + high + 1) >> 1
     if (passes(middle)) low = middle
     else high = middle - 1

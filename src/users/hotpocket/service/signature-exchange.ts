@@ -112,7 +112,7 @@ export class SignatureExchange {
     const isOpen = (): boolean =>
       !signal.aborted && !ended.aborted && this.#answers.get(name) === answer && source.isLive && !feed?.isRelayed
     try {
-      for (let seq = from; isOpen() && performance.now() < endMs; ) {
+      for (let seq = from; isOpen() && performance.now() < endMs;) {
         seq = Math.max(seq, source.newest - KEPT_LEDGERS)
         if (seq > source.newest) {
           await source.changes.next(endMs, ended)

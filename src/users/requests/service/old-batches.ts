@@ -88,7 +88,7 @@ export async function searchLedgers(
     if (timeMs <= expiryMs) low = middle
     else high = middle - 1
   }
-  for (let header = await ledgers.header(low); header !== null && !signal.aborted; ) {
+  for (let header = await ledgers.header(low); header !== null && !signal.aborted;) {
     const { seq, timeMs, taken } = header
     if (taken === undefined || taken.untilMs < expiryMs || timeMs + REQUEST_BATCH.lifeMs < expiryMs)
       return { status: 'expired' }

@@ -45,7 +45,7 @@ class Cursor {
 /** The fields of a message; null when the bytes are none. Numbers above 2^53 lose their low bits. */
 function parse(bytes: Uint8Array): Field[] | null {
   const fields: Field[] = []
-  for (const cursor = new Cursor(bytes); cursor.at < bytes.length; ) {
+  for (const cursor = new Cursor(bytes); cursor.at < bytes.length;) {
     const tag = cursor.varint()
     if (!(tag >= 8 && tag < 2 ** 32) || fields.length > MAX_FIELDS) return null
     const wire = tag % 8

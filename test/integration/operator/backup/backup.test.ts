@@ -740,7 +740,7 @@ describe('a file that is no good backup', () => {
     await writeBackup(node, fileOf('backup'))
     const bytes = await readFile(fileOf('backup'))
     const parts: Part[] = []
-    for (let spot = bytes.indexOf('\n') + 1; spot < bytes.length - 37; ) {
+    for (let spot = bytes.indexOf('\n') + 1; spot < bytes.length - 37;) {
       const length = bytes.readUInt32BE(spot + 1)
       parts.push({ type: bytes.readUInt8(spot), payload: bytes.subarray(spot + 5, spot + 5 + length) })
       spot += 5 + length

@@ -23,7 +23,7 @@ async function search({ ledgers, dir }: Awaited<ReturnType<typeof open>>): Promi
   const get = vi.spyOn(LedgerDb.prototype, 'get').mockClear()
   onTestFinished(() => get.mockRestore())
   const found: number[] = []
-  for (let from: RequestsFound['next'] | undefined; from !== null; ) {
+  for (let from: RequestsFound['next'] | undefined; from !== null;) {
     const { requests, next } = await searchRequests(ledgers, dir, { text: 'ask', from })
     found.push(...requests.map(({ ledger }) => ledger))
     from = next

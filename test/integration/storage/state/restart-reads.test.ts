@@ -118,7 +118,7 @@ describe('the scan after a rollback', NEEDS_LINUX, () => {
       const ctimeOf = () => fs.statSync(box.path('db'), { bigint: true }).ctimeNs
       const fd = fs.openSync(box.path('db'), 'r+')
       // Within the same tick, this would be a write amid the node's own.
-      for (const ctimeNs = ctimeOf(); ctimeOf() === ctimeNs; ) fs.writeSync(fd, 'outside', 7 * BLOCK_BYTES)
+      for (const ctimeNs = ctimeOf(); ctimeOf() === ctimeNs;) fs.writeSync(fd, 'outside', 7 * BLOCK_BYTES)
       fs.closeSync(fd)
     }
     const { run } = Scanner.prototype

@@ -49,7 +49,7 @@ function awaitClockTick(): void {
     fs.chmodSync(box.dir, 0o700)
     return fs.statSync(box.dir, { bigint: true }).ctimeNs
   }
-  for (const first = stamp(); stamp() === first; );
+  for (const first = stamp(); stamp() === first;);
 }
 
 /** Scans until everything that can be watched is watched. Returns the number of entries that are still checked. */

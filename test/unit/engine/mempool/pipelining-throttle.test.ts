@@ -138,7 +138,7 @@ describe('a user who does not wait for answers', () => {
     close(3)
     for (let round = 0; round < 10; round++) {
       const startMs = nowMs
-      for (let isIn = false; !isIn; ) {
+      for (let isIn = false; !isIn;) {
         send(1)
         // One who waits for answers, and a pipeline elsewhere whose ledgers are all that this part of the time has.
         isIn = close(...(nowMs % 300 === 0 ? [3, 4, 4] : [4, 4])).includes(1)

@@ -56,7 +56,7 @@ function open({ honest = 3, ledgerMs = 2000, tells = () => true, role = 'validat
       if (laggard.proposesAfterMs !== undefined) setTimeout(() => propose(LAGGARD, next), laggard.proposesAfterMs)
       const resumed: string[] = []
       for (const [index, node] of nodes.entries()) node.admit(next, () => resumed.push(keys[index] as string))
-      for (let proposed = 0; proposed < honest; ) {
+      for (let proposed = 0; proposed < honest;) {
         if (proposed < resumed.length) propose(resumed[proposed++] as string, next)
         else vi.advanceTimersToNextTimer()
       }

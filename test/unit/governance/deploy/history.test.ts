@@ -22,7 +22,7 @@ it('going back as advised never returns to a program that was left, and ends at 
     fc.property(fc.array(fc.constantFrom(...'oabcd')), (deployed) => {
       const hashes = ['o', ...deployed]
       const left = new Set(traceRollbacks(historyOf(hashes)).abandoned.keys())
-      for (let { before } = traceRollbacks(historyOf(hashes)); before !== undefined; ) {
+      for (let { before } = traceRollbacks(historyOf(hashes)); before !== undefined;) {
         left.add(hashes.at(-1) as string)
         expect(left).not.toContain(before)
         hashes.push(before)

@@ -130,7 +130,7 @@ it('lets one reply to each event take effect, whatever is forgotten, held back o
     const count = (id: string): number => chain.effects.filter((effect) => effect.startsWith(`${id} `)).length
     /** Ends with a pass over all events in which none is refused. */
     const runNode = async (): Promise<void> => {
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         const replies = new Replies(SEED, chain.view())
         isDone = true
         for (let at = 0; at < EVENTS.length && isDone; isDone &&= random() > 0.1) {

@@ -160,7 +160,7 @@ export class SettingsSearch {
 
   /** Profiles the program until no profiling run asks for more, and returns the last. */
   async #settle(): Promise<Profiled> {
-    for (let profiled = await this.#survey(this.#current); ; ) {
+    for (let profiled = await this.#survey(this.#current); ;) {
       this.#databaseLogs = profiled.survey?.databaseLogs ?? []
       const improved = (await this.#tryArguments(profiled)) ?? (await this.#tryGuesses(profiled))
       if (improved === null && !(await this.#adopt(this.#judge(profiled)))) return profiled
