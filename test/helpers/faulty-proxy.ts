@@ -128,7 +128,8 @@ class Relay {
     if (route !== 'events' || reply.statusCode !== 200) return void response.end(this.#forge(await buffer(reply)))
     const edit = this.#editor(
       (json) => response.write(`data: ${json}\n\n`),
-      () => response.socket?.end()
+      // Node.js 26 holds back this turn's writes, and an earlier end would drop them.
+      () => setImmediate(() => response.socket?.end())
     )
     createInterface({ input: reply })
       .on('error', () => {})
