@@ -31,7 +31,7 @@ export interface SocketGate {
 }
 
 /**
- * Fault: silent sockets use up libp2p's handshake slots and keep a listener from closing.
+ * Fault: silent sockets use up libp2p's handshake slots.
  * A failed accept ends the process, because the server of a WebSocket listener has no error listener.
  * Repair: every socket passes `gate`, which also times it out, and the server gets a listener.
  * Test: listeners.test.ts, half-open.test.ts, hostile.test.ts.

@@ -1,5 +1,5 @@
 /**
- * Patches the transport @libp2p/websockets, to bound the size of messages and to prevent leaked sockets and crashes.
+ * Patches the transport @libp2p/websockets, to bound the size of messages and to prevent leaked sockets.
  * The patches apply only to this node's sockets, not to those of a program that embeds it.
  * Test: websockets.test.ts.
  */
@@ -31,29 +31,6 @@ const LIBRARY = '@libp2p/websockets'
  */
 const LIMITS = { maxPayload: 1024 * 1024, maxFragments: 64, maxBufferedChunks: 4096 }
 
-/** This code may not be sent on the wire (RFC 6455, 7.4.1). */
-const ABNORMAL_CLOSURE = 1006
-
-/**
- * Fault: `abort()` closes with code 1006. A WebSocket refuses that code and stays open for ever.
- * Upstream: https://github.com/libp2p/js-libp2p/pull/3625
- * Repair: that code terminates the socket immediately.
- *
- * Fault: an accepted WebSocket gets no error listener, so an invalid frame of its peer ends the process.
- * Repair: every socket has a listener. ws closes the socket after an error.
- */
-class PeerSocket extends WebSocket {
-  constructor(...parameters: ConstructorParameters<typeof WebSocket>) {
-    super(...parameters)
-    this.on('error', () => {})
-  }
-
-  override close(code?: number, reason?: string | Buffer): void {
-    if (code === ABNORMAL_CLOSURE) this.terminate()
-    else super.close(code, reason)
-  }
-}
-
 interface DialSteps {
   signal: AbortSignal
   onProgress?: (event: Event) => void
@@ -66,7 +43,8 @@ interface Dialer {
 export function repairedWebSockets(
   mayUseProxy: (address: Multiaddr) => boolean = () => false
 ): (components: WebSocketsComponents) => Transport {
-  const create = webSockets()
+  // ../fairness/inbound-sockets.ts times each handshake, and may queue one for longer than the library would wait.
+  const create = webSockets({ inboundHandshakeTimeout: 0 })
   return (components) => {
     const transport = create(components)
     const dialer = internalsOf<Dialer>(LIBRARY, transport, ['_connect'])
@@ -82,8 +60,6 @@ export function repairedWebSockets(
 
 /**
  * Fault: a dial takes the global `WebSocket`, which Node.js 20 lacks, and which has no options for limits or names.
- * It fails with an event instead of an error, and an aborted dial leaves its socket open.
- * Upstream: https://github.com/libp2p/js-libp2p/pull/3625 for the open socket.
  * Repair: this function opens the socket.
  */
 async function connect(url: string, { signal, onProgress }: DialSteps, mayUseProxy: boolean): Promise<WebSocket> {
@@ -91,7 +67,9 @@ async function connect(url: string, { signal, onProgress }: DialSteps, mayUsePro
   const onStep = () => onProgress?.(new Event('websockets:open-connection'))
   const onProxyFailure = (error: unknown) => onProgress?.(new ProxyFailure(error))
   const createConnection = openSocket(url, signal, { onStep, onProxyFailure, mayUseProxy })
-  const socket = new PeerSocket(url, [], { ...LIMITS, perMessageDeflate: false, lookup, createConnection })
+  const socket = new WebSocket(url, [], { ...LIMITS, perMessageDeflate: false, lookup, createConnection })
+  // An invalid frame would end the process. ws closes the socket after an error.
+  socket.on('error', () => {})
   socket.binaryType = 'arraybuffer'
   try {
     await once(socket, 'open', { signal })
@@ -122,13 +100,12 @@ function abortOnFailure(upgrader: Upgrader): Upgrader {
 
 /**
  * Fault: a listener passes no options to its server, which then accepts messages of 100 MiB in thousands of fragments.
- * Repair: the server's options get our limits and our class of sockets.
+ * Repair: the server's options get our limits.
  */
 function limitAccepted(listener: Listener): Listener {
   const { wsServer } = internalsOf<{ wsServer: WebSocketServer }>(LIBRARY, listener, ['wsServer'])
-  const options = { ...LIMITS, WebSocket: PeerSocket }
   // ws would silently ignore options that it does not know.
-  Object.assign(internalsOf<Record<string, unknown>>('ws', wsServer.options, Object.keys(options)), options)
+  Object.assign(internalsOf<Record<string, unknown>>('ws', wsServer.options, Object.keys(LIMITS)), LIMITS)
   return listener
 }
 

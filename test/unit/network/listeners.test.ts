@@ -46,15 +46,6 @@ describe('unpatched, libp2p', () => {
     await expect(honest.node.dial(node.getMultiaddrs())).rejects.toThrow()
   })
 
-  it('neither times out nor closes a silent socket of a WebSocket listener', async () => {
-    const { listener, port } = await startStock([`${TCP}/ws`])
-    const [accepted] = await connectSilently(listener.server, port)
-    const closed = listener.close()
-    expect([accepted.timeout, accepted.destroyed]).toEqual([undefined, false])
-    accepted.destroy()
-    await closed
-  })
-
   it('lets a failed accept of a WebSocket listener end the process', async () => {
     const { listener } = await startStock([`${TCP}/ws`])
     expect(() => listener.server.emit('error', new Error('accept ENOMEM'))).toThrow('ENOMEM')

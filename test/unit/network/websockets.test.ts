@@ -116,21 +116,6 @@ describe('unpatched, @libp2p/websockets', () => {
     await expect(createBare(webSockets()).dial(await findFreePort())).rejects.toThrow('WebSocket is not')
   })
 
-  it('fails a dial with something that is not an error', async () => {
-    const failure = createBare(webSockets()).dial(await findFreePort())
-    await expect(failure).rejects.not.toBeInstanceOf(Error)
-  })
-
-  it('leaves the socket of an aborted dial open', async () => {
-    const { port, open } = await listen(createSilentServer())
-    const controller = new AbortController()
-    const dial = createBare(webSockets()).dial(port, controller.signal)
-    await until('the socket has arrived', () => open.size === 1)
-    controller.abort()
-    await expect(dial).rejects.toThrow()
-    expect(dialled[0]?.readyState).toBe(WebSocket.CONNECTING)
-  })
-
   it('leaves the socket of a failed handshake open', async () => {
     const { port } = await listen(createMuteWebSocketServer())
     const controller = new AbortController()
@@ -141,17 +126,6 @@ describe('unpatched, @libp2p/websockets', () => {
     await expect(dial).rejects.toThrow()
     await turn()
     expect([close.mock.calls, dialled[0]?.readyState]).toEqual([[], WebSocket.OPEN])
-  })
-
-  it('leaves the socket of an aborted connection open', async () => {
-    const { connection, socket } = await accept(webSockets())
-    connection.abort(new Error('cut'))
-    expect(socket.readyState).toBe(WebSocket.OPEN)
-  })
-
-  it('does not listen for the errors of an accepted socket', async () => {
-    const { socket } = await accept(webSockets())
-    expect(socket.listenerCount('error')).toBe(0)
   })
 
   it('takes a large message in many fragments', async () => {
