@@ -41,21 +41,14 @@ const COMPILED_IN = {
     ]
   },
   'sodium-native': {
-    version: '5.3.0',
+    version: '5.2.0',
     parts: [
       {
         name: 'libsodium',
-        version: '1.0.22',
+        version: '1.0.21',
         license: 'ISC AND BSD-2-Clause',
-        purl: 'pkg:github/jedisct1/libsodium@05de1ce',
+        purl: 'pkg:github/jedisct1/libsodium@79a59b7',
         texts: [keptText('libsodium')]
-      },
-      {
-        name: 'libnapish',
-        version: '8cbfe78',
-        license: 'Apache-2.0',
-        purl: 'pkg:github/holepunchto/libnapish@8cbfe78',
-        texts: []
       },
       {
         name: 'libjstl',
