@@ -23,7 +23,8 @@ func toJSON(value any) []byte {
 	check(encoder.Encode(value))
 	data := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 	// The walk is slow, so it runs only if the text shows that something may have been lost.
-	if bytes.Contains(data, []byte("{}")) || bytes.Contains(data, []byte(`\ufffd`)) {
+	// Go 1.27 writes the replacement character itself, and earlier versions its escape.
+	if bytes.Contains(data, []byte("{}")) || bytes.Contains(data, []byte("\ufffd")) || bytes.Contains(data, []byte(`\ufffd`)) {
 		refuseLossy(reflect.ValueOf(value))
 	}
 	if !utf8.Valid(data) {
