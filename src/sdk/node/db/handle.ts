@@ -11,8 +11,8 @@ import { FILE } from '../sqlite-driver.js'
 import { type Control, isOrdinary, type Ordinary, planOf, type Setting } from './plan.js'
 import type { DbSession } from './session.js'
 import { statementsOf } from './sql-text.js'
-import { callDriver, HandleStatement, type Owner } from './statement.js'
-import { type Callback, exactFunction, exactStep } from './values.js'
+import { HandleStatement, type Owner } from './statement.js'
+import { type Callback, callDriver, exactFunction, exactStep } from './values.js'
 
 /** Stands for a call of the driver that may write. */
 const FOREIGN_WRITE: Ordinary = { kind: 'write', sql: '', makesDirty: true }

@@ -15,6 +15,7 @@
 import { foldBytes, SQL_FOLD } from '../lists/fold.js'
 import type { Connection, DriverStatement } from '../sqlite-driver.js'
 import { EARLIER_CHANGES, KEPT_LIMITS, type Ordinary } from './plan.js'
+import { callDriver, narrow } from './values.js'
 
 /** Such a schema lets a request roll back the transaction, or keep it from committing. */
 const FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
@@ -147,6 +148,16 @@ export class Link {
     return `${this.ask('PRAGMA main.schema_version')} ${this.ask('PRAGMA temp.schema_version')}`
   }
 
+  /**
+   * Compiles a statement that reads integers as bigints. One that returns no rows needs this too: `run` also reads the
+   * connection's last rowid, and Node.js 26 throws, after the statement has run, if a number cannot hold that.
+   */
+  prepare(sql: string, ...options: unknown[]): DriverStatement {
+    const statement = this.connection.prepare(sql, ...options)
+    callDriver(statement, 'safeIntegers' in statement ? 'safeIntegers' : 'setReadBigInts', [true])
+    return statement
+  }
+
   /** Runs one of the library's own statements. */
   run(sql: string): void {
     this.#compiled(sql).run()
@@ -154,18 +165,18 @@ export class Link {
 
   /** Returns the first value of a query. */
   ask(sql: string): unknown {
-    return Object.values(this.#compiled(sql).get() ?? {})[0]
+    return narrow(Object.values(this.#compiled(sql).get() ?? {})[0])
   }
 
   beginRequest(): void {
     if (this.hasCounted && this.use === 'ledger') {
       // SQL has no other way to set `last_insert_rowid()` and `changes()` to 0.
       // Most requests insert nothing. But a view of a schema that is not plain may count the replaced rows.
-      if (!this.isPlain || this.#compiled(DELETE_NOTHING).run().lastInsertRowid !== 0) {
+      if (!this.isPlain || this.#compiled(DELETE_NOTHING).run().lastInsertRowid !== 0n) {
         this.run('REPLACE INTO temp.hp_counters(rowid) VALUES (0)')
         this.run(DELETE_NOTHING)
       }
-      this.#earlierChanges = this.#compiled('SELECT total_changes() AS count').get()?.count as number
+      this.#earlierChanges = this.ask('SELECT total_changes()') as number
       this.hasCounted = false
     }
     this.run('SAVEPOINT hp_0')
@@ -180,7 +191,7 @@ export class Link {
   #compiled(sql: string): DriverStatement {
     const known = this.#statements.get(sql)
     if (known !== undefined) return known
-    const statement = this.connection.prepare(sql)
+    const statement = this.prepare(sql)
     this.#statements.set(sql, statement)
     return statement
   }

@@ -106,7 +106,7 @@ export class DbSession {
   checkAttached(): void {
     const name = this.link.connection.prepare(FIND_SECOND_NAME).get()?.name
     if (name === undefined) return
-    this.link.connection.prepare('DETACH ?').run(name)
+    this.link.prepare('DETACH ?').run(name)
     throw new Error('ledger.db cannot attach its own file')
   }
 

@@ -9,7 +9,7 @@ import type { DriverStatement } from '../sqlite-driver.js'
 import type { Link } from './link.js'
 import { isOrdinary, keptPlanOf, type Ordinary, type Plan } from './plan.js'
 import type { DbSession } from './session.js'
-import { type Callback, narrow, toParameters } from './values.js'
+import { callDriver, narrow, toParameters } from './values.js'
 
 /** What a statement needs of its handle. */
 export interface Owner {
@@ -25,13 +25,6 @@ type Result = ReturnType<Statement<unknown>['run']>
 
 /** Stands in for the statements that the library runs itself. */
 const NOTHING: Ordinary = { kind: 'query', sql: 'SELECT 1 WHERE 0', isRoutine: true }
-
-/** Calls a method that only one of the drivers, or only some of its versions, may have. */
-export function callDriver(target: object, method: string, values: unknown[]): unknown {
-  const call = (target as Record<string, Callback | undefined>)[method]
-  if (call === undefined) throw new TypeError(`this driver of SQLite has no method ${method}`)
-  return call.apply(target, values)
-}
 
 export class HandleStatement<Row> implements Statement<Row> {
   readonly source: string
@@ -68,9 +61,7 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   #prepare(link: Link): DriverStatement {
-    const compiled = link.connection.prepare(link.admit(this.#ordinary), ...this.#options)
-    callDriver(compiled, 'safeIntegers' in compiled ? 'safeIntegers' : 'setReadBigInts', [true])
-    return compiled
+    return link.prepare(link.admit(this.#ordinary), ...this.#options)
   }
 
   #compile({ link }: DbSession): DriverStatement {

@@ -91,3 +91,10 @@ export function exactStep(step: Callback, keepsBigInts: boolean): Callback {
     step(total, ...(keepsBigInts ? values : values.map((value) => narrow(value))))
   return Object.defineProperty(wrapped, 'length', { value: step.length })
 }
+
+/** Calls a method that only one of the drivers, or only some of its versions, may have. */
+export function callDriver(target: object, method: string, values: unknown[]): unknown {
+  const call = (target as Record<string, Callback | undefined>)[method]
+  if (call === undefined) throw new TypeError(`this driver of SQLite has no method ${method}`)
+  return call.apply(target, values)
+}
