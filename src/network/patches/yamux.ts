@@ -11,9 +11,6 @@ import { boundFrames } from './yamux-frames.js'
 
 /** The members of a @libp2p/yamux 8 stream that this repair uses. */
 interface YamuxStream {
-  state: number
-  recvWindow: number
-  recvWindowCapacity: number
   sendWindowUpdate(): void
   getRTT(): number
   abort(error: Error): void
@@ -24,19 +21,17 @@ interface YamuxMuxer {
 }
 
 const LIBRARY = '@libp2p/yamux'
-const STREAM_NAMES = ['state', 'recvWindow', 'recvWindowCapacity', 'sendWindowUpdate', 'getRTT', 'abort'] as const
+const STREAM_NAMES = ['sendWindowUpdate', 'getRTT', 'abort'] as const
 
-/** StreamState.Established of @libp2p/yamux: the opening flags have been sent. */
-const ESTABLISHED = 3
 /** @libp2p/yamux doubles a window that is used up within this many round trips. */
 const GROWTH_ROUND_TRIPS = 4
 /** An allowance for processing, on top of the round trip. */
 const READING_MS = 4
 
 /**
- * Fault: @libp2p/yamux doubles a window at every frame that follows soon after another, however small. The round trip
- * that it compares with includes the queueing delay. On a slow link windows thus grow, and votes wait behind them.
- * Repair: a window is renewed when half of it is used, and grows only if that took less than the shortest round trip.
+ * Fault: @libp2p/yamux doubles a window that is half used within some round trips, and these include the queueing delay.
+ * On a slow link windows thus grow, and votes wait behind them.
+ * Repair: a window grows only if that took less than the shortest round trip.
  *
  * Fault: it sends a new stream's first window in a microtask. If the connection is closing, that throws, and ends the process.
  * Repair: a window that cannot be sent aborts its stream.
@@ -91,7 +86,6 @@ function repairStreams(muxer: StreamMuxer): StreamMuxer {
     }
     const send = stream.sendWindowUpdate.bind(stream)
     stream.sendWindowUpdate = () => {
-      if (stream.state === ESTABLISHED && stream.recvWindowCapacity * 2 > stream.recvWindow) return
       try {
         send()
       } catch (error) {

@@ -186,17 +186,6 @@ describe('unpatched, @libp2p/yamux', () => {
     expect(growWindow([20, 400, 800], 100, yamux)).toBeGreaterThan(256)
   })
 
-  it('grows a window to its limit with a few small frames', () => {
-    expect(windowAfterSmallFrames(yamux)).toBe(16 * KIB)
-  })
-
-  it('waits for a frame beyond every window', () => {
-    const { connection } = acceptStream(yamux)
-    connection.feed(dataHeader(2 ** 31))
-    connection.feed(Buffer.alloc(17 * KIB * KIB))
-    expect(connection.status).toBe('open')
-  })
-
   it('keeps every piece of a frame, and the whole chunk around it', () => {
     expect(buffersOfCutFrames(yamux)).toEqual(Array(1001).fill(64 * KIB))
   })
