@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import type { Socket } from 'node:net'
+import { type AddressInfo, connect, type Socket } from 'node:net'
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { gzipSync } from 'node:zlib'
@@ -24,6 +24,19 @@ const post = (body: string, ...headers: string[]) =>
   head('POST /v1/request', `Content-Length: ${body.length}`, ...headers) + body
 const statusesIn = (text: string) => [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, status]) => Number(status))
 const from = (address: string) => ({ ...ADD, headers: { 'X-Forwarded-For': address } })
+
+/** True if Node.js hands over the chunks of one read as one piece, as 26 does. Tiny ones then cost little, and pass. */
+async function joinsChunks(): Promise<boolean> {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1')
+  socket.write(`${head('POST /', 'Transfer-Encoding: chunked')}1\r\na\r\n1\r\nb\r\n`)
+  const piece = await new Promise<Buffer>((resolve) => server.on('request', (request) => request.once('data', resolve)))
+  socket.destroy()
+  server.close()
+  return piece.length > 1
+}
+const JOINS_CHUNKS = await joinsChunks()
 
 describe('shares', () => {
   it('count the one-time users of an address as one user, also behind a proxy', async () => {
@@ -130,7 +143,7 @@ describe('a body', () => {
     const { open, ask, node } = await startHttp({ limits: { messageBytes: 2000 } })
     const chunked = head('POST /v1/request', 'Transfer-Encoding: chunked')
     await open(`${chunked}7d1\r\n${'a'.repeat(2001)}\r\n`).hear(/^HTTP\/1.1 413/)
-    await open(chunked + '1\r\na\r\n'.repeat(1100)).hear(/too many chunks/)
+    if (!JOINS_CHUNKS) await open(chunked + '1\r\na\r\n'.repeat(1100)).hear(/too many chunks/)
     expect((await ask('/v1/request', { body: Buffer.alloc(4_000_000) })).status).toBe(413)
     expect(node.submitted).toEqual([])
   })
@@ -149,8 +162,8 @@ describe('a body', () => {
       mostPerTurn = Math.max(mostPerTurn, now - read)
       read = now
     }
-    expect(mostPerTurn).toBeLessThanOrEqual(2 * 65_536)
-    expect(await caller.closed).toMatch(/too many chunks/)
+    if (!JOINS_CHUNKS) expect(mostPerTurn).toBeLessThanOrEqual(2 * 65_536)
+    expect(await caller.closed).toMatch(JOINS_CHUNKS ? /^HTTP\/1.1 413/ : /too many chunks/)
   })
 
   it('that stalls or breaks off runs nothing, and frees its memory', async () => {
