@@ -34,7 +34,9 @@ export function openSocket(
     const socket = await (mayUseProxy ? connectOrTunnel(target, directly, signal, onProxyFailure) : directly(signal))
     onStep?.()
     if (!/^(wss|https):/i.test(url)) return socket
-    return layerOver(socket, connectTls({ servername: isIP(host) ? '' : host, ...options, socket }))
+    // Node.js 26 drops a request whose socket has unread bytes, as after a quick answer to the handshake. So that ends first.
+    const secure = connectTls({ servername: isIP(host) ? '' : host, ...options, socket })
+    return waitFor('secureConnect', layerOver(socket, secure), signal)
   }
   // The net module would take the path of the URL for that of a unix socket.
   const create = ({ path: _, ...options }: ClientRequestArgs, done: (error: Error | null, socket?: Socket) => void) =>
@@ -46,10 +48,15 @@ export function openSocket(
 async function connectDirectly(options: TcpNetConnectOpts, signal: AbortSignal, onLookup = () => {}): Promise<Socket> {
   signal.throwIfAborted()
   const socket = connect({ ...options, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_MS })
+  return waitFor('connect', socket.once('lookup', onLookup), signal)
+}
+
+/** Destroys the socket if it fails or is aborted before the event. */
+async function waitFor(event: 'connect' | 'secureConnect', socket: Socket, signal: AbortSignal): Promise<Socket> {
   // The caller's own listener comes a moment after the connection.
-  socket.once('lookup', onLookup).on('error', () => {})
+  socket.on('error', () => {})
   try {
-    await once(socket, 'connect', { signal })
+    await once(socket, event, { signal })
     return socket
   } catch (error) {
     socket.destroy()
