@@ -205,6 +205,7 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
         const exact = `5, -0.5, 2 ** 53 - 1, 2n ** 53n, 2n ** 53n + 1n, -(2n ** 63n), 1e300, Infinity, '\\ufeffä😀', null`
         const store = (value: string) => `db.prepare('insert into t values (?)').run(${value})`
         const refused = ['NaN', "'\\ud800'", '2n ** 63n', 'new Date(0)', 'new ArrayBuffer(1)', 'new Map()', '[NaN]']
+        refused.push('true', '[false]', ...(name === 'node:sqlite' ? ['undefined', '[undefined]'] : []))
         const answers = await start(TABLE).run(
           `const values = [${exact}]
            for (const value of values) ${store('value')}

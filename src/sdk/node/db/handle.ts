@@ -174,6 +174,10 @@ export class Handle implements Database {
     return this.#setInDriver(name, 'table', [name, definition])
   }
 
+  createModule(name: string, definition: unknown): void {
+    this.#setInDriver(name, 'createModule', [name, definition])
+  }
+
   loadExtension(...values: unknown[]): this {
     return this.#setInDriver(values.join(' '), 'loadExtension', values)
   }

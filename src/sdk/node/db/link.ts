@@ -39,6 +39,8 @@ export class Link {
   readonly commitsEach: boolean
   /** True if the driver reads text only up to a zero, as that of Node.js 22 does. */
   readonly cutsText: boolean
+  /** True for `node:sqlite`, and false for better-sqlite3. */
+  readonly isBuiltin: boolean
   /** True if the schema lets the connection serve several ledgers or reads. */
   readonly isPlain: boolean
   /** False if the connection must not outlast its execution. */
@@ -60,6 +62,7 @@ export class Link {
   constructor(connection: Connection, use: Use, seconds: number) {
     this.connection = connection
     this.use = use
+    this.isBuiltin = connection.unsafeMode === undefined
     connection.function('current_date', () => this.#now.date)
     connection.function('current_time', () => this.#now.time)
     connection.function('current_timestamp', () => `${this.#now.date} ${this.#now.time}`)

@@ -11,6 +11,7 @@ const LONE_SURROGATE = /\p{Surrogate}/u
 /** What this file needs to know of a connection. */
 interface Link {
   readonly cutsText: boolean
+  readonly isBuiltin: boolean
 }
 
 export type Callback = (...values: unknown[]) => unknown
@@ -24,6 +25,10 @@ export function checkSurrogates(text: string): void {
 
 function toValue(value: unknown, link: Link): unknown {
   if (Number.isNaN(value)) throw new RangeError('SQLite cannot hold NaN')
+  // Node.js 26 would store these as NULL, 0 or 1, and so disagree with Node.js 24.
+  if (link.isBuiltin && (value === undefined || typeof value === 'boolean')) {
+    throw new TypeError(`SQLite cannot hold ${value}: give null, or a number`)
+  }
   if (typeof value !== 'string') return ArrayBuffer.isView(value) && value.byteLength === 0 ? NO_BYTES : value
   checkSurrogates(value)
   if (value.includes('\0') && link.cutsText) {
@@ -80,7 +85,7 @@ export function narrow(value: unknown): unknown {
 /** Gives a function of the contract its arguments as rows have them. */
 export function exactFunction(compute: Callback, keepsBigInts: boolean, link: () => Link): Callback {
   const wrapped: Callback = (...values) =>
-    toValue(compute(...(keepsBigInts ? values : values.map((value) => narrow(value)))), link())
+    toValue(compute(...(keepsBigInts ? values : values.map((value) => narrow(value)))) ?? null, link())
   // The drivers tell SQLite this number of arguments.
   return Object.defineProperty(wrapped, 'length', { value: compute.length })
 }
