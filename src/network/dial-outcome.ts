@@ -16,7 +16,7 @@ const CAUSES = [
   ['no-answer', /ETIMEDOUT|EHOSTUNREACH|no answer|timed? ?out|Could not connect to/i],
   ['no-route', /ENETUNREACH|EADDRNOTAVAIL|EAFNOSUPPORT/],
   ['certificate', /certificate/i],
-  ['not-a-node', /Unexpected server response|Parse Error|SSL routines/]
+  ['not-a-node', /Unexpected server response|Parse Error|EPROTO/]
 ] as const
 
 /** `proxy-failed`: there is no direct path, and none through the proxy. `broken-off`: any other failure before hello was complete. */

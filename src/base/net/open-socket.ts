@@ -34,29 +34,35 @@ export function openSocket(
     const socket = await (mayUseProxy ? connectOrTunnel(target, directly, signal, onProxyFailure) : directly(signal))
     onStep?.()
     if (!/^(wss|https):/i.test(url)) return socket
-    // Node.js 26 drops a request whose socket has unread bytes, as after a quick answer to the handshake. So that ends first.
-    const secure = connectTls({ servername: isIP(host) ? '' : host, ...options, socket })
-    return waitFor('secureConnect', layerOver(socket, secure), signal)
+    return layerOver(socket, connectTls({ servername: isIP(host) ? '' : host, ...options, socket }))
   }
   // The net module would take the path of the URL for that of a unix socket.
   const create = ({ path: _, ...options }: ClientRequestArgs, done: (error: Error | null, socket?: Socket) => void) =>
-    void open(options as TcpNetConnectOpts).then((socket) => done(null, socket), done)
+    void open(options as TcpNetConnectOpts).then((socket) => done(null, asUnused(socket)), done)
   // The http module documents the callback, but the types of ws omit it.
   return create as unknown as typeof connect
+}
+
+/**
+ * Node.js 26 drops a request if its socket has unread bytes, lest it take an earlier response for its own. It exempts only
+ * a socket that is still connecting. Ours is connected but unused, and its unread bytes are those of the TLS handshake.
+ * No option turns the check off, so it is hidden until the request has the socket. A reused socket is checked again.
+ */
+function asUnused(socket: Socket): Socket {
+  const handle = Reflect.get(socket, '_handle') as { hasPendingRead?: () => boolean } | null
+  if (handle === null) return socket
+  handle.hasPendingRead = () => false
+  setImmediate(() => delete handle.hasPendingRead)
+  return socket
 }
 
 async function connectDirectly(options: TcpNetConnectOpts, signal: AbortSignal, onLookup = () => {}): Promise<Socket> {
   signal.throwIfAborted()
   const socket = connect({ ...options, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_MS })
-  return waitFor('connect', socket.once('lookup', onLookup), signal)
-}
-
-/** Destroys the socket if it fails or is aborted before the event. */
-async function waitFor(event: 'connect' | 'secureConnect', socket: Socket, signal: AbortSignal): Promise<Socket> {
   // The caller's own listener comes a moment after the connection.
-  socket.on('error', () => {})
+  socket.once('lookup', onLookup).on('error', () => {})
   try {
-    await once(socket, event, { signal })
+    await once(socket, 'connect', { signal })
     return socket
   } catch (error) {
     socket.destroy()

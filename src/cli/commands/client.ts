@@ -101,7 +101,7 @@ function connectCaller(urls: string[], options: ClientOptions): Promise<HotPocke
 }
 
 /** OpenSSL's error for an answer in plain text. A semicolon separates the failures of several nodes. */
-const NOT_TLS = /\w+:error:\w+:SSL routines:[^;]*(?:wrong version number|packet length too long)[^;]*/g
+const NOT_TLS = /write EPROTO [^;]*(?:wrong version number|packet length too long)[^;]*/g
 
 async function dial<Client>(options: ClientOptions, open: (user: QuorumOptions) => Promise<Client>): Promise<Client> {
   const { recovery, network } = options

@@ -29,7 +29,7 @@ export function adviseOnAddress(address: string, failure: string): string {
     return `port 443 usually needs TLS, so try ${instead(transport.replace(/(\/ws)?$/, '/wss'))}`
   if (gotThrough && /\/tcp\/\d+$/.test(transport))
     return `the address lacks /ws, which a node's usual port needs, so try ${instead(`${transport}/ws`)}`
-  if (gotThrough && /SSL routines|before secure TLS/.test(failure))
+  if (gotThrough && /EPROTO|before secure TLS/.test(failure))
     return `that port does not answer with TLS, so try ${instead(transport.replace(/\/(wss|tls\/ws)$/, '/ws'))}`
   // A node that is very busy ends a handshake that takes too long.
   if (outcome === 'broken-off')

@@ -69,5 +69,5 @@ it('client suggests ws:// for a port without TLS', async () => {
   const url = `wss://127.0.0.1:${(server.address() as AddressInfo).port}`
   const { code, err } = await callCli(['client', url, '--send', 'x'])
   expect([code, err]).toEqual([3, expect.stringMatching(/try ws:\/\/ instead: is a node running there/)])
-  expect(err).not.toContain('SSL routines')
+  expect(err).not.toContain('EPROTO')
 })

@@ -14,8 +14,8 @@ const lookup: LookupFunction = (_name, _options, done) =>
     { address: '127.0.0.1', family: 4 }
   ])
 
-function open(options: object, signal = new AbortController().signal, url = 'ws://node.example'): Promise<Socket> {
-  const create = openSocket(url, signal, { mayUseProxy: false })
+function open(options: object, signal = new AbortController().signal): Promise<Socket> {
+  const create = openSocket('ws://node.example', signal, { mayUseProxy: false })
   return new Promise((resolve, reject) => {
     const done = (error: unknown, socket: Socket) => (error ? reject(error) : resolve(socket))
     Reflect.apply(create, null, [{ host: 'node.example', lookup, ...options }, done])
@@ -41,18 +41,6 @@ it('gives up with the reason of an abort', async () => {
   await expect(opening).rejects.toThrow('enough')
 })
 
-it('closes its socket if it is aborted within the TLS handshake', async () => {
-  const server = createServer().listen(0, '127.0.0.1')
-  onTestFinished(() => void server.close())
-  await once(server, 'listening')
-  const dial = new AbortController()
-  const opening = open({ port: (server.address() as AddressInfo).port }, dial.signal, 'wss://node.example')
-  const [accepted] = await once(server, 'connection')
-  await once(accepted, 'data')
-  dial.abort(new Error('enough'))
-  await Promise.all([expect(opening).rejects.toThrow('enough'), once(accepted, 'close')])
-})
-
 it(
   'serves a request over TLS if the server answers while this process is busy',
   needs('openssl', hasOpenssl),
@@ -67,7 +55,7 @@ it(
     const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300)
     const steps = { mayUseProxy: false, onStep: () => queueMicrotask(block) }
     const createConnection = openSocket(url, new AbortController().signal, steps) as never
-  const request = get(url, { ca: cert, createConnection })
+    const request = get(url, { ca: cert, createConnection })
     const [response] = await once(request, 'response')
     expect(response.resume().statusCode).toBe(200)
   }
