@@ -63,7 +63,12 @@ export const abiOf = async (node: string): Promise<string> =>
 /** Returns a folder node_modules that holds better-sqlite3, compiled for `node`. */
 export async function installBetterSqlite(node = process.execPath): Promise<string> {
   const dir = await installOnce(`better-sqlite3-${await abiOf(node)}`, async (cwd) => {
-    const manifest = { dependencies: { 'better-sqlite3': '12.4.1' }, allowScripts: { 'better-sqlite3': true } }
+    // Version 13 does not run on Node.js 20, and a test changes from there to 24 with one version.
+    const isNewest = Number.parseInt((await run(node, ['-p', 'process.versions.node'])).stdout, 10) >= 26
+    const manifest = {
+      dependencies: { 'better-sqlite3': isNewest ? '13.3.0' : '12.11.1' },
+      allowScripts: { 'better-sqlite3': true }
+    }
     await writeFile(join(cwd, 'package.json'), JSON.stringify(manifest))
     // An npmrc may name the headers of another Node.js than the one that runs the tests.
     const prefix = join(node, '../..')
