@@ -117,7 +117,8 @@ describe('a library gets agreed bytes', TRACED, () => {
       'gpg',
       'export GNUPGHOME=$TMPDIR; gpg --batch --passphrase "" --quick-gen-key a future-default; gpg -a --export'
     ],
-    ['libstdc++', 'g++', 'test -e a.out || g++ ../bin/device.cc; ./a.out']
+    // The sandbox would not show a compiler below /opt.
+    ['libstdc++', '/usr/bin/g++', 'test -e a.out || /usr/bin/g++ ../bin/device.cc; ./a.out']
   ] as const)
     it(library, installed(tool), async () => {
       const run = async () => {
