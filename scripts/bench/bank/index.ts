@@ -26,6 +26,7 @@ import {
   type Start,
   SUBJECT
 } from './results.js'
+import { RETURN } from './return.js'
 import { DELAY_MS, MAIN_ROWS, RIVALS, type Rival, ROW_NAMES, type RowName, rowOf, type Scene } from './rows.js'
 import { measureStart, type Plan } from './start.js'
 
@@ -50,7 +51,7 @@ const USAGE = `usage: npm run bench bank -- [options]
   --accounts N    of the bank on ledger.state, and of CometBFT's bank (default: 100000)
   --window N      transfers that each of a bank's 50 users keeps under way (default: 64)
   --users N       in the rows crowd and http, where each has one transfer under way (default: 800)
-  --rate N        transfers a second in the row return, for all alike (default: half of each one's capacity)
+  --rate N        transfers a second in the row return, for all alike (default: ${RETURN.rate})
   --cache DIR     keeps the rivals' programs and the filled databases (default: ~/.cache/hp-p2p-bench)`
 
 /** The options that change what is measured. */
@@ -63,7 +64,7 @@ const METHOD = {
   accounts: { type: 'string', default: '100000' },
   window: { type: 'string', default: '64' },
   users: { type: 'string', default: '800' },
-  rate: { type: 'string', default: '0' }
+  rate: { type: 'string', default: String(RETURN.rate) }
 } as const
 
 const { values } = parseOptions(USAGE, {
@@ -99,7 +100,7 @@ const method = {
   size: readCount(values.nodes, 'nodes', losesNode ? SPARING_NODES_MIN : 1),
   delayMs: readCount(values.delay, 'delay', 1),
   users: readCount(values.users, 'users', 1),
-  rate: readCount(values.rate, 'rate', 0),
+  rate: readCount(values.rate, 'rate', 1),
   scale: readScale(values.scale),
   warmUpScale: readScale(values['warm-up'], 'warm-up')
 }

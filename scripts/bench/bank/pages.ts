@@ -21,7 +21,7 @@ export const CHART_FILE = 'docs/pictures/bank.svg'
 const BANK = 'comet-bank'
 const STORE = 'cometbft'
 const README_ROWS = MAIN_ROWS.filter((row) => !['reads-200', 'next-down', 'paused-delay'].includes(row))
-const RETURNING = `The validator that catches up was down for ${RETURN.awayS} s, at ${100 * RETURN.load} % of its network's capacity.`
+const RETURNING = `The validator that catches up was down for ${RETURN.awayS} s, under ${RETURN.rate} transfers a second.`
 const MARKED = /(<!-- `npm run bench publish` writes this part\. -->\n).*?(<!-- End of the written part\. -->)/s
 
 /** Returns a contender's summary, if it rests on enough starts. */

@@ -2,7 +2,8 @@
  * A validator returns to a busy network, in the same way for every contender.
  *
  * Each validator has the same share of a core, together with its application. Without that, the returning one would
- * take the CPU from the others, which no separate machine can. The load is a share of the network's own capacity.
+ * take the CPU from the others, which no separate machine can. All contenders get the same load,
+ * so that each returning validator has missed as many transfers.
  *
  * The figure owes nothing to a node's own verdict: it compares the blocks that two nodes have executed. It counts only
  * if the users still get their answers once another validator is down, which needs the votes of the returned one.
@@ -14,7 +15,7 @@ import { type Cluster, connectInTurn, type User } from '../rival/cluster.js'
 import { drawArrivals, offer } from './arrivals.js'
 import type { Network, Player, Turn } from './contest.js'
 
-export const RETURN = { cores: 0.3, load: 0.5, awayS: 30 }
+export const RETURN = { cores: 0.3, rate: 150, awayS: 30 }
 
 const USERS = 400
 /** Only the first nodes have users, because the last two are killed. */
@@ -79,7 +80,7 @@ async function measure(
   shares.limitEach(RETURN.cores)
   const { count, seconds } = await loads.burst(users, CAPACITY_MS, 1)
 
-  const arrivals = drawArrivals(round, rate || (RETURN.load * count) / seconds, ARRIVALS_MS)
+  const arrivals = drawArrivals(round, rate, ARRIVALS_MS)
   const over = new AbortController()
   const offeredMs = performance.now()
   const [waits, { startMs, caughtUpMs, killMs }] = await Promise.all([

@@ -13,7 +13,7 @@ export type Rival = (typeof RIVALS)[number]
 
 /**
  * @param users the size of a crowd in which each user has one transfer under way
- * @param rate the transfers a second during a return, or 0 for half of the network's capacity
+ * @param rate the transfers a second during a return
  */
 export type Load = (network: Network, users: number, rate: number) => Player
 
