@@ -6,6 +6,7 @@ import contextlib
 import http.client
 import io
 import socket
+import sys
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -16,6 +17,8 @@ _LEAST_BYTES_PER_SECOND = 1000
 # TCP needs this many seconds to repair repeated losses on the slowest link.
 _GAP_MOST = 30
 _PIECE_BYTES = 16 * 1024
+# A Python that was built for old kernels, as conda's is, lacks the name. Linux has known the number since 3.12.
+_NOTSENT_LOWAT = 25 if sys.platform == "linux" else getattr(socket, "TCP_NOTSENT_LOWAT", None)
 
 
 class _Timed(io.RawIOBase):
@@ -63,8 +66,9 @@ class _Transfer:
 
     def pieces_of(self, body: bytes) -> Iterator[bytes]:
         # The kernel would otherwise take megabytes at once, and their journey would look like the node's silence.
-        with contextlib.suppress(AttributeError, OSError):
-            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _PIECE_BYTES)
+        if _NOTSENT_LOWAT is not None:
+            with contextlib.suppress(OSError):
+                self._socket.setsockopt(socket.IPPROTO_TCP, _NOTSENT_LOWAT, _PIECE_BYTES)
         for at in range(0, len(body), _PIECE_BYTES):
             piece = body[at : at + _PIECE_BYTES]
             yield piece
