@@ -44,7 +44,7 @@ export function openSocket(
 }
 
 /**
- * Node.js 26 drops a request if its socket has unread bytes, lest it take an earlier response for its own. It exempts only
+ * Node.js 26 drops a request if its socket has unread bytes, because they could be an earlier response. It exempts only
  * a socket that is still connecting. Ours is connected but unused, and its unread bytes are those of the TLS handshake.
  * No option turns the check off, so it is hidden until the request has the socket. A reused socket is checked again.
  */

@@ -2,7 +2,7 @@
  * Replaces the frame decoder of the stream multiplexer yamux, so that a peer cannot exhaust this node's memory or time.
  *
  * Fault: the decoder of @libp2p/yamux keeps each piece of a frame apart, together with the whole chunk around it.
- * Repair: `Splitter` replaces the decoder. As there, a frame beyond the largest window aborts the connection.
+ * Repair: `Splitter` replaces the decoder. It too aborts the connection at a frame beyond the largest window.
  *
  * Fault: it bounds only the streams that are open. A peer who resets each one at once opens 170,000 in one turn of the event
  * loop, which takes half a minute. Pings have no bound either.
