@@ -1,3 +1,5 @@
+import { CodedError } from '../util/coded-error.js'
+
 export type DirectoryErrorCode =
   /** A node holds the lock. */
   | 'already-running'
@@ -8,13 +10,6 @@ export type DirectoryErrorCode =
   | 'failed'
 
 /** This process may not work on a node's directory. The message says why, and what to do. */
-export class DirectoryError extends Error {
+export class DirectoryError extends CodedError<DirectoryErrorCode> {
   override readonly name = 'DirectoryError'
-
-  constructor(
-    readonly code: DirectoryErrorCode,
-    message: string
-  ) {
-    super(message)
-  }
 }

@@ -1,3 +1,5 @@
+import { orElse } from './thrown.js'
+
 /** The rest of a sentence that begins with the file's name. */
 export const NOT_UTF8 = 'is not UTF-8 text, perhaps UTF-16 or Latin-1: save it as UTF-8'
 
@@ -5,9 +7,5 @@ export const NOT_UTF8 = 'is not UTF-8 text, perhaps UTF-16 or Latin-1: save it a
 export function decodeSavedText(bytes: Uint8Array): string | null {
   // UTF-16 without its mark would pass for UTF-8 with a zero after each letter.
   if (bytes.includes(0)) return null
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
-  } catch {
-    return null
-  }
+  return orElse(() => new TextDecoder('utf-8', { fatal: true }).decode(bytes), null)
 }

@@ -30,11 +30,7 @@ const CAUSES_MAX = 8
 
 /** `String` throws for an object without a prototype, and the handler of last resort must not throw. */
 function textOf(thrown: unknown): string {
-  try {
-    return String(thrown)
-  } catch {
-    return 'a value without a text'
-  }
+  return orElse(() => String(thrown), 'a value without a text')
 }
 
 /** Returns `fallback` if `work` throws, for whatever reason. */

@@ -6,7 +6,7 @@
 import { constants } from 'node:os'
 import { type Binders, bindFcntl, type CLibrary, systemError } from './binding.js'
 import { CONSTANTS, POSIX } from './constants.js'
-import { type Pair, SocketEnds } from './socket-ends.js'
+import { openPair, type Pair, SocketEnds } from './socket-ends.js'
 import type { MessageSocket, Received, Sent } from './types.js'
 
 const { EINTR, EAGAIN, ENOBUFS, EPIPE, ECONNRESET } = constants.errno
@@ -159,8 +159,7 @@ function bindSocketPair(c: CLibrary, type: number): (queueBytes: number) => Pair
 function bindOpenPair(c: CLibrary): (open: (fds: number[]) => number) => Pair {
   const fcntl = bindFcntl(c)
   return (open) => {
-    const fds: Pair = [-1, -1]
-    if (open(fds) !== 0) throw systemError('no descriptors for the contract', c.errno())
+    const fds = openPair(c, open)
     for (const fd of fds) fcntl(fd, POSIX.F_SETFD, POSIX.FD_CLOEXEC)
     return fds
   }

@@ -1,6 +1,13 @@
 import { closeSync } from 'node:fs'
+import { type CLibrary, systemError } from './binding.js'
 
 export type Pair = [number, number]
+
+export function openPair(c: CLibrary, open: (fds: number[]) => number): Pair {
+  const fds: Pair = [-1, -1]
+  if (open(fds) !== 0) throw systemError('no descriptors for the contract', c.errno())
+  return fds
+}
 
 /** Owns both ends of a socket pair, and closes each only once: a closed descriptor's number may have been reused. */
 export class SocketEnds {

@@ -7,7 +7,7 @@
 import { constants } from 'node:os'
 import { type Binders, type CLibrary, systemError } from './binding.js'
 import { LINUX, POSIX } from './constants.js'
-import { SocketEnds } from './socket-ends.js'
+import { openPair, SocketEnds } from './socket-ends.js'
 
 const { AF_UNIX, SOCK_STREAM, POLLIN, SHUT_WR } = POSIX
 const { EINTR, EAGAIN, EPIPE, ECONNRESET } = constants.errno
@@ -127,10 +127,4 @@ function bindIsOver(c: CLibrary): (fd: number) => boolean {
 function bindSocketPair(c: CLibrary, type: number): () => [number, number] {
   const socketpair = c.func('int socketpair(int domain, int type, int protocol, _Out_ int *fds)')
   return () => openPair(c, (fds) => socketpair(AF_UNIX, type | CLOEXEC, 0, fds))
-}
-
-function openPair(c: CLibrary, open: (fds: number[]) => number): [number, number] {
-  const fds = [-1, -1]
-  if (open(fds) !== 0) throw systemError('no descriptors for the contract', c.errno())
-  return [fds[0] as number, fds[1] as number]
 }

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { orElse } from '../thrown.js'
 
 let known: number | null = null
 
@@ -10,12 +11,9 @@ export function openFilesMax(): number {
 
 /** Returns null on a system without Linux's /proc. */
 function readFromProc(): number | null {
-  try {
-    const soft = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1]
-    return soft === undefined ? null : Number(soft)
-  } catch {
-    return null
-  }
+  const limits = orElse(() => readFileSync('/proc/self/limits', 'latin1'), '')
+  const soft = /^Max open files +(\d+)/m.exec(limits)?.[1]
+  return soft === undefined ? null : Number(soft)
 }
 
 /** A report takes milliseconds, and resolves the remote name of every open connection. Read it early, while there are few. */
