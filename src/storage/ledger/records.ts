@@ -70,16 +70,13 @@ export class LedgerTable {
     const link = this.#read(seq)
     // The caller may stop before this record.
     link.catch(() => {})
-    return () => this.record(seq, link)
-  }
-
-  /** Exact bytes of the whole record. */
-  async record(seq: number, link = this.#read(seq)): Promise<Uint8Array | null> {
-    const found = await link
-    if (found === null) return null
-    const { users, inputs } = await this.#bodyOf(found.entry.header)
-    const parts = decodeRecordParts(found.bytes)
-    return encodeRecordParts({ ...parts, body: Buffer.concat([users.bytes, inputs.bytes]) })
+    return async () => {
+      const found = await link
+      if (found === null) return null
+      const { users, inputs } = await this.#bodyOf(found.entry.header)
+      const parts = decodeRecordParts(found.bytes)
+      return encodeRecordParts({ ...parts, body: Buffer.concat([users.bytes, inputs.bytes]) })
+    }
   }
 
   /** Exact bytes of the record without its body. */

@@ -12,6 +12,7 @@ import {
 } from '../../base/codec/index.js'
 import type { History } from '../../base/model/history.js'
 import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../../base/model/index.js'
+import { Changes } from '../../base/util/collections/index.js'
 import { durationMs, isDuration } from '../../base/util/duration.js'
 import { Mutex } from '../../base/util/mutex.js'
 import { STORAGE_FORMAT } from '../../base/util/storage-format.js'
@@ -108,8 +109,7 @@ export class LedgerStore extends LedgerReader {
   /** The last ledger that this process has appended. */
   #appended: Hash | null = null
   #closing: Promise<void> | null = null
-  /** The callers of `nextAppend`. */
-  readonly #awaiting = new Set<() => void>()
+  readonly #appends = new Changes()
 
   private constructor(db: LedgerDb, options: LedgerStoreOptions) {
     super(db, new LedgerTable(db), new NamedRecoveries(options.recoveries, options.recoveriesError))
@@ -319,7 +319,7 @@ export class LedgerStore extends LedgerReader {
       chain.tip = { header: ledger.header, hash: ledger.hash }
       this.#appended = ledger.hash
     })
-    for (const wake of this.#awaiting) wake()
+    this.#appends.notify()
     this.#pruneLater(run.length)
     if (this.#pruning.isIdle) this.#reclaimer?.wake()
   }
@@ -358,15 +358,7 @@ export class LedgerStore extends LedgerReader {
 
   /** Resolves once another ledger is appended, or after `mostMs`. */
   async nextAppend(mostMs: number): Promise<void> {
-    await new Promise<void>((resolve) => {
-      const wake = (): void => {
-        clearTimeout(timer)
-        this.#awaiting.delete(wake)
-        resolve()
-      }
-      const timer = setTimeout(wake, mostMs)
-      this.#awaiting.add(wake)
-    })
+    await this.#appends.next(performance.now() + mostMs)
   }
 
   /**

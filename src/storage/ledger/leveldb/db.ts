@@ -148,11 +148,11 @@ export class LedgerDb {
    * Reads the values below `prefix` by the numbers in their keys, up or down, until they exceed `maxBytes`. The returned
    * `to` says how far that was. LevelDB may skip a damaged block here, so only `get` proves that a value is absent.
    */
-  async values(prefix: Key, from: number, to: number, maxBytes: number) {
+  values(prefix: Key, from: number, to: number, maxBytes: number) {
     const start = `${prefix.toString()}/`
     const values = new Map<number, Uint8Array>()
     const [low, high] = [Math.min(from, to), Math.max(from, to)]
-    try {
+    return this.#call(async () => {
       const range = { gte: start + seqDigits(low), lte: start + seqDigits(high), reverse: to < from }
       const iterator = this.#level.iterator({ ...range, highWaterMarkBytes: maxBytes })
       let bytes = 0
@@ -165,9 +165,7 @@ export class LedgerDb {
         if (bytes > maxBytes) return { values, to: seq }
       }
       return { values, to }
-    } catch (error) {
-      throw storeError(error, this.path)
-    }
+    })
   }
 
   has(key: Key): Promise<boolean> {
