@@ -52,8 +52,6 @@ import { type StateCopy, Verifier } from './snapshot/verifier.js'
 import { WriteBackTimer } from './snapshot/write-back-timer.js'
 import type { DirNode } from './tree/tree.js'
 
-export type { ScanResult }
-
 const DAMAGED = 'the last agreed state is damaged: it has to be copied from a peer'
 
 export interface StateStoreOptions {
@@ -417,8 +415,7 @@ export class StateStore {
         if (isCommitted && !this.#snapshot.isIntact) await this.#snapshot.advance(this.#directory.scanned(wanted))
         return true
       } catch (error) {
-        const isDamage =
-          error instanceof StateError && ['snapshot-damaged', 'changing', 'not-scanned'].includes(error.code)
+        const isDamage = isStateError(error, 'snapshot-damaged', 'changing', 'not-scanned')
         if (!isDamage && !isUnreadable(error)) throw error
         // A copy from peers must not take the damaged blocks for sound ones.
         this.#directory.forget()
@@ -504,7 +501,7 @@ export class StateStore {
     // A result that is too large for memory, or older than this process, is read from the state directory again.
     await this.#snapshot.preserve(this.#directory.scanned(preservedRoot)).catch((error: unknown) => {
       // A commit reports a changed directory itself, and a rollback must go on.
-      if (!(error instanceof StateError && error.code === 'changing')) throw error
+      if (!isStateError(error, 'changing')) throw error
     })
     return true
   }

@@ -246,6 +246,11 @@ class Copy {
   async #getBlocks(changes: readonly Change[]): Promise<void> {
     const seen = new Set<Hash>()
     const repeated: Need[] = []
+    const fetch = (wants: AsyncGenerator<ChunkWant, undefined>): Promise<void> =>
+      this.#fetchAll(
+        async () => (await wants.next()).value,
+        (fetched) => this.#store(fetched)
+      )
     const first = this.#missing(this.#needs(changes), (need) => {
       const { hash } = need.want
       const isDeferred = seen.has(hash) && repeated.length < REPEATED_MAX
@@ -253,17 +258,10 @@ class Copy {
       else if (seen.size < REPEATED_MAX) seen.add(hash)
       return isDeferred
     })
-    await this.#fetchAll(
-      async () => (await first.next()).value,
-      (fetched) => this.#store(fetched)
-    )
+    await fetch(first)
     // Repeated blocks are now available locally, unless the index was full.
     this.#parts.local.refresh()
-    const second = this.#missing(repeated, () => false)
-    await this.#fetchAll(
-      async () => (await second.next()).value,
-      (fetched) => this.#store(fetched)
-    )
+    await fetch(this.#missing(repeated, () => false))
   }
 
   async *#missing(

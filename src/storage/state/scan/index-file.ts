@@ -50,12 +50,8 @@ export async function saveIndex(file: string, index: ScanIndex, bootId: string):
 }
 
 export async function loadIndex(file: string, bootId: string): Promise<ScanIndex> {
-  let bytes: Buffer
-  try {
-    bytes = await readFile(file)
-  } catch {
-    return NO_INDEX
-  }
+  const bytes = await readFile(file).catch(() => null)
+  if (bytes === null) return NO_INDEX
   const body = bytes.subarray(0, Math.max(0, bytes.length - SUM_BYTES))
   if (!blake3(body).equals(bytes.subarray(body.length))) return NO_INDEX
   const reader = new ByteReader(body)

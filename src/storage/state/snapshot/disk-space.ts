@@ -8,8 +8,8 @@ import path from 'node:path'
 import { type DiskRoom, measureDisk, measureSizedDisk } from '../../../base/system/disk-room.js'
 import { causesOf, isOverQuota } from '../../../base/util/thrown.js'
 import { changedBytes, largeChanges, planChanges } from '../tree/changes.js'
-import { measureTree } from '../tree/measure.js'
-import { type DirNode, findNode, type TreeNode } from '../tree/tree.js'
+import { measureNode } from '../tree/measure.js'
+import { type DirNode, findNode } from '../tree/tree.js'
 import { isFinalUpload } from '../tree/uploads.js'
 
 const MIB = 1024 * 1024
@@ -58,7 +58,7 @@ export async function checkRoomForCommit(from: DirNode, to: DirNode, stateDir: s
   let growth = 0
   for (const change of changes) {
     const old = findNode(from, change.path)
-    if (old !== undefined) growth -= sizeOf(old)
+    if (old !== undefined) growth -= measureNode(old).bytes
     if (change.kind !== 'file') continue
     growth += change.node.size
     // A large file is copied whole, except for its holes.
@@ -70,11 +70,6 @@ export async function checkRoomForCommit(from: DirNode, to: DirNode, stateDir: s
   const isSmall = growth <= 0 && needed < reserve / 2
   if (free - needed >= (isSmall ? 0 : reserve)) return null
   return `lack of disk space: the state is kept twice, which takes ${needed} bytes more, and ${free} are free`
-}
-
-function sizeOf(node: TreeNode): number {
-  if (node.kind === 'dir') return measureTree(node).bytes
-  return node.kind === 'file' ? node.size : 0
 }
 
 /** A smaller fraction of free inodes counts as none, because cleaning up after the failure frees a few. */

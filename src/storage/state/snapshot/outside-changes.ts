@@ -12,7 +12,7 @@ import { measureSizedDisk } from '../../../base/system/disk-room.js'
 import { replaceFile } from '../../../base/util/durable-file.js'
 import { formatCount } from '../../../base/util/format.js'
 import { type Bounds, BYTES_MAX, SetAside } from '../../../base/util/set-aside.js'
-import { errorCodeOf, messageOf } from '../../../base/util/thrown.js'
+import { errorCodeOf, messageOf, orElse } from '../../../base/util/thrown.js'
 import { isDenied, isNotAFile, StateError } from '../disk/errors.js'
 import type { ForeignEntry } from '../scan/scanner.js'
 import type { Change } from '../tree/changes.js'
@@ -185,11 +185,7 @@ function describe(tally: Tally): string {
   return parts.join('; ')
 }
 
+/** A report that cannot be read is no loss: the log and hist/set-aside have the same facts. */
 function readReport(file: string): OutsideChange | null {
-  try {
-    return v.parse(OutsideChange, JSON.parse(fs.readFileSync(file, 'utf8')))
-  } catch {
-    // The log and hist/set-aside have the same facts.
-    return null
-  }
+  return orElse(() => v.parse(OutsideChange, JSON.parse(fs.readFileSync(file, 'utf8'))), null)
 }

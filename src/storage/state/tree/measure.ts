@@ -21,7 +21,7 @@ function measurePage(page: Page<TreeNode>): TreeSize {
   return size
 }
 
-function measureNode(node: TreeNode): TreeSize {
+export function measureNode(node: TreeNode): TreeSize {
   return node.kind === 'dir' ? measureTree(node) : { files: 1, bytes: node.kind === 'file' ? node.size : 0 }
 }
 

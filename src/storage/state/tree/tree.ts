@@ -8,6 +8,7 @@
 
 import { taggedHash, toHex } from '../../../base/crypto/index.js'
 import type { Hash } from '../../../base/model/index.js'
+import { orElse } from '../../../base/util/thrown.js'
 import { StateError } from '../disk/errors.js'
 import { BLOCK_BYTES, LINK_BYTES_MAX, LIST_FANOUT, NAME_BYTES_MAX } from '../disk/limits.js'
 import { BlockHashes, HASH_BYTES } from './block-hashes.js'
@@ -242,11 +243,7 @@ const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** Decodes UTF-8, or returns undefined if the bytes are invalid. */
 export function decodeText(bytes: Uint8Array): string | undefined {
-  try {
-    return strictUtf8.decode(bytes)
-  } catch {
-    return undefined
-  }
+  return orElse(() => strictUtf8.decode(bytes), undefined)
 }
 
 /** Returns the problem with an entry's name, or undefined if it is valid. */
