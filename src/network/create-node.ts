@@ -4,6 +4,7 @@
  * are disabled or given generous limits here. The `repaired…` factories come from patches/.
  */
 
+import { once } from 'node:events'
 import { createServer } from 'node:net'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
@@ -152,10 +153,7 @@ export async function checkPorts({ host, wsPort, tcpPort }: NetworkOptions['list
 async function checkPort(host: string, port: number): Promise<void> {
   const server = createServer()
   try {
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      server.listen({ host, port, exclusive: true }, resolve)
-    })
+    await once(server.listen({ host, port, exclusive: true }), 'listening')
   } catch (error) {
     const code = errorCodeOf(error)
     if (code === 'EADDRINUSE') {
@@ -164,5 +162,5 @@ async function checkPort(host: string, port: number): Promise<void> {
     const words = code === 'EADDRNOTAVAIL' ? 'the address does not belong to this machine' : String(code ?? error)
     throw new NetworkError('listen-failed', `cannot listen on ${host} port ${port}: ${words}`, { cause: error })
   }
-  await new Promise<void>((resolve) => server.close(() => resolve()))
+  await once(server.close(), 'close')
 }

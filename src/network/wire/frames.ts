@@ -5,11 +5,12 @@
  * The stream helpers of @libp2p/utils cannot be used, because they read without backpressure.
  */
 
+import { once } from 'node:events'
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { RequestError } from '../errors.js'
 import { encodeVarint } from './chunks.js'
-import { type Deadline, raceAbort, withDeadline } from './deadline.js'
+import { type Deadline, withDeadline } from './deadline.js'
 
 export const FRAME_MESSAGE = 0
 export const FRAME_END = 1
@@ -221,12 +222,7 @@ export async function finishStream(stream: Stream): Promise<void> {
     await withDeadline(closeWaitOf(stream), undefined, async (signal) => {
       await stream.close({ signal })
       if (stream.status !== 'open' || stream.remoteWriteStatus === 'closed') return
-      await raceAbort(
-        new Promise<void>((resolve) => {
-          stream.addEventListener('close', () => resolve(), { once: true })
-        }),
-        signal
-      )
+      await once(stream, 'close', { signal })
     })
   } catch {
     stream.abort(new Error('the peer did not end the stream'))
