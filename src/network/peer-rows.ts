@@ -3,40 +3,25 @@
  * book. `hp-p2p peers` shows it, and other parts of the node read it through `Network.peer`.
  */
 
-import { peerIdFromString } from '@libp2p/peer-id'
 import type { PublicKey } from '../base/model/index.js'
-import { isRelayed, relayOf, transportName } from './addresses/addresses.js'
-import { toPeerId, toPublicKey } from './addresses/peer-id.js'
+import { relayKeyOf, transportName } from './addresses/addresses.js'
+import { toPeerId } from './addresses/peer-id.js'
+import type { Parts } from './assemble.js'
 import type { Dialer } from './dialing/dialer.js'
-import type { Members } from './members.js'
-import type { Contacts } from './peers/contacts.js'
 import type { Peer } from './peers/link.js'
-import type { Peers } from './peers/peers.js'
-import type { Sightings } from './peers/sightings.js'
 import { newestOf } from './peers/versions.js'
-import type { PeerScores } from './scores.js'
 import type { PeerInfo } from './types.js'
-
-export interface PeerRowSources {
-  peers: Peers
-  dialer: Dialer
-  scores: PeerScores
-  contacts: Contacts
-  members: Members
-  sightings: Sightings
-}
 
 function describeConnection(peer: Peer) {
   const { connection, minLatencyMs } = peer.primary
   const address = connection.remoteAddr.toString()
-  const relay = isRelayed(address) ? relayOf(address) : null
   const { latencyMs, status } = peer
   return {
     role: status.role,
     ...(peer.hello.name && { claimedName: peer.hello.name }),
     address,
     relayed: peer.primary.relayed,
-    relay: relay === null ? null : toPublicKey(peerIdFromString(relay)),
+    relay: peer.primary.relayed ? relayKeyOf(address) : null,
     transport: transportName(address),
     direction: connection.direction,
     latencyMs,
@@ -80,8 +65,8 @@ function describeAbsence(key: PublicKey, dialer: Dialer) {
   }
 }
 
-export function describePeer(key: PublicKey, sources: PeerRowSources): PeerInfo {
-  const { peers, dialer, scores, contacts, members, sightings } = sources
+export function describePeer(key: PublicKey, parts: Parts): PeerInfo {
+  const { peers, dialer, scores, contacts, members, sightings } = parts
   const peer = peers.get(key)
   const bytes = peers.notes.bytes(key)
   const noted = peers.notes.lastError(key)

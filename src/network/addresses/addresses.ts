@@ -5,7 +5,8 @@
  */
 
 import { isIP } from 'node:net'
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { type Component, type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
@@ -13,17 +14,12 @@ import { NetworkError } from '../errors.js'
 import { DEFAULT_LIMITS } from '../limits.js'
 import type { TransportName } from '../types.js'
 import { isLoopbackIp, isPublicIp } from './ip.js'
-import { toPeerId } from './peer-id.js'
+import { toPeerId, toPublicKey } from './peer-id.js'
 
 /** How a node can be reached: a multiaddr without its last /p2p part, and the peer id that part named, if any. */
 export interface DialAddress {
   readonly transport: string
   readonly peerId: string | null
-}
-
-interface Part {
-  name: string
-  value?: string | undefined
 }
 
 const HOSTS = new Set(['ip4', 'ip6', 'dns', 'dns4', 'dns6'])
@@ -33,12 +29,12 @@ const CIRCUIT = '/p2p-circuit'
 /** Every peer reports the same addresses again and again, and parsing them is slow. */
 const parsed = new BoundedMap<string, DialAddress>(DEFAULT_LIMITS.maxKnownPeers)
 
-function describeParts(parts: readonly Part[]): string {
+function describeParts(parts: readonly Component[]): string {
   return parts.map(({ name, value }) => `/${name}${value === undefined ? '' : `/${value}`}`).join('')
 }
 
 /** What is wrong with the host and the protocols of a direct address, or null. */
-function checkDirect(parts: readonly Part[]): string | null {
+function checkDirect(parts: readonly Component[]): string | null {
   const [host, ...stack] = parts
   if (host?.name === 'dnsaddr') return stack.length === 0 ? null : 'after /dnsaddr/NAME it may have /p2p only'
   if (host === undefined || !HOSTS.has(host.name)) return 'it must begin with /ip4, /ip6, /dns or /dnsaddr'
@@ -51,7 +47,7 @@ function checkDirect(parts: readonly Part[]): string | null {
 }
 
 /** What is wrong with an address without its last /p2p part, or null. */
-function checkParts(parts: readonly Part[], peerId: string | null): string | null {
+function checkParts(parts: readonly Component[], peerId: string | null): string | null {
   const circuit = parts.findIndex(({ name }) => name === 'p2p-circuit')
   if (circuit === -1) return checkDirect(parts)
   const after = parts.slice(circuit + 1).map(({ name }) => name)
@@ -115,6 +111,11 @@ export function needsRelay(address: string): boolean {
 /** The peer id of the relay in a relayed address, or null. */
 export function relayOf(address: string): string | null {
   return /\/p2p\/([^/]+)\/p2p-circuit/.exec(address)?.[1] ?? null
+}
+
+export function relayKeyOf(address: string): PublicKey | null {
+  const peerId = relayOf(address)
+  return peerId === null ? null : toPublicKey(peerIdFromString(peerId))
 }
 
 /** For a relayed address, this is the transport to the relay. */

@@ -11,6 +11,7 @@ import type { PublicKey } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import { NetworkError } from '../errors.js'
 import { DEFAULT_LIMITS } from '../limits.js'
+import { fromHex } from '../wire/decode.js'
 
 /** A peer id caches its text, whose base58 encoding is slow. */
 const peerIds = new BoundedMap<PublicKey, PeerId>(DEFAULT_LIMITS.maxKnownPeers)
@@ -19,9 +20,7 @@ const peerIds = new BoundedMap<PublicKey, PeerId>(DEFAULT_LIMITS.maxKnownPeers)
 export function toPeerId(publicKey: PublicKey): PeerId {
   if (!/^[0-9a-f]{64}$/.test(publicKey)) throw new NetworkError('bad-key', 'a public key is 64 lower-case hex digits')
   // The key is copied out of Buffer's pool, of which each cached id would otherwise hold 8 KiB.
-  return peerIds.touch(publicKey, () =>
-    peerIdFromPublicKey(publicKeyFromRaw(Uint8Array.from(Buffer.from(publicKey, 'hex'))))
-  )
+  return peerIds.touch(publicKey, () => peerIdFromPublicKey(publicKeyFromRaw(fromHex(publicKey))))
 }
 
 /** The node key of a peer id; null when the peer's key is not ed25519, or one that anybody can claim to have. */

@@ -6,14 +6,11 @@
  * change, and pays nothing for them.
  */
 
-import { peerIdFromString } from '@libp2p/peer-id'
 import { bytesToHex, CodecError } from '../../base/codec/canonical.js'
 import type * as pb from '../../base/codec/pb/network.js'
 import type { PublicKey } from '../../base/model/index.js'
-import { relayOf } from '../addresses/addresses.js'
-import { toPublicKey } from '../addresses/peer-id.js'
+import { relayKeyOf } from '../addresses/addresses.js'
 import type { Context } from '../context.js'
-import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import type { RelayUse } from '../types.js'
 import { fromHex } from '../wire/decode.js'
@@ -69,7 +66,7 @@ export class RelayReport {
     const all = peers.all().sort((a, b) => (a.publicKey < b.publicKey ? -1 : 1))
     const carried = new Map<PublicKey, PublicKey[]>()
     for (const peer of all.filter(({ publicKey, primary }) => primary.relayed && members.isValidator(publicKey))) {
-      const relay = findRelay(peer)
+      const relay = relayKeyOf(peer.primary.connection.remoteAddr.toString())
       if (relay === null) return undefined
       carried.set(relay, [...(carried.get(relay) ?? []), peer.publicKey])
     }
@@ -83,9 +80,4 @@ export class RelayReport {
       .slice(0, MAX_REPORTED_RELAYS)
       .map((relay) => ({ relay, carries: carried.get(relay) ?? [], isUsable: relays.mayUse(relay) }))
   }
-}
-
-function findRelay({ primary }: Peer): PublicKey | null {
-  const peerId = relayOf(primary.connection.remoteAddr.toString())
-  return peerId === null ? null : toPublicKey(peerIdFromString(peerId))
 }

@@ -17,6 +17,7 @@ import { createRelayClient, type ReservationStore } from '../patches/relay.js'
 import type { Contacts } from '../peers/contacts.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
+import type { RelayInfo } from '../types.js'
 import type { NatStatus } from './nat-status.js'
 
 /** A relay that lies in more realms than this gets one address for each. */
@@ -32,14 +33,8 @@ export interface RelaysParts extends Context {
   nat: NatStatus
 }
 
-/** A reservation at a relay. */
-export interface HeldRelay {
-  publicKey: PublicKey
-  /** ms since the epoch. */
-  since: number
-  /** Transports at which this node is reached through it. */
-  addresses: string[]
-}
+/** A reservation at a relay. Its addresses are transports, without this node's peer id. */
+type HeldRelay = Omit<RelayInfo, 'peerId'>
 
 /** Holds `relayCount` reservations, and further ones for validators that none of those serves. */
 export class Relays {

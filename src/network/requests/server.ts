@@ -45,10 +45,9 @@ export interface HandlerOptions {
   parallel?: { perPeer: number; observers: number }
 }
 
-interface Registration {
+interface Registration extends Required<Omit<HandlerOptions, 'rateLimit'>> {
   protocol: string
   handler: RequestHandler
-  options: Required<HandlerOptions>
   rates: PeerRates
   perPeer: KeyedSemaphore<PublicKey>
   observers: Semaphore
@@ -69,7 +68,7 @@ const CLOSING_MS = 200
 
 export class RequestServer {
   readonly #parts: RequestParts
-  readonly #registrations = new Map<string, Registration>()
+  readonly #protocols = new Set<string>()
   readonly #active = new Counts<PublicKey>()
   /** Throttled answers queue first by peer, then by budget. */
   readonly #throttled = new KeyedSemaphore<PublicKey | TimeShare>(1)
@@ -92,24 +91,21 @@ export class RequestServer {
     const registration: Registration = {
       protocol,
       handler,
-      options: {
-        maxRequestBytes: options.maxRequestBytes ?? limits.maxRequestBytes,
-        maxResponseBytes: options.maxResponseBytes ?? limits.maxResponseBytes,
-        rateLimit,
-        handlerTimeoutMs: options.handlerTimeoutMs ?? limits.handlerTimeoutMs,
-        parallel
-      },
+      maxRequestBytes: options.maxRequestBytes ?? limits.maxRequestBytes,
+      maxResponseBytes: options.maxResponseBytes ?? limits.maxResponseBytes,
+      handlerTimeoutMs: options.handlerTimeoutMs ?? limits.handlerTimeoutMs,
+      parallel,
       rates: new PeerRates(rateLimit, limits.maxKnownPeers),
       perPeer: new KeyedSemaphore(parallel.perPeer),
       observers: new Semaphore(parallel.observers)
     }
-    if (this.#registrations.has(protocol)) throw new Error(`${protocol} is served already`)
-    this.#registrations.set(protocol, registration)
+    if (this.#protocols.has(protocol)) throw new Error(`${protocol} is served already`)
+    this.#protocols.add(protocol)
     const { node } = this.#parts.endpoint
     const streams = { maxInboundStreams: MAX_STREAMS, maxOutboundStreams: MAX_STREAMS }
     await node.handle(protocol, (stream, connection) => this.#accept(registration, stream, connection), streams)
     return async () => {
-      if (this.#registrations.delete(protocol)) await node.unhandle(protocol)
+      if (this.#protocols.delete(protocol)) await node.unhandle(protocol)
     }
   }
 
@@ -173,7 +169,7 @@ export class RequestServer {
     const deadline = new Deadline(this.#parts.limits.firstByteTimeoutMs, signal, true)
     deadline.allowing(() => slackOf(this.#parts.peers.get(peer)))
     try {
-      const frame = await reader.read(registration.options.maxRequestBytes, deadline)
+      const frame = await reader.read(registration.maxRequestBytes, deadline)
       if (frame === null && (await isClosing(connection))) throw new RequestError('closed', 'the peer is gone')
       if (frame === null || frame.kind !== FRAME_MESSAGE) {
         this.#parts.peers.report(peer, 'bad-request', `${registration.protocol}: no request in the stream`)
@@ -185,7 +181,7 @@ export class RequestServer {
       if (deadline.timedOut) throw new RequestError('timeout', 'the request did not arrive in time', error)
       if (error instanceof RequestError && error.code === 'too-large') {
         this.#parts.peers.report(peer, 'oversized-request', error.message)
-        const { maxRequestBytes } = registration.options
+        const { maxRequestBytes } = registration
         throw new RequestError('too-large', `a request may have ${maxRequestBytes} bytes`, error)
       }
       if (error instanceof RequestError && error.code === 'bad-response') {
@@ -205,7 +201,7 @@ export class RequestServer {
     request: Uint8Array,
     signal: AbortSignal
   ): Promise<void> {
-    if (registration.options.parallel.perPeer === Number.POSITIVE_INFINITY) {
+    if (registration.parallel.perPeer === Number.POSITIVE_INFINITY) {
       return await this.#answer(registration, stream, peer, request, signal)
     }
     const deadline = new Deadline(PERMIT_TIMEOUT_MS, signal, true)
@@ -234,7 +230,7 @@ export class RequestServer {
     request: Uint8Array,
     signal: AbortSignal
   ): Promise<void> {
-    const { handlerTimeoutMs, maxResponseBytes } = registration.options
+    const { handlerTimeoutMs, maxResponseBytes } = registration
     const controller = new AbortController()
     const onEnd = (): void => controller.abort(signal.reason)
     signal.addEventListener('abort', onEnd, { once: true })
