@@ -1,8 +1,8 @@
 /** Locates the contract's executable before it is started, and explains why a version manager's shim fails there. */
 
-import { accessSync, constants, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { basename, dirname, isAbsolute, resolve } from 'node:path'
-import { adviseOnNotExecutable, findInPath } from '../base/util/executable.js'
+import { adviseOnNotExecutable, findInPath, isExecutable } from '../base/util/executable.js'
 import { orElse } from '../base/util/thrown.js'
 import { ContractError } from './errors.js'
 
@@ -23,9 +23,7 @@ export function resolveBinary(dir: string, binary: string, searchPath: string): 
       `the contract binary ${own} does not exist or is not a file: install it, or correct "binary" in hp.cfg; a deployed program has it in its contract.json`
     )
   }
-  try {
-    accessSync(found, constants.X_OK)
-  } catch {
+  if (!isExecutable(found)) {
     throw new ContractError(
       'binary-not-executable',
       `the contract binary ${found} is not executable: ${adviseOnNotExecutable(found)}`

@@ -1,15 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import {
-  accessSync,
-  closeSync,
-  constants,
-  existsSync,
-  fstatSync,
-  openSync,
-  unlinkSync,
-  writeSync,
-  writevSync
-} from 'node:fs'
+import { accessSync, closeSync, constants, fstatSync, openSync, unlinkSync, writeSync, writevSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { measureDisk, measureSizedDisk } from '../base/system/disk-room.js'
@@ -115,10 +105,8 @@ export class TempFiles {
 /** Prefers /dev/shm if it has room for `bytes`, because the files live only for milliseconds. */
 export function chooseTempDir(bytes: number): string {
   try {
-    if (existsSync(MEMORY_DIR)) {
-      accessSync(MEMORY_DIR, constants.W_OK | constants.X_OK)
-      if (measureDisk(MEMORY_DIR).freeBytes >= bytes) return MEMORY_DIR
-    }
+    accessSync(MEMORY_DIR, constants.W_OK | constants.X_OK)
+    if (measureDisk(MEMORY_DIR).freeBytes >= bytes) return MEMORY_DIR
   } catch {
     // /dev/shm is not usable.
   }

@@ -1,6 +1,7 @@
 /** Reads and writes small files at paths where a contract may have left anything, such as a symlink or a named pipe. */
 import { randomUUID } from 'node:crypto'
-import { closeSync, constants, fstatSync, lstatSync, openSync, renameSync, unlinkSync, writeFileSync } from 'node:fs'
+import { constants, fstatSync, lstatSync, openSync, renameSync, unlinkSync, writeFileSync } from 'node:fs'
+import { withFd } from '../../base/util/files.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import { readWhole } from '../temp-files.js'
 
@@ -18,14 +19,12 @@ export function readSmallFile(path: string): string | null {
     if (UNREADABLE.includes(errorCodeOf(error) ?? '')) return null
     throw error
   }
-  try {
+  return withFd(fd, () => {
     const stat = fstatSync(fd)
     // The mode is checked because a node that runs as root must come to the same result as the others.
     if (!stat.isFile() || stat.size > SMALL_FILE_BYTES || (stat.mode & constants.S_IRUSR) === 0) return null
     return new TextDecoder().decode(readWhole(fd, stat.size))
-  } finally {
-    closeSync(fd)
-  }
+  })
 }
 
 /** Leaves a regular file with this text at the path. A file that is already right stays, and so do the mounts of it. */

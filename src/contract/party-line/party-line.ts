@@ -70,9 +70,9 @@ export class PartyLine implements MessageEvents {
 
   constructor(options: PartyLineOptions) {
     this.#options = options
-    for (const key of options.members) this.#senders.set(key, this.#newSender())
+    const limits = { messages: options.limits.nplMessages, bytes: options.limits.nplBytes }
     // An observer's contract hears itself too.
-    if (!this.#senders.has(options.self)) this.#senders.set(options.self, this.#newSender())
+    for (const key of [...options.members, options.self]) this.#senders.set(key, new SenderOrder(limits))
   }
 
   get sentMessages(): number {
@@ -217,11 +217,6 @@ export class PartyLine implements MessageEvents {
     if (this.#sentBytes + size > nplBytes) return `party line limit of ${nplBytes} bytes`
     if (this.#sentMessages >= nplMessages) return `party line limit of ${nplMessages} messages`
     return null
-  }
-
-  #newSender(): SenderOrder {
-    const { nplMessages, nplBytes } = this.#options.limits
-    return new SenderOrder({ messages: nplMessages, bytes: nplBytes })
   }
 
   #takeIn(order: SenderOrder, ordinal: number, data: Uint8Array): boolean {

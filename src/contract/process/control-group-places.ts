@@ -100,8 +100,8 @@ function isGiven({ readAttribute }: BoundLibc, mount: string, path: string): boo
 function handOn(dir: string): boolean {
   const node = join(dir, NODE_GROUP)
   if (!makeDir(node)) return false
-  for (const pid of readLines(join(dir, 'cgroup.procs'))) write(join(node, 'cgroup.procs'), pid)
-  return CONTROLLERS.map((name) => write(join(dir, 'cgroup.subtree_control'), `+${name}`)).at(-1) === true
+  for (const pid of readLines(join(dir, 'cgroup.procs'))) tryWrite(join(node, 'cgroup.procs'), pid)
+  return CONTROLLERS.map((name) => tryWrite(join(dir, 'cgroup.subtree_control'), `+${name}`)).at(-1) === true
 }
 
 /** proc(5): ... mount point, options, optional fields, "-", type, source, options of the file system. */
@@ -113,7 +113,7 @@ function parseMount(line: string): { path: string; type: string; options: string
   return [{ path, type, options: options.split(',') }]
 }
 
-function write(path: string, text: string): boolean {
+export function tryWrite(path: string, text: string): boolean {
   try {
     writeFileSync(path, text)
     return true

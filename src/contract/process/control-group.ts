@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { BoundLibc } from '../../base/system/libc.js'
 import type { ContractLimits } from '../limits.js'
-import { type ControlGroupRoots, findPlaces, makeDir, readLines } from './control-group-places.js'
+import { type ControlGroupRoots, findPlaces, makeDir, readLines, tryWrite } from './control-group-places.js'
 import { GONE_WAIT_MS, sendKill } from './kill.js'
 import { withSpareDescriptor } from './spare-descriptor.js'
 
@@ -20,23 +20,12 @@ export function taskLimit({ processes }: Pick<ContractLimits, 'processes'>): num
   return Math.max(TASKS_MIN, TASKS_PER_PROCESS * processes)
 }
 
-/** A limit file of cgroups(7). It is written only where its controller is enabled. */
-interface Setting {
-  file: string
-  value: (limits: ContractLimits) => string
-}
-
 /**
  * The kernel's memory limit lies above the watchdog's, so that the watchdog usually acts first and names the reason.
  */
 const MEMORY_FACTOR = 2
 /** Memory that is still charged to the group from earlier executions may reach this share of the memory limit. */
 const BURDEN_SHARE = 0.25
-
-const SETTINGS: Setting[] = [
-  { file: 'pids.max', value: (limits) => String(taskLimit(limits)) },
-  { file: 'memory.max', value: ({ memoryBytes, tmpBytes }) => String(MEMORY_FACTOR * memoryBytes + tmpBytes) }
-]
 
 /**
  * The cgroup of one contract. It bounds the tasks and gives them one shared CPU weight. It also finds every process to
@@ -61,7 +50,7 @@ export class ControlGroup {
     for (const { version, parents } of findPlaces(libc, roots)) {
       const dirs = parents.map((parent) => join(parent, name)).filter(makeDir)
       const [tasks] = dirs
-      const isGood = tasks !== undefined && existsSync(join(tasks, 'pids.max')) && isWritable(tasks)
+      const isGood = tasks !== undefined && isWritable(tasks)
       dirs.forEach(removeDir)
       if (isGood) return new ControlGroup(version, dirs)
     }
@@ -83,8 +72,10 @@ export class ControlGroup {
       removeDir(dir)
       makeDir(dir)
     }
-    for (const { file, value } of SETTINGS) {
-      for (const dir of this.#dirs) if (existsSync(join(dir, file))) writeFileSync(join(dir, file), value(limits))
+    const memoryBytes = MEMORY_FACTOR * limits.memoryBytes + limits.tmpBytes
+    // A limit file of cgroups(7) exists only where its controller is enabled.
+    for (const [file, value] of Object.entries({ 'pids.max': taskLimit(limits), 'memory.max': memoryBytes })) {
+      for (const dir of this.#dirs) if (existsSync(join(dir, file))) writeFileSync(join(dir, file), String(value))
     }
   }
 
@@ -107,7 +98,7 @@ export class ControlGroup {
       withSpareDescriptor(() => writeFileSync(join(this.#dirs[0] as string, 'cgroup.kill'), '1'))
     } catch {
       // cgroup.kill needs v2 and Linux 5.14. Without it, forks are blocked while the members are killed in turn.
-      this.#close()
+      tryWrite(join(this.#dirs[0] as string, 'pids.max'), '0')
       for (const pid of members) sendKill(pid)
     }
     return true
@@ -125,14 +116,6 @@ export class ControlGroup {
   remove(): void {
     this.#dirs.forEach(removeDir)
   }
-
-  #close(): void {
-    try {
-      writeFileSync(join(this.#dirs[0] as string, 'pids.max'), '0')
-    } catch {
-      // The group is already gone.
-    }
-  }
 }
 
 function removeDir(path: string): void {
@@ -143,7 +126,7 @@ function removeDir(path: string): void {
   }
 }
 
-/** A group of the same name may belong to another user. */
+/** The group may lack the `pids` controller, and one of the same name may belong to another user. */
 function isWritable(dir: string): boolean {
   try {
     accessSync(join(dir, 'pids.max'), constants.W_OK)

@@ -1,6 +1,7 @@
 /** The host's system folders and the files of /etc that every sandbox mounts read-only. */
 
 import { lstatSync, readdirSync, readlinkSync } from 'node:fs'
+import { isWithin } from '../../base/util/is-within.js'
 import { orElse } from '../../base/util/thrown.js'
 
 /** The folders of programs and libraries. On many systems the others are symlinks into /usr. */
@@ -44,12 +45,12 @@ export function systemArguments(network: 'none' | 'host'): string[] {
 
 /** True when the path is part of what every contract sees. */
 export function isInSystem(path: string): boolean {
-  return SYSTEM.some((folder) => path === folder || path.startsWith(`${folder}/`))
+  return SYSTEM.some((folder) => isWithin(path, folder))
 }
 
 /** Like `isInSystem`, with the system's settings, such as the symlinks in /etc/alternatives. */
 export function isShownToAll(path: string): boolean {
-  return isInSystem(path) || SETTINGS.some((setting) => path === setting || path.startsWith(`${setting}/`))
+  return isInSystem(path) || SETTINGS.some((setting) => isWithin(path, setting))
 }
 
 /** A system-wide Java keeps its settings in /etc/java*, and does not start without them. */
