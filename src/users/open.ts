@@ -68,7 +68,7 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
   const confirmCalls = new ConfirmCalls({ ...forPart(options, 'reads'), reads, events })
   const { hist } = contractPaths(config.dir)
   const spool = { folder: hist, spareBytes: () => spareBytes(hist, config.dir) }
-  const http = createHttpService({ ...forPart(options, 'users'), gateway, requests, reads, subscriptions, spool })
+  const http = createHttpService({ ...forPart(options, 'users'), requests, reads, subscriptions, spool })
   const webhooks = await Webhooks.open({
     ...forPart(options, 'webhooks'),
     dir: config.dir,

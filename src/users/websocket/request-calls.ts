@@ -26,7 +26,6 @@ export interface RequestTerms {
   networkId: Hash
   /** The time that a ledger would have now, as far as this node knows. */
   timeMs: number
-  takesRequests: boolean
   signedOnly: boolean
   /** The largest input, and the largest WebSocket message. */
   inputBytes: number
@@ -46,12 +45,12 @@ export class RequestCalls implements CallService {
   ) {}
 
   describe() {
-    const { networkId, timeMs, takesRequests, signedOnly, inputBytes, messageBytes, messagesPerMinute, fits } =
-      this.terms()
+    const { networkId, timeMs, signedOnly, inputBytes, messageBytes, messagesPerMinute, fits } = this.terms()
     return {
       network: networkId,
       timeMs,
-      takesRequests,
+      // A client that is told otherwise sends unsigned inputs.
+      takesRequests: true,
       signedOnly,
       batchBytes: Math.max(0, Math.min(inputBytes, messageBytes - CALL_OVERHEAD_BYTES)),
       // A batch is accepted before the rate limit applies, so a larger one would let a new key exceed a whole minute's

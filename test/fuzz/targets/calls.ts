@@ -28,7 +28,7 @@ const ID = new Uint8Array(4)
 const USER = USERS[0] as string
 const MESSAGES = ['add 5', 'no'].map(utf8)
 const SOCKET = { send: () => {} } as unknown as WebSocketLike
-const TERMS = { networkId: NETWORK_ID, timeMs: 1, takesRequests: true, signedOnly: false }
+const TERMS = { networkId: NETWORK_ID, timeMs: 1, signedOnly: false }
 const LIMITS = { inputBytes: 4096, messageBytes: 4096, messagesPerMinute: 8 }
 
 function openCalls(link: Partial<ProtocolLink>, submit: (submission: Submission) => void): OpenCalls {

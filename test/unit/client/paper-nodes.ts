@@ -60,7 +60,7 @@ export class PaperNodes {
       return carry(submission)
     }
     const limits = { messageBytes: 65_536, messagesPerMinute: terms.messagesPerMinute ?? 100_000 }
-    const usual = { networkId: this.network.id, takesRequests: true, signedOnly: false, inputBytes: 65_536, ...limits }
+    const usual = { networkId: this.network.id, signedOnly: false, inputBytes: 65_536, ...limits }
     const calls = new RequestCalls({ submit }, () => ({ ...usual, fits: () => 1024, timeMs: Date.now(), ...terms }))
     const services = proveTime === undefined ? [calls] : [calls, new TimeCalls(proveTime)]
     const node = await startServer({ limits, protocol: createPrototypeProtocol(undefined, services) })

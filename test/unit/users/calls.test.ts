@@ -8,7 +8,7 @@ import { CALLS_PER_CONNECTION, OpenCalls } from '../../../src/users/websocket/ca
 
 const TAG = 'c4'.repeat(16)
 const NETWORK = '0f'.repeat(32)
-const TERMS = { networkId: NETWORK, timeMs: 9, takesRequests: true, signedOnly: false }
+const TERMS = { networkId: NETWORK, timeMs: 9, signedOnly: false }
 const LIMITS = { inputBytes: 1000, messageBytes: 1000, messagesPerMinute: 3 }
 
 function batchOf(count: number): string {

@@ -25,7 +25,6 @@ import { Tokens } from '../../integrations/tokens.js'
 import { createUploadRoute } from '../../integrations/upload.js'
 import type { CutOff } from '../../reads/types.js'
 import type { Requests } from '../../requests/types.js'
-import type { Gateway } from '../../server/service/gateway.js'
 import { HttpCalls } from '../api/calls.js'
 import { createApiRoutes } from '../api/routes.js'
 import type { ApiNode } from '../api/types.js'
@@ -46,7 +45,6 @@ export interface HttpParts extends ProgramParts {
   signer: Signer
   chain: ProgramParts['chain'] & Pick<AgreedChain, 'dates'>
   programs: Pick<Programs, 'use' | 'settingsOr'>
-  gateway: Pick<Gateway, 'requestTerms'>
   requests: Requests
   integrations: IntegrationStore
   spool: SpoolDisk
@@ -68,17 +66,14 @@ export function createHttpService(
     recoveries: config.recoveries ?? [],
     requests,
     reads,
-    facts: () => {
-      const wireVersion = wireOf(chain.agreed)
-      return {
-        fullNetworkId: chain.dates.fullIdOf(networkId),
-        ledger: { seq: ledgers.tip().seq, timeMs: ledgers.tipLink().header.timeMs },
-        wireVersion,
-        takesRequests: parts.gateway.requestTerms.takesRequests,
-        signedOnly: chain.agreed.signedOnly === true,
-        inputBytes: engine.status.inputBytes
-      }
-    },
+    facts: () => ({
+      fullNetworkId: chain.dates.fullIdOf(networkId),
+      ledger: { seq: ledgers.tip().seq, timeMs: ledgers.tipLink().header.timeMs },
+      wireVersion: wireOf(chain.agreed),
+      takesRequests: true,
+      signedOnly: chain.agreed.signedOnly === true,
+      inputBytes: engine.status.inputBytes
+    }),
     invitesOneTimeUsers: () => parts.programs.settingsOr(config.contract.settings).includes('onetimeusers=true'),
     readsFrames: () => program.readsFrames(),
     answerOfRead,

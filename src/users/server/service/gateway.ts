@@ -63,8 +63,6 @@ export class Gateway {
     return {
       networkId,
       timeMs: engine.status.nextLedgerTimeMs,
-      // A client that is told otherwise sends unsigned inputs.
-      takesRequests: true,
       signedOnly: chain.agreed.signedOnly === true,
       inputBytes: engine.status.inputBytes,
       messageBytes,

@@ -138,7 +138,7 @@ export class Site {
       return (conduct.carry ?? this.paper.run)(submission)
     }
     const limits = { messageBytes: 65_536, messagesPerMinute: 100_000 }
-    const terms = { networkId: this.network.id, takesRequests: true, signedOnly: false, inputBytes: 65_536, ...limits }
+    const terms = { networkId: this.network.id, signedOnly: false, inputBytes: 65_536, ...limits }
     const stream = createSubscribeCalls({
       subscribe: (subscriber) => events.hub.subscribe(subscriber),
       readState: (...read) => readState(reads, ...read)
