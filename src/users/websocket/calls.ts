@@ -37,21 +37,16 @@ export interface CallService {
 
 /** A call is open until it is answered, refused or cancelled, or its connection closes. Later replies are ignored. */
 export class Call {
-  readonly #head: Uint8Array
-  readonly #forget: () => void
   readonly #ending = new LightSignal()
   #isOpen = true
 
   constructor(
     readonly link: ProtocolLink,
     readonly user: PublicKey,
-    head: Uint8Array,
-    forget: () => void,
+    private readonly head: Uint8Array,
+    private readonly forget: () => void,
     private readonly beforeRefusal?: () => void
-  ) {
-    this.#head = head
-    this.#forget = forget
-  }
+  ) {}
 
   /** Aborted if the user cancels the open call, or leaves. */
   get signal(): Signal {
@@ -64,17 +59,17 @@ export class Call {
    * @param sent runs once the bytes have left this process, so that a long stream can apply backpressure
    */
   sendPart(body: Uint8Array, sent?: () => void): boolean {
-    return this.#isOpen && this.link.send(Buffer.concat([this.#head, PART, body]), true, sent)
+    return this.#isOpen && this.link.send(Buffer.concat([this.head, PART, body]), true, sent)
   }
 
   answer(...body: Uint8Array[]): void {
-    if (this.#end()) this.link.send(Buffer.concat([this.#head, ANSWER, ...body]), true)
+    if (this.#end()) this.link.send(Buffer.concat([this.head, ANSWER, ...body]), true)
   }
 
   refuse(code: string, reason: string, details: object = {}): void {
     if (this.#isOpen) this.beforeRefusal?.()
     const body = Buffer.from(JSON.stringify({ code, reason, ...details }))
-    if (this.#end()) this.link.send(Buffer.concat([this.#head, REFUSAL, body]), true)
+    if (this.#end()) this.link.send(Buffer.concat([this.head, REFUSAL, body]), true)
   }
 
   cancel(): void {
@@ -84,7 +79,7 @@ export class Call {
   #end(): boolean {
     if (!this.#isOpen) return false
     this.#isOpen = false
-    this.#forget()
+    this.forget()
     return true
   }
 }

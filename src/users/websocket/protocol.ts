@@ -7,7 +7,7 @@
  * calls (calls.ts), whose messages begin with a random tag. See protocols/users.md.
  */
 
-import { isJsonObject, parseJson } from '../../base/util/json.js'
+import { isJsonObject, tryParseJson } from '../../base/util/json.js'
 import { TurnBudget } from '../../base/util/rates/turn-budget.js'
 import { type OrderedReads, READS_PER_USER } from '../reads/types.js'
 import { CloseCode } from '../server/close-codes.js'
@@ -74,12 +74,8 @@ interface Helo {
 
 /** The user's answer to the challenge, or what is wrong with it in a few words. */
 export function parseHelo(data: Uint8Array): Helo | string {
-  let message: unknown
-  try {
-    message = parseJson(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString())
-  } catch {
-    return 'helo is not JSON'
-  }
+  const message = tryParseJson(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString())
+  if (message === undefined) return 'helo is not JSON'
   if (!isJsonObject(message)) return 'helo is not a JSON object'
   const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag, positions, stale, progress } = message
   if (type !== 'helo') return 'first message must have type "helo"'
@@ -101,10 +97,6 @@ export function parseHelo(data: Uint8Array): Helo | string {
 }
 
 class PrototypeSession implements ProtocolSession {
-  readonly #link: ProtocolLink
-  readonly #reads: OrderedReads | undefined
-  readonly #services: readonly CallService[]
-  readonly #bursts: TurnBudget
   #inputs = 0
   /** Null unless the helo has asked for reads. */
   #ownReads: PrototypeReads | null = null
@@ -117,36 +109,31 @@ class PrototypeSession implements ProtocolSession {
   #explain = (): void => {}
 
   constructor(
-    link: ProtocolLink,
-    reads: OrderedReads | undefined,
-    services: readonly CallService[],
-    bursts: TurnBudget,
+    private readonly link: ProtocolLink,
+    private readonly reads: OrderedReads | undefined,
+    private readonly services: readonly CallService[],
+    private readonly bursts: TurnBudget,
     private readonly conditions?: UserConditions
-  ) {
-    this.#services = services
-    this.#bursts = bursts
-    this.#link = link
-    this.#reads = reads
-  }
+  ) {}
 
   start(): void {
-    this.#link.send(encodeChallenge(this.#link.challenge, this.#link.recoveries), false)
+    this.link.send(encodeChallenge(this.link.challenge, this.link.recoveries), false)
   }
 
   receiveHandshake(data: Buffer, binary: boolean): void {
     const helo = parseHelo(data)
     if (typeof helo === 'string') {
-      this.#link.close(CloseCode.malformedHelo, helo)
-    } else if (helo.challenge !== this.#link.challenge) {
-      this.#link.close(CloseCode.wrongChallenge, 'helo answers a challenge that was not sent on this connection')
+      this.link.close(CloseCode.malformedHelo, helo)
+    } else if (helo.challenge !== this.link.challenge) {
+      this.link.close(CloseCode.wrongChallenge, 'helo answers a challenge that was not sent on this connection')
     } else {
       this.#prefersText = !binary
       this.#notices = helo.notices
-      if (helo.readTag !== undefined && this.#reads !== undefined) {
+      if (helo.readTag !== undefined && this.reads !== undefined) {
         const { positions } = helo
         this.#ownReads = new PrototypeReads(
-          this.#link,
-          this.#reads,
+          this.link,
+          this.reads,
           helo.pubkey,
           helo.readTag,
           helo,
@@ -156,14 +143,14 @@ class PrototypeSession implements ProtocolSession {
         // This notice comes first, so that any other message tells a client that the node knows no reads.
         this.sendNotice({ notice: 'reads', concurrent: READS_PER_CONNECTION, ...(positions && { positions }) })
       }
-      if (helo.callTag !== undefined && this.#services.length > 0) {
-        this.#calls = new OpenCalls(this.#link, this.#services, helo.pubkey, helo.callTag, () => this.#explain())
+      if (helo.callTag !== undefined && this.services.length > 0) {
+        this.#calls = new OpenCalls(this.link, this.services, helo.pubkey, helo.callTag, () => this.#explain())
         this.sendNotice(this.#calls.notice)
       }
-      if (helo.progress && helo.callTag !== undefined) this.#link.reportTransfers(helo.callTag)
-      const isKnown = this.#link.authenticate(helo.pubkey, helo.signature)
+      if (helo.progress && helo.callTag !== undefined) this.link.reportTransfers(helo.callTag)
+      const isKnown = this.link.authenticate(helo.pubkey, helo.signature)
       if (isKnown && this.conditions !== undefined && helo.notices.includes('condition'))
-        this.#explain = this.conditions.follow((notice) => this.sendNotice(notice), this.#link.signal)
+        this.#explain = this.conditions.follow((notice) => this.sendNotice(notice), this.link.signal)
     }
   }
 
@@ -173,21 +160,21 @@ class PrototypeSession implements ProtocolSession {
     // A client cannot know at its helo whether it will send requests, and plain inputs need no notice in every ledger.
     if (data[0] === FRAME_START)
       this.#notices = this.#notices.map((name) => (name === 'requests_settled' ? 'inputs_settled' : name))
-    this.#link.takeInput(data)
+    this.link.takeInput(data)
     this.#inputs += 1
-    if (this.#inputs % BURST_INPUTS !== 0 && this.#bursts.hasTime()) this.#link.hurry()
+    if (this.#inputs % BURST_INPUTS !== 0 && this.bursts.hasTime()) this.link.hurry()
   }
 
   sendOutput(output: Uint8Array, isText: boolean): boolean {
     this.#ownReads?.sendPosition()
-    return this.#link.send(output, !(isText && this.#prefersText))
+    return this.link.send(output, !(isText && this.#prefersText))
   }
 
   sendNotice(notice: UserNotice): boolean {
     if (NOTICES_ON_REQUEST.has(notice.notice) && !this.#notices.includes(notice.notice)) return false
     if (notice.notice === 'execution_failed') this.#explain()
     if (notice.notice === 'inputs_settled') this.#ownReads?.sendPosition()
-    return this.#link.send(encodeNotice(notice), false)
+    return this.link.send(encodeNotice(notice), false)
   }
 }
 

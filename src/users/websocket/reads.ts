@@ -23,13 +23,8 @@ const POSITION_BYTES = HEAD_BYTES + 8
  * with a random tag, which neither its application nor the contract knows.
  */
 export class PrototypeReads {
-  readonly #link: ProtocolLink
-  readonly #reads: OrderedReads
-  readonly #user: PublicKey
-  readonly #tag: Buffer
   readonly #hasPositions: boolean
   readonly #acceptsStale: boolean
-  readonly #sendNotice: (notice: UserNotice) => void
   /** The ledger that the user's next reads must include. */
   #after = 0
   /** True from the user's position until the read that it was sent for. */
@@ -37,46 +32,41 @@ export class PrototypeReads {
   #sentSeq = 0
 
   constructor(
-    link: ProtocolLink,
-    reads: OrderedReads,
-    user: PublicKey,
-    tag: Buffer,
+    private readonly link: ProtocolLink,
+    private readonly reads: OrderedReads,
+    private readonly user: PublicKey,
+    private readonly tag: Buffer,
     helo: { positions?: boolean; stale?: boolean },
-    sendNotice: (notice: UserNotice) => void,
+    private readonly sendNotice: (notice: UserNotice) => void,
     private readonly beforeRefusal?: () => void
   ) {
-    this.#sendNotice = sendNotice
     this.#hasPositions = helo.positions === true
     this.#acceptsStale = helo.stale === true
-    this.#link = link
-    this.#reads = reads
-    this.#user = user
-    this.#tag = tag
   }
 
   /** @returns false if the message is no read */
   take(message: Buffer): boolean {
-    if (!this.#tag.equals(message.subarray(0, this.#tag.length))) return false
+    if (!this.tag.equals(message.subarray(0, this.tag.length))) return false
     if (message.length < HEAD_BYTES) {
-      this.#link.close(CloseCode.malformedHelo, 'a read lacks the 4 bytes of its id')
+      this.link.close(CloseCode.malformedHelo, 'a read lacks the 4 bytes of its id')
       return true
     }
-    if (this.#hasPositions && message.readUInt32BE(this.#tag.length) === POSITION_ID) {
+    if (this.#hasPositions && message.readUInt32BE(this.tag.length) === POSITION_ID) {
       this.#takePosition(message)
       return true
     }
     this.#isReadDue = false
     // A view would keep the socket's whole buffer alive while the read waits.
     const head = new Uint8Array(message.subarray(0, HEAD_BYTES))
-    const read = message.readUInt32BE(this.#tag.length)
-    this.#reads.arrived?.(this.#user, this.#link.address)
+    const read = message.readUInt32BE(this.tag.length)
+    this.reads.arrived?.(this.user, this.link.address)
     const options = { after: this.#after, acceptsStale: this.#acceptsStale }
-    this.#reads.readWithSeq(this.#user, message.subarray(HEAD_BYTES), this.#link.signal, options).then(
+    this.reads.readWithSeq(this.user, message.subarray(HEAD_BYTES), this.link.signal, options).then(
       ({ outputs, seq }) => {
         this.sendPosition(seq)
-        const { cutOff } = this.#reads
-        if (cutOff) this.#sendNotice({ notice: 'cut_off', read, ...cutOff, seq: Math.max(0, seq) })
-        this.#link.send(encodeReadAnswer(head, outputs), true)
+        const { cutOff } = this.reads
+        if (cutOff) this.sendNotice({ notice: 'cut_off', read, ...cutOff, seq: Math.max(0, seq) })
+        this.link.send(encodeReadAnswer(head, outputs), true)
       },
       (error: ReadError) => this.#refuse(head, error)
     )
@@ -89,33 +79,33 @@ export class PrototypeReads {
    */
   sendPosition(seq?: number): void {
     if (!this.#hasPositions) return
-    const newest = seq ?? this.#reads.toldSeq
+    const newest = seq ?? this.reads.toldSeq
     if (newest <= this.#sentSeq) return
     this.#sentSeq = newest
     const message = Buffer.allocUnsafe(POSITION_BYTES)
-    this.#tag.copy(message)
-    message.writeUInt32BE(POSITION_ID, this.#tag.length)
+    this.tag.copy(message)
+    message.writeUInt32BE(POSITION_ID, this.tag.length)
     message.writeBigUInt64BE(BigInt(newest), HEAD_BYTES)
-    this.#link.send(message, true)
+    this.link.send(message, true)
   }
 
   #takePosition(message: Buffer): void {
     if (message.length !== POSITION_BYTES) {
-      this.#link.close(CloseCode.malformedHelo, 'a position must have 8 bytes')
+      this.link.close(CloseCode.malformedHelo, 'a position must have 8 bytes')
       return
     }
     // Each read exempts one position from the rate limit. Further positions count, which bounds a flood.
-    if (this.#isReadDue) this.#link.count()
+    if (this.#isReadDue) this.link.count()
     this.#isReadDue = true
     this.#after = Number(message.readBigUInt64BE(HEAD_BYTES))
   }
 
   #refuse(head: Uint8Array, { code, message: reason }: ReadError): void {
-    if (this.#link.signal.aborted) return
+    if (this.link.signal.aborted) return
     // The pool paces only the reads that run. The others count as messages, which bounds a flood.
-    if (code !== 'failed') this.#link.count()
+    if (code !== 'failed') this.link.count()
     this.beforeRefusal?.()
-    this.#link.send(encodeReadRefusal(head, code, reason), true)
+    this.link.send(encodeReadRefusal(head, code, reason), true)
   }
 }
 

@@ -55,7 +55,6 @@ const hasCode = (error: unknown, code: string): boolean => error instanceof Http
 
 /** Every asynchronous method rejects with an HttpError. */
 export class HttpCalls {
-  readonly #node: ApiNode
   /**
    * For each address, an anonymous user whose secret key was discarded. The read queue schedules by user, and thus
    * serves addresses round-robin.
@@ -64,21 +63,19 @@ export class HttpCalls {
   readonly #seenSignatures = new BoundedMap<string, true>(REMEMBERED)
 
   constructor(
-    node: ApiNode,
+    private readonly node: ApiNode,
     private readonly integrations?: IntegrationRequests
-  ) {
-    this.#node = node
-  }
+  ) {}
 
   /**
    * Runs one message of the caller's integration, or else of a one-time user. The response gets the headers
    * `Idempotency-Key` and `HP-Ledger`.
    */
   async request(exchange: Exchange, message: Uint8Array, options: RequestOptions = {}): Promise<AnsweredBatch> {
-    const { networkId, now } = this.#node
-    const { signedOnly, inputBytes } = this.#node.facts()
+    const { networkId, now } = this.node
+    const { signedOnly, inputBytes } = this.node.facts()
     const { integration } = exchange
-    if (signedOnly && integration === undefined && !this.#node.invitesOneTimeUsers()) {
+    if (signedOnly && integration === undefined && !this.node.invitesOneTimeUsers()) {
       const reason =
         'this network takes only signed requests: use a client library or `hp-p2p client --request`, or send a batch with HP-User and HP-Signature. ' +
         'To serve unsigned ones, its operators deploy a program with "onetimeusers": true'
@@ -127,7 +124,7 @@ export class HttpCalls {
   async #submitUndated(signer: Signer, submit: SubmitOnce): Promise<AnsweredBatch> {
     for (let count = 0; count < EXPIRIES_TRIED; count++) {
       try {
-        return await submit(await this.#node.expiryOf(signer.publicKey), signer)
+        return await submit(await this.node.expiryOf(signer.publicKey), signer)
       } catch (error) {
         if (!hasCode(error, 'expired')) throw error
       }
@@ -149,7 +146,7 @@ export class HttpCalls {
     exchange.shares.countUser(exchange.address, credentials.user)
     // Anybody who has seen a batch can send it again, and must not use up its user's rate that way.
     const name = toHex(credentials.signature.subarray(0, 16))
-    const isNew = !this.#seenSignatures.has(name) && expiryMs >= this.#node.now() && networkId === this.#node.networkId
+    const isNew = !this.#seenSignatures.has(name) && expiryMs >= this.node.now() && networkId === this.node.networkId
     const repeat = 'send the same body again, here or to another node'
     return await exchange.shares.withPlace(
       isNew ? credentials.user : exchange.address,
@@ -179,14 +176,14 @@ export class HttpCalls {
     // Signed links get shared, so their reads are charged to the caller's address. Their holders could otherwise use up
     // the signer's quota.
     const payer = isLink(exchange) ? this.nobodyOf(exchange) : reader
-    this.#node.reads.arrived?.(payer, exchange.address)
+    this.node.reads.arrived?.(payer, exchange.address)
     // A download that has begun goes on, because its further parts must be of the same version.
     const options = {
       after: afterOf(exchange),
       payer,
       acceptsStale: exchange.status !== null || acceptsStale(exchange)
     }
-    const { outputs, seq } = await this.#node.reads
+    const { outputs, seq } = await this.node.reads
       .readWithSeq(reader, message, exchange.signal, options)
       .catch((error) => {
         throw error instanceof ReadError ? errorOfRead(error) : error
@@ -206,7 +203,7 @@ export class HttpCalls {
     const origin = exchange.address
     return this.#await(exchange, repeat, async (signal) => {
       const submission = { user, content, signature, isOneTime, isVerified: true, wantsReceipts, origin, signal }
-      return { user, content, signature, ...(await this.#node.requests.submit(submission)) }
+      return { user, content, signature, ...(await this.node.requests.submit(submission)) }
     })
   }
 

@@ -26,9 +26,6 @@ export const readsCanRemember = (settings: readonly string[] = []): boolean =>
   settings.includes('resident=true') && !settings.some((setting) => setting.startsWith('adapter='))
 
 export class CheckedReader implements Reader {
-  readonly #runners: [running: Reader, restarted: Reader]
-  readonly #settings: readonly string[] | undefined
-  readonly #onStale: (difference: Difference, execution: Execution) => void
   #firstRoot: Hash | undefined
   #hasSeenChange = false
   #reportedRoot: Hash | undefined
@@ -39,35 +36,31 @@ export class CheckedReader implements Reader {
    * @param onStale called at most once for each state
    */
   constructor(
-    runners: [running: Reader, restarted: Reader],
-    settings: readonly string[] | undefined,
-    onStale: (difference: Difference, execution: Execution) => void
-  ) {
-    this.#runners = runners
-    this.#settings = settings
-    this.#onStale = onStale
-  }
+    private readonly runners: [running: Reader, restarted: Reader],
+    private readonly settings: readonly string[] | undefined,
+    private readonly onStale: (difference: Difference, execution: Execution) => void
+  ) {}
 
   async start(): Promise<void> {
-    for (const runner of this.#runners) await runner.start()
+    for (const runner of this.runners) await runner.start()
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.#runners.map((runner) => runner.stop()))
+    await Promise.all(this.runners.map((runner) => runner.stop()))
   }
 
   setLimits(limits: Partial<ContractLimits>): void {
-    for (const runner of this.#runners) runner.setLimits(limits)
+    for (const runner of this.runners) runner.setLimits(limits)
   }
 
   kill(reason: string): void {
     this.#isKilled = true
-    for (const runner of this.#runners) runner.kill(reason)
+    for (const runner of this.runners) runner.kill(reason)
   }
 
   async execute(given: Execution): Promise<ExecutionOutcome> {
-    const [running, restarted] = this.#runners
-    if (!readsCanRemember(given.program?.settings ?? this.#settings)) return await running.execute(given)
+    const [running, restarted] = this.runners
+    if (!readsCanRemember(given.program?.settings ?? this.settings)) return await running.execute(given)
     // The reads of a group would share the new process's memory. Without `following`, the caller repeats them one by one.
     const { following: _left, ...execution } = given
     this.#isKilled = false
@@ -86,7 +79,7 @@ export class CheckedReader implements Reader {
     }
     if ((await this.#holds(REPEATS.restarted, agrees)) && (await this.#holds(REPEATS.running, differs))) {
       this.#reportedRoot = execution.stateRoot
-      this.#onStale(difference, execution)
+      this.onStale(difference, execution)
     }
     return outcome
   }
