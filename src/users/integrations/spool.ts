@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
+import { withOpen } from '../../base/util/files.js'
 import { HttpError } from '../http/errors.js'
 import type { Exchange } from '../http/exchange.js'
 
@@ -53,8 +54,7 @@ export async function withFileBody(
   if (/^\d{1,15}$/.test(length)) return await work({ size: Number(length), pieces: (bytes) => exchange.pieces(bytes) })
   if (!/^chunked$/i.test(exchange.header('transfer-encoding') ?? '')) throw needsLength('the body has no known end')
   const path = join(disk.folder, `upload-${randomUUID()}.tmp`)
-  const file = await open(path, 'wx+', 0o600)
-  try {
+  await withOpen(open(path, 'wx+', 0o600), async (file) => {
     await unlink(path)
     let size = 0
     for await (const piece of exchange.pieces(WRITE_BYTES)) {
@@ -66,7 +66,5 @@ export async function withFileBody(
       await file.appendFile(piece)
     }
     await work({ size, pieces: (bytes) => readPieces(file, size, bytes) })
-  } finally {
-    await file.close()
-  }
+  })
 }

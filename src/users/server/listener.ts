@@ -88,11 +88,6 @@ export class Listener {
     this.#upgrader = new WebSocketServer(upgrade as ServerOptions)
   }
 
-  /** Sockets in any stage. */
-  get sockets(): number {
-    return this.#sockets.size
-  }
-
   /** Connections that the rate limits have refused. */
   get refused(): number {
     return this.#refused

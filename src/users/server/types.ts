@@ -6,8 +6,6 @@ import type { HttpService, HttpStatus } from '../http/types.js'
 import type { TlsFiles } from './port.js'
 import type { InputHandler, UserProtocol } from './user-protocol.js'
 
-export type { InputAdmission } from './user-protocol.js'
-
 export interface HotPocketPort {
   port: number
   tls: TlsFiles

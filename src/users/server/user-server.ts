@@ -27,8 +27,8 @@ import { Listener } from './listener.js'
 import { Port, type TlsFiles } from './port.js'
 import { ReadBatching } from './read-batching.js'
 import { UserTable } from './session-table.js'
-import type { InputAdmission, UserServerOptions, UserServerStatus } from './types.js'
-import type { InputHandler, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
+import type { UserServerOptions, UserServerStatus } from './types.js'
+import type { InputAdmission, InputHandler, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
 import type { UserWebSocket } from './web-socket.js'
 
 interface Session {

@@ -1,5 +1,5 @@
 /** Finds the waiting events that a change of a webhook would drop, so that its operator can be told first. */
-import { prefixOf } from '../../base/codec/events/topics.js'
+import { covers } from '../../base/codec/events/topics.js'
 import type { EventService } from '../events/types.js'
 import type { WebhookSettings } from '../integrations/types.js'
 import { isCall } from './api-call.js'
@@ -11,19 +11,18 @@ import type { WebhookEvent } from './types.js'
 const COUNT_MS = 2000
 
 /** @param topic a topic or a pattern */
-const covers = (patterns: string[], topic: string): boolean =>
-  patterns.some((pattern) => topic === pattern || topic.startsWith(prefixOf(pattern) ?? '\0'))
+const isCovered = (patterns: string[], topic: string): boolean => patterns.some((pattern) => covers(pattern, topic))
 
 /** False if the new settings deliver every event that the old ones do. */
 export function mayDrop(before: WebhookSettings, after: WebhookSettings | undefined): boolean {
-  if (after === undefined || !before.topics.every((pattern) => covers(after.topics, pattern))) return true
+  if (after === undefined || !before.topics.every((pattern) => isCovered(after.topics, pattern))) return true
   const rulesOf = ({ api, method, url, headers }: WebhookSettings) =>
     `${api} ${method} ${headers['content-type']} ${[...new URL(url).searchParams.keys()]}`
   return after.api === true && rulesOf(before) !== rulesOf(after)
 }
 
 function delivers(settings: WebhookSettings | undefined, { topic, value }: WebhookEvent): boolean {
-  return settings !== undefined && covers(settings.topics, topic) && (!settings.api || isCall(settings, value))
+  return settings !== undefined && isCovered(settings.topics, topic) && (!settings.api || isCall(settings, value))
 }
 
 /** Returns null if not all waiting events can be read now. */

@@ -16,6 +16,7 @@ import {
   toConfirmRefusal
 } from '../../../base/model/confirmation.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
+import { Counts } from '../../../base/util/collections/index.js'
 import { restAfter } from '../../../base/util/pause.js'
 import type { AgreedChain } from '../../../engine/api/engine.js'
 import type { EngineStatus } from '../../../engine/api/status.js'
@@ -54,8 +55,9 @@ export class AnswerSigner {
   readonly #options: AnswerSignerOptions
   readonly #ranges: EventRanges
   readonly #line: JobLine
-  /** The queries under way for each gateway, and for all observers. */
-  readonly #loads = new Map<string, Load>()
+  /** The queries under way, and their bytes, for each gateway and for all observers. */
+  readonly #queries = new Counts<string>()
+  readonly #bytes = new Counts<string>()
 
   constructor(options: AnswerSignerOptions) {
     const { events, clock, engine } = options
@@ -80,16 +82,13 @@ export class AnswerSigner {
     const { signing, reserved, totalMs, holdMs } = CONFIRM_LIMITS
     if (!chain.isValidator(signer.publicKey)) return refusalOf(query.id, 'unavailable')
     const address = chain.isValidator(from) ? from : OBSERVERS
-    const fits = (key: string, limit: Load): boolean => {
-      const { queries = 0, bytes = 0 } = this.#loads.get(key) ?? {}
-      return queries < limit.queries && bytes + query.question.length <= limit.bytes
-    }
+    const fits = (key: string, limit: Load): boolean =>
+      this.#queries.of(key) < limit.queries && this.#bytes.of(key) + query.question.length <= limit.bytes
     if (!fits(address, signing) && !fits(from, reserved)) return refusalOf(query.id, 'busy')
     const count = (sign: number): void => {
       for (const key of new Set([address, from])) {
-        const { queries = 0, bytes = 0 } = this.#loads.get(key) ?? {}
-        if (queries + sign === 0) this.#loads.delete(key)
-        else this.#loads.set(key, { queries: queries + sign, bytes: bytes + sign * query.question.length })
+        this.#queries.add(key, sign)
+        this.#bytes.add(key, sign * query.question.length)
       }
     }
     count(1)

@@ -20,7 +20,7 @@ import { Signer } from '../../../base/crypto/index.js'
 import type { Hash, RequestAnswer } from '../../../base/model/index.js'
 import { pause } from '../../../base/util/pause.js'
 import { loggedIdOf } from '../../../consensus/dedup-log.js'
-import { Deadline } from '../../../network/wire/deadline.js'
+import { withDeadline } from '../../../network/wire/deadline.js'
 import type { SharedLedgers } from '../../../storage/ledger/index.js'
 import type { LedgerResult, LedgerResults } from '../../requests/service/ledger-results.js'
 import type { Outcome, Requests } from '../../requests/types.js'
@@ -198,8 +198,7 @@ export class Replies implements Replier {
 /** Gives the work a signal that is also aborted after `WAIT_MS`. */
 async function within<Result>(signal: AbortSignal, work: (waiting: AbortSignal) => Promise<Result>): Promise<Result> {
   signal.throwIfAborted()
-  const waiting = new Deadline(WAIT_MS, signal)
-  return await work(waiting.signal).finally(() => waiting.clear())
+  return await withDeadline(WAIT_MS, signal, work)
 }
 
 function describeOutcome(outcome: Exclude<Outcome, { status: 'answered' }>): DeliveryError {
