@@ -111,13 +111,7 @@ export function forkSignal(signal: Ending): () => AbortSignal {
   }
 }
 
-export interface Waiter<Data, Result> {
-  data: Data
-  resolve(result: Result): void
-  reject(error: unknown): void
-}
-
-class Entry<Key, Data, Result> implements Waiter<Data, Result> {
+class Waiter<Key, Data, Result> {
   readonly #onAbort: () => void
 
   constructor(
@@ -149,11 +143,11 @@ class Entry<Key, Data, Result> implements Waiter<Data, Result> {
 }
 
 /** Unsettled promises by key, in the order of their start. An entry leaves when it settles or its signal aborts. */
-export class Waiters<Key, Data, Result> extends Map<Key, Waiter<Data, Result>> {
+export class Waiters<Key, Data, Result> extends Map<Key, Waiter<Key, Data, Result>> {
   wait(key: Key, data: Data, signal: Ending): Promise<Result> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted()
-      this.set(key, new Entry(this, key, data, signal, resolve, reject))
+      this.set(key, new Waiter(this, key, data, signal, resolve, reject))
     })
   }
 

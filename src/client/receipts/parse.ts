@@ -7,7 +7,8 @@ import { ANSWER_KINDS } from '../../base/codec/receipts/answer-hashes.js'
 import { RECEIPT_FORMAT, RECEIPT_LIMITS, toReceiptBytes } from '../../base/codec/receipts/receipt.js'
 import type { Hash, LedgerProof, PublicKey, ReceiptLink, RequestAnswer } from '../../base/model/index.js'
 import type { NoEffectProof } from '../../base/model/no-effect-proof.js'
-import { tryParseJson } from '../../base/util/json.js'
+import { isJsonObject, tryParseJson } from '../../base/util/json.js'
+import { orElse } from '../../base/util/thrown.js'
 import { malformed } from './error.js'
 
 const VALIDATORS_MAX = 128
@@ -57,12 +58,8 @@ export function parseReceipt(receipt: unknown): ParsedReceipt {
 
 /** @throws ReceiptError */
 export function fromBase64(text: string, name: string, length?: number): Uint8Array {
-  let binary: string
-  try {
-    binary = atob(text)
-  } catch {
-    throw malformed(`"${name}" is not base64`)
-  }
+  const binary = orElse(() => atob(text), null)
+  if (binary === null) throw malformed(`"${name}" is not base64`)
   const bytes = new Uint8Array(binary.length)
   for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at)
   if (btoa(binary) !== text) throw malformed(`"${name}" is not plain base64, with padding and without spaces`)
@@ -131,11 +128,10 @@ function linkOf({ header, attempt, signatures }: Fields): ReceiptLink {
 }
 
 function objectOf(value: unknown, what: string, names: string[]): Fields {
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw malformed(`${what} is missing, or is no object`)
+  if (!isJsonObject(value)) throw malformed(`${what} is missing, or is no object`)
   if (Object.keys(value).some((name) => !names.includes(name)))
     throw malformed(`${what} has an added field, which nobody has signed; it may have only ${names.join(', ')}`)
-  return value as Fields
+  return value
 }
 
 function listOf(value: unknown, name: string, max: number): unknown[] {
