@@ -167,12 +167,12 @@ function contentsByUser(outputs: readonly UserOutput[]): Map<PublicKey, Uint8Arr
   return contents
 }
 
-function groupByUser<Batch extends BatchPlace>(batches: Iterable<Batch>): Map<PublicKey, Batch[]> {
-  const groups = new Map<PublicKey, Batch[]>()
-  for (const batch of batches) {
-    const own = groups.get(batch.user)
-    if (own === undefined) groups.set(batch.user, [batch])
-    else own.push(batch)
+export function groupByUser<Item extends { user: PublicKey }>(items: Iterable<Item>): Map<PublicKey, Item[]> {
+  const groups = new Map<PublicKey, Item[]>()
+  for (const item of items) {
+    const own = groups.get(item.user)
+    if (own === undefined) groups.set(item.user, [item])
+    else own.push(item)
   }
   return groups
 }

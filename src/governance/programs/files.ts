@@ -10,7 +10,7 @@ import { dirname, join, posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { createHasher } from '../../base/crypto/index.js'
 import { readAtSync } from '../../base/util/file-io.js'
-import { ifThere, readRange, takeOverCopy, withOpen } from '../../base/util/files.js'
+import { ifThere, readRange, takeOverCopy, withFd, withOpen } from '../../base/util/files.js'
 import { Pacer } from '../../base/util/pacer.js'
 import { OPEN_READ } from '../../storage/state/index.js'
 import { byPath, type ContractFile, linkEntry, PIECE_BYTES, targetOf } from './manifest.js'
@@ -41,13 +41,8 @@ export async function forEachFile<T>(items: readonly T[], work: (item: T) => Pro
 /** Reads up to `length` bytes from `offset` of a file that is no link. */
 export async function readPart(place: string, offset: number, length: number): Promise<Buffer> {
   if (length > SMALL_BYTES) return await withOpen(open(place, OPEN_READ), (file) => readRange(file, offset, length))
-  const fd = fs.openSync(place, OPEN_READ)
   const buffer = Buffer.alloc(length)
-  try {
-    return buffer.subarray(0, readAtSync(fd, buffer, offset))
-  } finally {
-    fs.closeSync(fd)
-  }
+  return withFd(fs.openSync(place, OPEN_READ), (fd) => buffer.subarray(0, readAtSync(fd, buffer, offset)))
 }
 
 /** Returns the manifest entry for the file at `place` on this machine, whose path in the program is `path`. */

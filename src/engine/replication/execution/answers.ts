@@ -8,7 +8,7 @@
  */
 
 import { splitOutput } from '../../../base/codec/index.js'
-import type { Hash, Ledger, PublicKey, UserOutput } from '../../../base/model/index.js'
+import type { Ledger, PublicKey, UserOutput } from '../../../base/model/index.js'
 import { hasSession } from '../../../base/model/inputs/index.js'
 import { usersOutputsOf } from '../../../base/model/reserved-keys.js'
 import { workOf } from '../../../base/model/retry.js'
@@ -16,7 +16,7 @@ import type { UserNotice } from '../../../base/model/user-notice.js'
 import type { Executions } from '../../../storage/ledger/index.js'
 import type { ConnectedUsers, SettledOutputs, Settlement } from '../../api/data.js'
 import type { UserLayer } from '../../api/engine.js'
-import { RecordedAnswers } from '../../run/ledger-requests.js'
+import { groupByUser, RecordedAnswers } from '../../run/ledger-requests.js'
 import type { Chain } from '../driver/chain.js'
 import type { DeliveredMark } from './delivered.js'
 
@@ -95,7 +95,9 @@ export class Answers {
       for (const message of splitOutput(content, chain.agreed))
         if (server.deliver(user, message) > 0) notified.add(user)
     }
-    for (const [user, ids] of inputIdsByUser(ledger)) {
+    // Batches of signed requests are left out, because their senders get an outcome instead of notices.
+    for (const [user, inputs] of groupByUser(workOf(ledger).filter(hasSession))) {
+      const ids = inputs.map(({ id }) => id)
       layer?.inputsAnswered(users.pending?.costs.originOf(user), loss?.reason, contents.get(user))
       if (loss !== null && server.notify(user, loss) > 0) notified.add(user)
       // This notice comes last, because clients take it as the end of what these inputs have caused.
@@ -126,15 +128,4 @@ function lossOf(settlement: Settlement): (UserNotice & { reason: string }) | nul
   return settlement.status === 'void'
     ? { notice: 'ledger_void', seq, reason: 'the nodes did not agree on a result: it has no effect' }
     : { notice: 'execution_failed', seq, reason: settlement.reason }
-}
-
-/** Batches of signed requests are left out, because their senders get an outcome instead of notices. */
-function inputIdsByUser(ledger: Ledger): Map<PublicKey, Hash[]> {
-  const ids = new Map<PublicKey, Hash[]>()
-  for (const { user, id } of workOf(ledger).filter(hasSession)) {
-    const own = ids.get(user)
-    if (own === undefined) ids.set(user, [id])
-    else own.push(id)
-  }
-  return ids
 }

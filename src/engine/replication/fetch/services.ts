@@ -4,11 +4,10 @@
  */
 
 import {
-  bytesToHex,
   decodeCanonical,
   encodeOutputList,
   encodeProposalMessage,
-  HASH_BYTES,
+  hashOf,
   LIMITS,
   PROPOSAL_LIMITS
 } from '../../../base/codec/index.js'
@@ -65,9 +64,7 @@ export async function serve(network: Network, pool: ProposalPool, ledgers: Ledge
 async function* serveProposals(pool: ProposalPool, request: Uint8Array): AsyncGenerator<Uint8Array> {
   const options = { maxBytes: PROPOSALS_REQUEST_BYTES, name: 'proposals request' }
   const { hashes } = readRequest(() => decodeCanonical(pb.ProposalsRequest, request, options))
-  const names = hashes
-    .slice(0, LIMITS.validators)
-    .map((hash) => readRequest(() => bytesToHex(hash, HASH_BYTES, 'proposal hash')))
+  const names = hashes.slice(0, LIMITS.validators).map((hash) => readRequest(() => hashOf(hash, 'proposal hash')))
   for (const hash of new Set(names)) {
     const whole = pool.whole(hash)
     if (whole !== undefined) yield encodeProposalMessage(whole)

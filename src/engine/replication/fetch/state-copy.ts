@@ -5,12 +5,13 @@
  */
 
 import type { Logger } from 'pino'
-import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES } from '../../../base/codec/index.js'
+import { decodeCanonical, hashOf } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
 import { travelMsOf } from '../../../base/util/rates/pace.js'
 import { ANSWER_MS_MAX } from '../../../network/fetch/fetch.js'
-import { type Network, RequestError } from '../../../network/index.js'
+import { readRequest } from '../../../network/fetch/read-request.js'
+import type { Network } from '../../../network/index.js'
 import {
   type ChunkWant,
   type DiffOptions,
@@ -49,7 +50,7 @@ export async function serveState(
     parallel: PARALLEL
   }
   await network.handle(STATE_SERVICE, 1, options, async (request, peer) => {
-    const { root, wants } = readRequest(request)
+    const { root, wants } = readRequest(() => decodeRequest(request))
     const copier = { name: peer, isMember: isMember(peer) }
     const { reader } = state
     const found = root === null ? [await reader.readRootChunk(copier)] : await reader.readChunks(root, wants, copier)
@@ -59,27 +60,12 @@ export async function serveState(
 }
 
 /** A null root asks for the current root. */
-function readRequest(request: Uint8Array): { root: Hash | null; wants: ChunkWant[] } {
-  try {
-    const limits = { wants: REQUEST_CHUNKS_MAX }
-    const message = decodeCanonical(pb.StateRequest, request, {
-      maxBytes: REQUEST_BYTES,
-      name: 'state request',
-      limits
-    })
-    const wants = message.wants.map(({ path, level, index, hash, bytes }) => ({
-      path,
-      level,
-      index,
-      hash: bytesToHex(hash, HASH_BYTES, 'state request: hash'),
-      bytes
-    }))
-    if (message.root.length === 0 && wants.length === 0) return { root: null, wants }
-    return { root: bytesToHex(message.root, HASH_BYTES, 'state request: root'), wants }
-  } catch (error) {
-    if (error instanceof CodecError) throw new RequestError('refused', error.message)
-    throw error
-  }
+function decodeRequest(request: Uint8Array): { root: Hash | null; wants: ChunkWant[] } {
+  const options = { maxBytes: REQUEST_BYTES, name: 'state request', limits: { wants: REQUEST_CHUNKS_MAX } }
+  const message = decodeCanonical(pb.StateRequest, request, options)
+  const wants = message.wants.map((want) => ({ ...want, hash: hashOf(want.hash, 'state request: hash') }))
+  if (message.root.length === 0 && wants.length === 0) return { root: null, wants }
+  return { root: hashOf(message.root, 'state request: root'), wants }
 }
 
 export interface StateCopyOptions {

@@ -10,6 +10,7 @@ import { PROPOSAL_LIMITS } from '../../../base/codec/index.js'
 import type { ProposalUser } from '../../../base/model/index.js'
 import type { PendingInputs } from '../../mempool/pending-inputs.js'
 import type { Selection } from '../../mempool/types.js'
+import { contentBytesOf } from '../driver/forward-book.js'
 import type { ProposalContent } from '../driver/proposal-content.js'
 import { sizeOf } from './forward-selection.js'
 import type { ForwardInbox } from './inbox.js'
@@ -46,8 +47,7 @@ export class Composer {
     if (!isSameTurn) this.#ownFirst = !this.#ownFirst
     if (this.#ownFirst) {
       const own = this.#selectOwn(supply, room.bytes, room.inputs)
-      const bytes = own.inputs.reduce((sum, { content }) => sum + content.length, 0)
-      const left = { bytes: room.bytes - bytes, inputs: room.inputs - own.inputs.length }
+      const left = { bytes: room.bytes - contentBytesOf(own.inputs), inputs: room.inputs - own.inputs.length }
       return { ...own, forwards: inbox.select(seq, left, isSameTurn) }
     }
     const forwards = inbox.select(seq, room, isSameTurn)

@@ -6,14 +6,14 @@
  * stay within the `historystate` budget, and are thinned out so that the gaps grow with age.
  */
 
-import { rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { rename, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import type { ConsensusConfig, Hash, LedgerHeader } from '../../../base/model/index.js'
 import { QUIET_ROUNDTIME_MS } from '../../../base/model/pace.js'
 import { measureDisk } from '../../../base/system/disk-room.js'
 import { durationMs } from '../../../base/util/duration.js'
-import { makeDirs } from '../../../base/util/files.js'
+import { makeDirs, removeAll } from '../../../base/util/files.js'
 import { formatBytes } from '../../../base/util/format.js'
 import { restAfter } from '../../../base/util/pause.js'
 import type { NodeConfig } from '../../../config/index.js'
@@ -117,10 +117,10 @@ export class Checkpoints {
   async removePruned(): Promise<void> {
     const { config, ledgers } = this.#options
     const pruned = (await listCheckpoints(config.dir)).filter(({ seq }) => seq < ledgers.first())
-    for (const { path } of pruned) await remove(path)
+    for (const { path } of pruned) await removeAll(path)
     if (this.#writing !== null) return
     // No copy may begin in the draft while it is removed.
-    const removing = remove(join(checkpointsDir(config.dir), DRAFT))
+    const removing = removeAll(join(checkpointsDir(config.dir), DRAFT))
     this.#writing = removing
       .catch(() => {})
       .finally(() => {
@@ -141,7 +141,7 @@ export class Checkpoints {
     const kept: Checkpoint[] = []
     for (const old of await listCheckpoints(config.dir)) {
       if (old.seq >= ledgers.first() && old.seq < seq) kept.push(old)
-      else await remove(old.path)
+      else await removeAll(old.path)
     }
     const dueSeq = (kept.at(-1)?.seq ?? Number.NEGATIVE_INFINITY) + this.#interval
     if (seq < dueSeq && !isStart) {
@@ -151,7 +151,7 @@ export class Checkpoints {
     if (!fits) throw new Error(`the state exceeds half of \`historystate\`, which is ${formatBytes(this.#budget)}`)
     if (measureDisk(config.dir).freeBytes < FREE_BYTES_MIN + bytes) throw new Error('the disk is nearly full')
     const added = checkpointAt(config.dir, seq, bytes)
-    for (const { path } of findSurplus(kept, added, this.#budget)) await remove(path)
+    for (const { path } of findSurplus(kept, added, this.#budget)) await removeAll(path)
     await this.#write(added.path, root, tree, kept.length === 0)
     this.#problem = null
   }
@@ -177,12 +177,12 @@ export class Checkpoints {
       }
     }
     try {
-      await remove(draft)
+      await removeAll(draft)
       await writeDir(tree, '')
       await syncPaths(draft, written)
       await rename(draft, target)
     } finally {
-      await remove(draft)
+      await removeAll(draft)
     }
   }
 
@@ -218,8 +218,4 @@ function measure(dir: DirNode, max: number): number {
     if (bytes > max) break
   }
   return bytes
-}
-
-function remove(path: string): Promise<void> {
-  return rm(path, { recursive: true, force: true })
 }
