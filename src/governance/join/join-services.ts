@@ -8,7 +8,7 @@
 import type { Logger } from 'pino'
 import { CodecError, checkInteger, decodeCanonical, encodeGenesis, LIMITS } from '../../base/codec/index.js'
 import * as pb from '../../base/codec/pb/join.js'
-import type { Genesis, PublicKey } from '../../base/model/index.js'
+import type { Genesis } from '../../base/model/index.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { messageOf } from '../../base/util/thrown.js'
 import type { NodeConfig } from '../../config/index.js'
@@ -61,7 +61,7 @@ export async function serveJoining(
  * NodeError or CodecError to refuse the request.
  */
 export interface FileService {
-  manifest(program: Uint8Array, peer: PublicKey): Promise<Uint8Array>
+  manifest(program: Uint8Array): Promise<Uint8Array>
   piece(program: Uint8Array, paths: string[], offset: number): Promise<Uint8Array>
 }
 
@@ -73,14 +73,14 @@ export async function serveFiles(network: Network, name: string, service: FileSe
     rateLimit: CONTRACT_RATE,
     parallel: { perPeer: 4, observers: 16 }
   }
-  await network.handle(name, 1, limits, async (request, peer) => {
+  await network.handle(name, 1, limits, async (request) => {
     try {
       const { program, path, offset, more } = decodeCanonical(pb.ContractRequest, request, {
         maxBytes: FILE_REQUEST_BYTES,
         name: 'contract request',
         limits: { more: BATCH.files - 1 }
       })
-      if (path === '') return await service.manifest(program, peer)
+      if (path === '') return await service.manifest(program)
       checkInteger(offset, 0, more.length === 0 ? Number.MAX_SAFE_INTEGER : 0, 'contract request: offset')
       const content = await service.piece(program, [path, ...more], offset)
       return pb.ContractPiece.encode({ content: Uint8Array.from(content) })

@@ -170,12 +170,7 @@ export class ProposalPool {
     const whole = { signed, parts: [usersPart.part, inputsPart, ...forwards.map(({ part }) => part)] }
     const proposal = toProposal(payload, whole, users, inputs.map(toProposalInput), forwards)
     this.#checked.set(proposal.hash, { proposal, whole })
-    return { proposal, whole, gossip: this.#forGossip(whole, payload) }
-  }
-
-  /** Returns the gossip form of this node's proposal from the journal. */
-  forGossip(whole: ProposalMessage): ProposalMessage {
-    return this.#forGossip(whole, decodeProposalPayload(whole.signed.payload))
+    return { proposal, whole, gossip: this.forGossip(whole, payload) }
   }
 
   /**
@@ -328,8 +323,9 @@ export class ProposalPool {
     return list
   }
 
-  /** Keeps only the parts that are tiny, or small and new to the peers. */
-  #forGossip(whole: ProposalMessage, { usersHash, forwards, seq }: ProposalPayload): ProposalMessage {
+  /** Returns the gossip form of an own proposal: only the parts that are tiny, or small and new to the peers. */
+  forGossip(whole: ProposalMessage, payload = decodeProposalPayload(whole.signed.payload)): ProposalMessage {
+    const { usersHash, forwards, seq } = payload
     const [usersPart, inputsPart, ...forwardParts] = whole.parts as [Uint8Array, Uint8Array, ...Uint8Array[]]
     const parts: Uint8Array[] = []
     const changed = usersHash !== this.#lastUsersSent || usersPart.length <= USERS_ALWAYS_BYTES

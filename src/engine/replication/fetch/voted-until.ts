@@ -38,33 +38,12 @@ export interface VotedUntilPollOptions {
 }
 
 /** Polls the other validators while the abstention lasts, and passes their answers to the consensus core. */
-export class VotedUntilPoll {
-  readonly #options: VotedUntilPollOptions
-  readonly #asking = new Set<PublicKey>()
-  #timer: NodeJS.Timeout | undefined
+export function pollVotedUntil({ driver, network, peers, log, signal }: VotedUntilPollOptions): void {
+  if (driver.abstentionEndedBy !== null) return
+  const asking = new Set<PublicKey>()
 
-  constructor(options: VotedUntilPollOptions) {
-    this.#options = options
-  }
-
-  start(): void {
-    if (this.#options.driver.abstentionEndedBy !== null) return
-    this.#timer = setInterval(() => this.#poll(), ASK_EVERY_MS)
-    this.#options.signal.addEventListener('abort', () => clearInterval(this.#timer))
-    this.#poll()
-  }
-
-  #poll(): void {
-    const { driver, peers } = this.#options
-    if (driver.abstentionEndedBy !== null) clearInterval(this.#timer)
-    // No question is needed while agreed time will end the abstention soon.
-    if (driver.abstentionEndedBy !== null || driver.tip.timeMs <= Date.now() + CLOCK_MARGIN_MS) return
-    for (const validator of peers.validators()) if (!this.#asking.has(validator)) void this.#ask(validator)
-  }
-
-  async #ask(validator: PublicKey): Promise<void> {
-    const { driver, network, log, signal } = this.#options
-    this.#asking.add(validator)
+  const ask = async (validator: PublicKey): Promise<void> => {
+    asking.add(validator)
     try {
       const options = { maxResponseBytes: ANSWER_BYTES, timeouts: ANSWER_TIMEOUTS, signal }
       const answer = await network.request(validator, SERVICE, new Uint8Array(0), options)
@@ -74,7 +53,18 @@ export class VotedUntilPoll {
       if (error instanceof CodecError) network.report(validator, 'wrong-answer', error.message)
       log.debug(`${validator} does not say how far it has voted: ${(error as Error).message}`)
     } finally {
-      this.#asking.delete(validator)
+      asking.delete(validator)
     }
   }
+
+  const poll = (): void => {
+    if (driver.abstentionEndedBy !== null) clearInterval(timer)
+    // No question is needed while agreed time will end the abstention soon.
+    if (driver.abstentionEndedBy !== null || driver.tip.timeMs <= Date.now() + CLOCK_MARGIN_MS) return
+    for (const validator of peers.validators()) if (!asking.has(validator)) void ask(validator)
+  }
+
+  const timer = setInterval(poll, ASK_EVERY_MS)
+  signal.addEventListener('abort', () => clearInterval(timer))
+  poll()
 }
