@@ -37,7 +37,8 @@ import {
   type ContractManifest,
   decodeManifest,
   encodeManifest,
-  manifestHash
+  manifestHash,
+  type ProgramCommand
 } from '../programs/manifest.js'
 import { commandOf } from '../programs/published.js'
 import { holdsSeedData } from '../programs/seed-data.js'
@@ -210,13 +211,9 @@ export async function isProgramWhole(dir: string, hash: Hash): Promise<boolean> 
   return hash === ORIGINAL_PROGRAM || (await new ProgramStore(dir).verified(hash)) !== null
 }
 
-export interface FoundProgram {
+export interface FoundProgram extends ProgramCommand {
   /** The folder whose content is the program's bin/. */
   bin: string
-  /** As in hp.cfg. */
-  binary: string
-  args: string[]
-  settings?: string[]
 }
 
 /**

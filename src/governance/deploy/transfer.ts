@@ -4,9 +4,8 @@
  * authenticates the manifest, and the manifest authenticates each file.
  */
 
-import type { Logger } from 'pino'
 import { hashOf } from '../../base/codec/index.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
+import type { Hash } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { JOIN_SERVICES } from '../../network/fetch/service-names.js'
@@ -34,12 +33,8 @@ export async function servePrograms(network: Network, store: ProgramStore): Prom
   })
 }
 
-export interface ProgramFetcherOptions {
-  network: FileFetchOptions['network']
-  /** The peers to ask, the most trusted first. */
-  sources: () => PublicKey[]
+export interface ProgramFetcherOptions extends Pick<FileFetchOptions, 'network' | 'sources' | 'log'> {
   store: ProgramStore
-  log?: Logger
 }
 
 /** Fetches a program from the peers that have it. Only its hash is trusted. Both methods throw NodeError. */

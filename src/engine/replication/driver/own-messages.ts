@@ -11,21 +11,15 @@ import {
   signPayload,
   voteBytes
 } from '../../../base/codec/index.js'
-import type { Signer } from '../../../base/crypto/index.js'
 import type { Hash, PublicKey } from '../../../base/model/index.js'
 import type { ConsensusEffect, ConsensusEvent, Lock } from '../../../consensus/events.js'
-import type { Journal } from './journal.js'
+import type { ConsensusDriverOptions } from './driver-options.js'
 import { addLock, addProposal, addVote, type OwnVote, type Restored } from './journaled.js'
-import type { OwnProposal, ProposalDraft, ProposalPool } from './proposal-pool.js'
+import type { OwnProposal, ProposalDraft } from './proposal-pool.js'
 
 type Effect<Type> = Extract<ConsensusEffect, { type: Type }>
 
-export interface OwnMessagesOptions {
-  networkId: Hash
-  signer: Signer
-  journal: Journal
-  pool: ProposalPool
-}
+type OwnMessagesOptions = Pick<ConsensusDriverOptions, 'networkId' | 'signer' | 'journal' | 'pool'>
 
 /** A signed message, as peers get it and as this node's core does. Neither may get it before the journal is flushed. */
 export interface OwnMessage {

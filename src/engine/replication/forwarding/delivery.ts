@@ -8,18 +8,14 @@
  */
 
 import type { Logger } from 'pino'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
+import type { PublicKey } from '../../../base/model/index.js'
 import { backoffAfter } from '../../../base/util/pause.js'
 import { messageOf } from '../../../base/util/thrown.js'
+import type { Forward } from '../driver/forward-book.js'
 import type { ForwardAnswer } from './wire.js'
 
 /** A signed forward that ledgers may still take. */
-export interface OutgoingForward {
-  hash: Hash
-  /** The encoded forward. */
-  part: Uint8Array
-  untilSeq: number
-}
+export type OutgoingForward = Pick<Forward, 'hash' | 'part' | 'untilSeq'>
 
 export interface DeliveryOptions {
   log: Logger

@@ -23,30 +23,21 @@ import { type ForwardRoom, ForwardSelection } from './forward-selection.js'
 import type { ForwardAnswer, ForwardRequest } from './wire.js'
 
 /** How much may wait for a ledger. */
-export interface InboxLimits {
-  observerForwards: number
-  observerBytes: number
-  observerUsers: number
-  forwards: number
-  bytes: number
-  /** User entries: a user who is in several forwards counts in each. */
-  users: number
-  /** Large forwards that are being fetched at one time. */
-  fetches: number
-  /** Simultaneous fetches from one source. */
-  sourceFetches: number
-}
-
-const DEFAULT_INBOX_LIMITS: Readonly<InboxLimits> = {
+const DEFAULT_INBOX_LIMITS = {
   observerForwards: 64,
   observerBytes: 32 * 1024 * 1024,
   observerUsers: PROPOSAL_LIMITS.forwardUserEntries,
   forwards: 1024,
   bytes: 128 * 1024 * 1024,
+  /** User entries: a user who is in several forwards counts in each. */
   users: 8 * PROPOSAL_LIMITS.forwardUserEntries,
+  /** Large forwards that are being fetched at one time. */
   fetches: 8,
+  /** Simultaneous fetches from one source. */
   sourceFetches: 2
 }
+
+export type InboxLimits = typeof DEFAULT_INBOX_LIMITS
 
 export interface InboxOptions {
   clock?: Clock | undefined

@@ -5,12 +5,13 @@
 import type { Logger } from 'pino'
 import { CodecError, configHashOf, EMPTY_OUTPUTS_ROOT, LIMITS, parseLedgerRecord } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
-import type { Certificate, ConsensusConfig, Hash, Ledger, PublicKey } from '../../../base/model/index.js'
+import type { ConsensusConfig, Hash, Ledger, PublicKey } from '../../../base/model/index.js'
 import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
 import type { Turn } from '../../../network/fetch/race.js'
 import { SERVICES } from '../../../network/fetch/service-names.js'
 import type { Network } from '../../../network/index.js'
 import {
+  type ClosedLedger,
   checkClosedLedger,
   decodeLinkRecord,
   type LedgerLink,
@@ -34,9 +35,7 @@ export interface LedgerRepairOptions {
 }
 
 /** A ledger with what proves it. */
-interface Proven {
-  ledger: Ledger
-  certificate: Certificate
+interface Proven extends ClosedLedger {
   /** The config in force for the ledger. */
   config: ConsensusConfig
 }
