@@ -56,6 +56,7 @@ for (const library of LIBRARIES) {
         integers: 'true',
         bytes: language === 'python' ? FAILED : 'true',
         keys: language === 'python' ? FAILED : 'true',
+        ...(language === 'go' && { mixed: FAILED }),
         hidden: FAILED,
         huge: FAILED,
         broken: language === 'go' ? '! a text is not UTF-8' : FAILED

@@ -12,6 +12,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 )
 
@@ -22,9 +23,10 @@ func toJSON(value any) []byte {
 	encoder.SetEscapeHTML(false)
 	check(encoder.Encode(value))
 	data := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
-	// The walk is slow, so it runs only if the text shows that something may have been lost.
+	// The walk doubles the cost, so it runs only if the text or the type shows that something may have been lost.
 	// Go 1.27 writes the replacement character itself, and earlier versions its escape.
-	if bytes.Contains(data, []byte("{}")) || bytes.Contains(data, []byte("\ufffd")) || bytes.Contains(data, []byte(`\ufffd`)) {
+	isReplaced := bytes.Contains(data, []byte("\ufffd")) || bytes.Contains(data, []byte(`\ufffd`))
+	if isReplaced || bytes.Contains(data, []byte("{}")) || holdsLossyKeys(reflect.TypeOf(value)) {
 		refuseLossy(reflect.ValueOf(value))
 	}
 	if !utf8.Valid(data) {
@@ -36,7 +38,43 @@ func toJSON(value any) []byte {
 // Such text mostly stems from a message in another encoding, so the user is told.
 const textNotUTF8 = Refusal("a text is not UTF-8")
 
-// refuseLossy panics at a struct of which JSON would silently keep nothing, and at a string whose bytes it would replace.
+// hasLossyKeys is true for a map whose keys would not come back, or would collide as 1 and "1" do.
+// Before Go 1.27, encoding/json refused it.
+func hasLossyKeys(kind reflect.Type) bool {
+	key, asText := kind.Key(), reflect.TypeOf((*encoding.TextMarshaler)(nil)).Elem()
+	return (key.Kind() == reflect.Interface || key.Kind() == reflect.Pointer) && !key.Implements(asText)
+}
+
+var lossyTypes sync.Map
+
+// holdsLossyKeys tells whether a type declares such a map at any depth.
+func holdsLossyKeys(root reflect.Type) bool {
+	if known, isKnown := lossyTypes.Load(root); isKnown {
+		return known.(bool)
+	}
+	isLossy, seen := false, map[reflect.Type]bool{nil: true}
+	for due := []reflect.Type{root}; len(due) > 0; due = due[1:] {
+		kind := due[0]
+		if seen[kind] {
+			continue
+		}
+		seen[kind] = true
+		switch kind.Kind() {
+		case reflect.Map, reflect.Pointer, reflect.Slice, reflect.Array:
+			isLossy = isLossy || (kind.Kind() == reflect.Map && hasLossyKeys(kind))
+			due = append(due, kind.Elem())
+		case reflect.Struct:
+			for index := 0; index < kind.NumField(); index++ {
+				due = append(due, kind.Field(index).Type)
+			}
+		}
+	}
+	lossyTypes.Store(root, isLossy)
+	return isLossy
+}
+
+// refuseLossy panics at what JSON would silently change: a struct of which it keeps nothing, a string whose bytes it
+// replaces, and lossy keys.
 func refuseLossy(value reflect.Value) {
 	if !value.IsValid() || !value.CanInterface() {
 		return
@@ -61,6 +99,9 @@ func refuseLossy(value reflect.Value) {
 			refuseLossy(value.Index(index))
 		}
 	case reflect.Map:
+		if value.Len() > 0 && hasLossyKeys(value.Type()) {
+			panic(fmt.Sprintf("JSON cannot hold a %v: make its keys strings or integers", value.Type()))
+		}
 		for entry := value.MapRange(); entry.Next(); {
 			refuseLossy(entry.Key())
 			refuseLossy(entry.Value())
