@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
-import { realpath } from 'node:fs/promises'
+import { chmod, mkdir, realpath, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { relocate } from '../../../src/adapters/program.js'
 import { splitWords } from '../../../src/cli/project/adapters/choice.js'
 import { parseContractJson } from '../../../src/cli/project/contract-json.js'
@@ -12,6 +12,12 @@ import { makeTempDir } from '../../helpers/cluster.js'
 import { type Tree, writeTree } from '../../helpers/trees.js'
 
 const ADAPTER = 'bin/hp-adapter.mjs'
+/** Stands in for /usr/local/bin, which a test may not write. */
+const SYSTEM = await vi.hoisted(async () => `${(await import('node:os')).tmpdir()}/hp-system-${process.pid}`)
+vi.mock(import('../../../src/contract/process/command.js'), async (importOriginal) => {
+  const original = await importOriginal()
+  return { ...original, CONTRACT_PATH: `${SYSTEM}:${original.CONTRACT_PATH}` }
+})
 
 const folderOf = async (tree: Tree) => writeTree(join(await realpath(await makeTempDir()), 'own'), tree)
 const prepare = async (named: string, options: Partial<PrepareOptions>) =>
@@ -42,6 +48,21 @@ describe('a program with an adapter', () => {
     const prefix = await folderOf({ 'bin/tool': '#!/bin/sh\n', 'lib/part': '' })
     const { settings } = await prepare(join(prefix, 'bin/tool'), { adapter: 'stdio' })
     expect(settings?.slice(2)).toEqual([`sandboxpaths=${prefix}/bin/tool`, `sandboxpaths=${prefix}/lib`])
+  })
+
+  it('asks for the runtime to which a name in the system links, so that no other program runs in its place', async () => {
+    const prefix = await folderOf({ 'bin/tool': '#!/bin/sh\n', 'lib/part': '' })
+    await chmod(join(prefix, 'bin/tool'), 0o755)
+    await mkdir(SYSTEM, { recursive: true })
+    onTestFinished(() => rm(SYSTEM, { recursive: true }))
+    await symlink(join(prefix, 'bin/tool'), join(SYSTEM, 'linked'))
+    await symlink(process.execPath, join(SYSTEM, 'node'))
+    const prepareFor = async (binary: string) =>
+      prepare(await folderOf({ 'contract.json': JSON.stringify({ adapter: 'stdio', binary }), 'bin/file': '' }), {})
+    const { args, settings } = await prepareFor('linked')
+    expect(args.at(-1)).toBe('linked')
+    expect(settings).toEqual(expect.arrayContaining([`sandboxpaths=${prefix}/bin/tool`, `sandboxpaths=${prefix}/lib`]))
+    expect((await prepareFor('node')).settings).toEqual(['adapter=stdio', 'resident=true'])
   })
 
   it('keeps its adapter and options in a deploy of a file, until that says none', async () => {

@@ -13,6 +13,7 @@ import { isReachable } from '../../../base/util/files.js'
 import { PACKAGE_DIR } from '../../../base/util/package.js'
 import { parseSettings, toSettings } from '../../../config/index.js'
 import { CONTRACT_PATH } from '../../../contract/process/command.js'
+import { realPathOrNull } from '../../../contract/sandbox/host-files.js'
 import { findPrograms } from '../../../contract/sandbox/programs.js'
 import { findRuntimes } from '../../../contract/sandbox/runtimes.js'
 import { isInSystem } from '../../../contract/sandbox/system-paths.js'
@@ -55,8 +56,10 @@ export async function findInstalled(binary: string): Promise<string> {
  */
 async function findPaths(binary: string, args: string[], { sources }: Listing): Promise<string[]> {
   const own = sources.get(binary.replace(/^\.\//, ''))
-  if (own === undefined && !isAbsolute(binary)) return []
-  const programs = findPrograms(own ?? binary, NO_DIR, CONTRACT_PATH, args).filter(
+  // A name may be a link out of the system. If the sandbox hid its target, the next program of that name would run.
+  const start = own ?? (isAbsolute(binary) ? binary : findInPath(binary, CONTRACT_PATH))
+  if (start === null || realPathOrNull(start) === process.execPath) return []
+  const programs = findPrograms(start, NO_DIR, CONTRACT_PATH, args).filter(
     (path) => path !== own && path !== process.execPath
   )
   const paths: string[] = []
