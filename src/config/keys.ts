@@ -36,11 +36,9 @@ import {
   wordKey
 } from './specs.js'
 import type { LogLevel } from './types.js'
-import { DEFAULT_USER_LIMITS } from './user-limits.js'
+import { DEFAULT_USER_LIMITS, INT32_MAX } from './user-limits.js'
 
 const MIB = 1024 * 1024
-/** The largest value that the user server supports. It stands for no limit. */
-export const INT32_MAX = 2 ** 31 - 1
 export const LOG_LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent']
 
 /** The contract id of a network that names none, such as a prototype's. The UNL still tells networks apart. */

@@ -6,22 +6,19 @@ import type { PublicKey } from '../base/model/index.js'
 import { isNodeName, KEY_START, NODE_NAME } from '../base/model/node-name.js'
 import { replaceFile } from '../base/util/durable-file.js'
 import { contractPaths } from './paths.js'
-import { isJsonObject, type KeySpec, showValue, WrongValue } from './specs.js'
+import { isJsonObject, type KeySpec, showValue, WrongValue, wrong } from './specs.js'
 
 export type NodeNames = Record<PublicKey, string>
 
 function readName(name: unknown): string {
   if (typeof name !== 'string' || !NODE_NAME.test(name))
-    throw new WrongValue(
-      `must be a letter and up to 15 more letters, digits or . _ -, all in ASCII; it is ${showValue(name)}`
-    )
+    throw wrong('a letter and up to 15 more letters, digits or . _ -, all in ASCII', name)
   if (KEY_START.test(name)) throw new WrongValue(`must not look like the start of a key, as ${showValue(name)} does`)
   return name
 }
 
 function readNames(value: unknown): NodeNames {
-  if (!isJsonObject(value))
-    throw new WrongValue(`must be an object of public keys and names; it is ${showValue(value)}`)
+  if (!isJsonObject(value)) throw wrong('an object of public keys and names', value)
   const names: NodeNames = {}
   for (const [key, given] of Object.entries(value)) {
     if (!/^[0-9a-f]{64}$/i.test(key))

@@ -38,7 +38,7 @@ export function showValue(value: unknown): string {
   return text.length > 60 ? `${text.slice(0, 57)}...` : text
 }
 
-function wrong(wanted: string, value: unknown): WrongValue {
+export function wrong(wanted: string, value: unknown): WrongValue {
   return new WrongValue(`must be ${wanted}; it is ${showValue(value)}`)
 }
 

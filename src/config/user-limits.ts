@@ -60,8 +60,8 @@ export const DEFAULT_USER_LIMITS: Readonly<UserLimits> = {
 /** `pubmaxsize` of a new hp.cfg. A photo fits, and leaves room for others in a ledger of the default size. */
 export const NEW_MESSAGE_BYTES = 6 * 1024 * 1024
 
-/** The longest timer of Node and the largest message of a WebSocket. */
-const INT32_MAX = 2 ** 31 - 1
+/** The longest timer of Node and the largest message of a WebSocket. As a rate, it stands for no limit. */
+export const INT32_MAX = 2 ** 31 - 1
 
 /** Returns `limits`, or throws a RangeError that names the first limit out of range. */
 export function checkUserLimits(limits: UserLimits): UserLimits {
