@@ -31,7 +31,7 @@ export function quorumNeeded({ chain: { agreed } }: Pick<NodeView, 'chain'>): nu
 }
 
 /** Counts the connected validators, including this node if it is a validator. */
-function validatorsPresent(node: NodeView): number {
+export function validatorsPresent(node: Pick<NodeView, 'chain' | 'engine' | 'publicKey'>): number {
   return node.engine.status.connectedValidators.length + (node.chain.agreed.unl.includes(node.publicKey) ? 1 : 0)
 }
 

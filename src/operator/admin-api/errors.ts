@@ -1,4 +1,5 @@
 import { DirectoryError } from '../../base/system/directory-error.js'
+import { CodedError } from '../../base/util/coded-error.js'
 
 export type AdminErrorCode =
   /** No node runs on the directory. */
@@ -15,14 +16,8 @@ export type AdminErrorCode =
   | 'bad-answer'
   | 'failed'
 
-export class AdminError extends Error {
-  constructor(
-    readonly code: AdminErrorCode,
-    message: string
-  ) {
-    super(message)
-    this.name = 'AdminError'
-  }
+export class AdminError extends CodedError<AdminErrorCode> {
+  override name = 'AdminError'
 }
 
 /** Programs that use the package's exports know a locked or closed directory as an `AdminError`. */

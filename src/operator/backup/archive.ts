@@ -44,7 +44,7 @@ const PIECE_BYTES = 1024 * 1024
 /** Bytes that are encrypted in one call. */
 const CIPHER_BYTES = 256 * 1024
 /** Enough to tell the kind of a file. */
-const HEAD_BYTES = 1024
+export const HEAD_BYTES = 1024
 
 export interface Frame {
   type: number

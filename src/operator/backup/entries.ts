@@ -5,7 +5,7 @@
  */
 import { closeSync, mkdirSync, openSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { errorCodeOf, orElse } from '../../base/util/thrown.js'
 import { checkLinkTarget, checkName, PATH_BYTES_MAX } from '../../storage/state/index.js'
 import type { ArchiveReader, ArchiveWriter } from './archive.js'
 import { ArchiveError, toArchiveError } from './errors.js'
@@ -77,12 +77,8 @@ export function readEntry(archive: ArchiveReader, payload: Buffer): Entry {
 }
 
 export function readJson(archive: ArchiveReader, payload: Buffer): Record<string, unknown> {
-  try {
-    const value: unknown = JSON.parse(payload.toString('utf8'))
-    if (typeof value === 'object' && value !== null) return value as Record<string, unknown>
-  } catch {
-    // The error is reported below.
-  }
+  const value: unknown = orElse(() => JSON.parse(payload.toString('utf8')), null)
+  if (typeof value === 'object' && value !== null) return value as Record<string, unknown>
   throw archive.damaged('a part that should be JSON is not')
 }
 

@@ -1,3 +1,4 @@
+import { CodedError } from '../../base/util/coded-error.js'
 import { errorCodeOf, isDiskFull, messageOf } from '../../base/util/thrown.js'
 import { explainNoRoom } from '../../storage/state/index.js'
 
@@ -23,14 +24,8 @@ export type ArchiveErrorCode =
   | 'key'
   | 'not-copied'
 
-export class ArchiveError extends Error {
+export class ArchiveError extends CodedError<ArchiveErrorCode> {
   override readonly name = 'ArchiveError'
-  readonly code: ArchiveErrorCode
-
-  constructor(code: ArchiveErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options)
-    this.code = code
-  }
 }
 
 /** Wraps a file system error in an ArchiveError 'io' that names the action. Other errors pass unchanged. */

@@ -9,16 +9,16 @@
  *   the backup that its sandbox hides, and could read them after a restore.
  */
 
-import { closeSync, openSync, readSync, type Stats } from 'node:fs'
+import { openSync, readSync, type Stats } from 'node:fs'
 import { type FileHandle, lstat, mkdir, open, opendir, readlink, realpath, symlink } from 'node:fs/promises'
 import { dirname, join, posix } from 'node:path'
 import { MIRROR_FOLDER } from '../../adapters/options.js'
-import { readPieces, readRange, withOpen } from '../../base/util/files.js'
+import { readPieces, readRange, withFd, withOpen } from '../../base/util/files.js'
 import { formatBytes } from '../../base/util/format.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import { isContractDir, type NodeConfig } from '../../config/index.js'
 import { checkLinkTarget, checkName, OPEN_READ, PATH_BYTES_MAX } from '../../storage/state/index.js'
-import { type ArchiveReader, type ArchiveWriter, beginsLikeArchive } from './archive.js'
+import { type ArchiveReader, type ArchiveWriter, beginsLikeArchive, HEAD_BYTES } from './archive.js'
 import { BACKUP_FRAMES, PIECE_BYTES_MAX, readJson, showPath } from './entries.js'
 import { type ArchiveError, toArchiveError } from './errors.js'
 import type { FrameQueue } from './ledger-frames.js'
@@ -36,7 +36,6 @@ const LARGE_BYTES = { file: 256 * 1024, all: 16 * 1024 * 1024 }
 /** Each look into a compressed file starts a program, so the search ends after so many that hold something else. */
 const UNPACKED_MAX = 32
 const IS_ARCHIVE = 'a backup holds no other backups or exports'
-const HEAD_BYTES = 1024
 const READ_ATTEMPTS = 3
 const NAMES_SHOWN = 8
 
@@ -62,12 +61,7 @@ const stampOf = ({ ino, size, mtimeMs, ctimeMs }: Stats): string => `${ino} ${si
 /** Reads synchronously, because for thousands of files the calls through the thread pool cost several times as much. */
 function readHead(place: string): Buffer {
   const head = Buffer.alloc(HEAD_BYTES)
-  const fd = openSync(place, OPEN_READ)
-  try {
-    return head.subarray(0, readSync(fd, head, 0, HEAD_BYTES, 0))
-  } finally {
-    closeSync(fd)
-  }
+  return withFd(openSync(place, OPEN_READ), (fd) => head.subarray(0, readSync(fd, head, 0, HEAD_BYTES, 0)))
 }
 
 export function listSome(paths: string[]): string {

@@ -7,7 +7,7 @@
  */
 
 import type { CutOff } from '../../users/reads/types.js'
-import { quorumNeeded } from '../node-view.js'
+import { quorumNeeded, validatorsPresent } from '../node-view.js'
 import { reachesQuorum, type TopologyView } from '../resilience/topology.js'
 import { findStandstill } from './standstill.js'
 
@@ -61,9 +61,7 @@ export class CutOffWatch {
 
   /** The count spares most reads the profiling run. */
   #reachesQuorum(): boolean {
-    const { engine, chain, publicKey } = this.#node
-    const present = engine.status.connectedValidators.length + Number(chain.agreed.unl.includes(publicKey))
-    return present >= quorumNeeded(this.#node) || reachesQuorum(this.#node)
+    return validatorsPresent(this.#node) >= quorumNeeded(this.#node) || reachesQuorum(this.#node)
   }
 
   #judge(): CutOff | null {

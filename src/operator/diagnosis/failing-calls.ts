@@ -1,9 +1,10 @@
 /** Reports that most of the users' requests or reads fail, whether or not another check knows why. */
 
-import { closeSync, constants, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
+import { constants, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { LOG_FILES } from '../../base/logs/index.js'
 import { describeSpan } from '../../base/util/duration.js'
+import { withFd } from '../../base/util/files.js'
 import { shellWord } from '../../base/util/shell-word.js'
 import { contractPaths } from '../../config/index.js'
 import { RECENT_CALLS_MS } from '../../users/server/recent-calls.js'
@@ -19,7 +20,6 @@ const QUOTED_MAX = 200
 
 /** The libraries keep an error's text from the user, and print it. Each runner of reads has a log of its own. */
 function quoteLog(folder: string, isOfReads: boolean): string {
-  let fd: number | undefined
   try {
     const [newest] = (isOfReads ? readdirSync(folder) : [''])
       .map((slot) => join(folder, slot, LOG_FILES.stderr))
@@ -27,18 +27,16 @@ function quoteLog(folder: string, isOfReads: boolean): string {
       .filter(({ size, mtimeMs }) => size > 0 && Date.now() - mtimeMs < RECENT_CALLS_MS)
       .sort((a, b) => b.mtimeMs - a.mtimeMs)
     if (newest === undefined) return ''
-    // An unsandboxed contract may have left a link or a named pipe.
-    fd = openSync(newest.path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
     const tail = Buffer.alloc(TAIL_BYTES)
-    const length = readSync(fd, tail, 0, TAIL_BYTES, Math.max(0, newest.size - TAIL_BYTES))
+    // An unsandboxed contract may have left a link or a named pipe.
+    const fd = openSync(newest.path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+    const length = withFd(fd, () => readSync(fd, tail, 0, TAIL_BYTES, Math.max(0, newest.size - TAIL_BYTES)))
     const lines: string[] = tail.toString('utf8', 0, length).match(/^[^\s}].*/gm) ?? []
     const line = lines.findLast((each) => /error|exception|panic/i.test(each)) ?? lines.at(-1)
     return line === undefined ? '' : `; the program printed ${JSON.stringify(line.slice(0, QUOTED_MAX))}`
   } catch {
     // The condition holds without the quote, and its remedy names the log.
     return ''
-  } finally {
-    if (fd !== undefined) closeSync(fd)
   }
 }
 

@@ -7,7 +7,7 @@
 
 import fs from 'node:fs'
 import { relative } from 'node:path'
-import { isAbsence } from '../../base/util/files.js'
+import { isAbsence, withFd } from '../../base/util/files.js'
 import { isWithin } from '../../base/util/is-within.js'
 import { tryParseJson } from '../../base/util/json.js'
 import { decodeSavedText } from '../../base/util/saved-text.js'
@@ -33,22 +33,20 @@ type Judge = (text: string) => Loss | null
 const LACKS_KEY = { what: 'no longer holds the key with which the node runs' }
 
 function findLoss(path: string, judge: Judge, mayBeRemoved = false): Loss | null {
-  let fd: number | undefined
   try {
     // Opening a named pipe would otherwise wait for a writer.
-    fd = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK)
-    const found = fs.fstatSync(fd)
-    if (!found.isFile() || found.size > FILE_BYTES_MAX) return { what: 'was replaced by something else' }
-    const text = decodeSavedText(fs.readFileSync(fd))
-    if (text === null) return { what: 'is not UTF-8 text' }
-    return text.trim() === '' ? { what: 'is empty' } : judge(text)
+    return withFd(fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK), (fd) => {
+      const found = fs.fstatSync(fd)
+      if (!found.isFile() || found.size > FILE_BYTES_MAX) return { what: 'was replaced by something else' }
+      const text = decodeSavedText(fs.readFileSync(fd))
+      if (text === null) return { what: 'is not UTF-8 text' }
+      return text.trim() === '' ? { what: 'is empty' } : judge(text)
+    })
   } catch (error) {
     if (!isAbsence(error)) return { what: `cannot be read (${errorCodeOf(error)})` }
     const target = orElse(() => fs.readlinkSync(path), null)
     if (target !== null) return { what: `is a link to ${target}, which cannot be reached`, isMild: true }
     return { what: 'is gone', isMild: mayBeRemoved }
-  } finally {
-    if (fd !== undefined) fs.closeSync(fd)
   }
 }
 
