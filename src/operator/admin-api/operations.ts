@@ -54,11 +54,11 @@ export interface BackupRequest {
   keep?: number | undefined
   /** With `keep`, older backups of other names are neither counted nor deleted. No route takes this. */
   only?: ReadonlySet<string> | undefined
-  /** False leaves the key pair out; true unless given. */
+  /** False leaves out the key pair and the private files. A restore then creates a new pair. The default is true. */
   keys?: boolean | undefined
   /** True writes the backup even if the program in force is missing. */
   allowMissingProgram?: boolean | undefined
-  /** The public keys of age to which the backup is encrypted. */
+  /** The public keys of age to which the backup is encrypted. Without any, it is in the clear. */
   recipients?: string[] | undefined
   /** With `keep`, false deletes older backups only if the new one needs their room; true unless given. */
   prune?: boolean | undefined
@@ -138,9 +138,9 @@ export interface StateRootView {
 export interface ExportRequest {
   /** An absolute path that does not exist yet. */
   path: string
-  /** Default: the oldest ledger that is kept. */
+  /** Default: the oldest ledger from which there is no gap up to `to`. */
   from?: number | undefined
-  /** Default: the last ledger. */
+  /** Default: the last ledger, or the last one before a gap that follows `from`. */
   to?: number | undefined
 }
 

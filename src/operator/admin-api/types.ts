@@ -109,16 +109,10 @@ export interface ExecutionStatus {
   nextJobMs?: number
 }
 
-export interface NodeStatus {
+export interface NodeStatus extends Omit<NodeId, 'multiaddrs'> {
   /** The name that the node announces, if it has one. */
   name?: string
   version: string
-  publicKey: PublicKey
-  peerId: string
-  networkId: Hash | null
-  /** The id to publish, which names the present validators too. */
-  fullNetworkId: string
-  contractId: string
   /** The node admits only validators and their guests. */
   isClosed: boolean
   role: NodeRole
@@ -318,8 +312,8 @@ export interface VerifyResult {
 
 export type LedgerRef = number | Hash | 'latest'
 
-/** What a running node shows. */
-export interface AdminReads {
+/** A running node as its operator sees it; the composition root implements it. */
+export interface AdminSource extends AdminOperations {
   id(): NodeId
   status(): NodeStatus
   peers(): PeerRow[]
@@ -335,10 +329,6 @@ export interface AdminReads {
   ledgers(from: number, count: number): Promise<LedgerSummary[]>
   /** Verifies the whole chain without blocking the node. This may take long. */
   verify(onProgress: (seq: number, lastSeq: number) => void): Promise<VerifyResult>
-}
-
-/** A running node as its operator sees it; the composition root implements it. */
-export interface AdminSource extends AdminReads, AdminOperations {
   /** Issues a link to the console. A node without `adminport` first opens `port`, or a free port, on the loopback. */
   consoleLink(port: number | undefined): Promise<ConsoleLink>
   /** Closes each user's HTTP connection after its next response. */

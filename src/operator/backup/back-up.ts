@@ -1,22 +1,16 @@
 /** A backup as an operator orders it, of a running or a stopped node. */
 import { resolve } from 'node:path'
 import { contractPaths, isScratchPath, loadConfig, removeAbandonedScratch } from '../../config/index.js'
-import type { BackupResult } from '../admin-api/index.js'
+import type { BackupRequest, BackupResult } from '../admin-api/index.js'
 import type { ArchiveTarget } from './archive.js'
 import { toArchiveError } from './errors.js'
 import { requireMounted } from './mounts.js'
 import { checkBackupFolder } from './place.js'
 import { readBackupStatus, recordBackup } from './record.js'
-import { type Rotation, rotateBackups } from './rotation.js'
+import { rotateBackups } from './rotation.js'
 import { type BackupOptions, type BackupParts, writeBackup } from './write-backup.js'
 
-export interface BackupOrder extends BackupOptions {
-  /** With this, the path is a folder, which keeps so many backups. */
-  keep?: number | undefined
-  only?: Rotation['only']
-  /** False leaves the older backups to the caller, who has yet to copy this one. The default is true. */
-  prune?: boolean | undefined
-}
+export type BackupOrder = BackupOptions & Omit<BackupRequest, 'path'>
 
 /** @throws ArchiveError; ReserveError */
 export async function backUp(parts: BackupParts, path: ArchiveTarget, order: BackupOrder): Promise<BackupResult> {

@@ -34,16 +34,17 @@ export interface ImportOptions extends LedgerProgress {
   history?: History | undefined
 }
 
-/** The range is that of the file, and 0 to 0 if it has no ledgers. */
-interface Imported extends KeptRange {
+/** The range is that of the file. */
+export interface Imported extends KeptRange {
+  /** Ledgers that were not here before. */
   added: number
-  /** The number of ledgers that have got their missing outputs. */
+  /** Ledgers that were here, and whose missing or damaged outputs came from the file. */
   filled: number
-  /** Says which ledgers were left out, and why. */
+  /** Says which older ledgers of the file were left out, and why. */
   note?: string
 }
 
-/** @throws ArchiveError 'not-proven'; ReserveError; LedgerStoreError */
+/** A file without ledgers has the range 0 to 0. @throws ArchiveError 'not-proven'; ReserveError; LedgerStoreError */
 export async function importOlder(
   store: LedgerStore,
   frames: AsyncIterable<Frame>,

@@ -16,7 +16,7 @@ import {
   type Recovery,
   type SharedLedgers
 } from '../../storage/ledger/index.js'
-import type { ExportView } from '../admin-api/operations.js'
+import type { ExportRequest, ExportView } from '../admin-api/operations.js'
 import {
   ArchiveReader,
   type ArchiveSource,
@@ -26,7 +26,7 @@ import {
   writeArchive
 } from './archive.js'
 import { ArchiveError } from './errors.js'
-import { type ImportOptions, importOlder } from './import-older.js'
+import { type Imported, type ImportOptions, importOlder } from './import-older.js'
 import {
   FrameQueue,
   LedgerFrames,
@@ -37,11 +37,7 @@ import {
   writeLedgerFrames
 } from './ledger-frames.js'
 
-export interface ExportOptions extends LedgerProgress {
-  /** Default: the oldest ledger from which there is no gap up to `to`. */
-  from?: number | undefined
-  /** Default: the last ledger, or the last one before a gap that follows `from`. */
-  to?: number | undefined
+export interface ExportOptions extends LedgerProgress, Omit<ExportRequest, 'path'> {
   /** The file leaves this node's reserve free. */
   nodeDir?: string
 }
@@ -151,16 +147,10 @@ async function readExport<T>(
   }
 }
 
-export interface ImportReport extends LedgerRange {
+export interface ImportReport extends Imported {
   networkId: Hash
-  /** Ledgers that were not here before. */
-  added: number
-  /** Ledgers that were here, and whose missing or damaged outputs came from the file. */
-  filled: number
   /** The last ledger of the store now. */
   tip: number
-  /** Says which older ledgers of the file were left out, and why. */
-  note?: string
 }
 
 /**

@@ -20,7 +20,7 @@ import { contractPaths, findOriginalRoot, type NodeConfig } from '../../config/i
 import type { KeptRange, Pending, SharedLedgers } from '../../storage/ledger/index.js'
 import { checkLinkTarget, type PinnedState, type SharedState, StateError } from '../../storage/state/index.js'
 import { describeAwaited } from '../admin-api/history-words.js'
-import type { BackupResult } from '../admin-api/index.js'
+import type { BackupRequest, BackupResult } from '../admin-api/index.js'
 import { type ArchiveTarget, type ArchiveWriter, VERSIONS, writeArchive } from './archive.js'
 import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
@@ -54,15 +54,12 @@ export interface BackupParts {
   running?: { config: NodeConfig; integrations: string | null; absentAtStart: string[] }
 }
 
-export interface BackupOptions extends LedgerProgress, ProgramCheck {
+export interface BackupOptions
+  extends LedgerProgress,
+    ProgramCheck,
+    Pick<BackupRequest, 'keys' | 'recipients' | 'allowMissingProgram'> {
   /** How long a running node may take to commit what it has answered so far. The default is 0. */
   patienceMs?: number | undefined
-  /** False leaves out the key pair and the private files. A restore then creates a new pair. The default is true. */
-  keys?: boolean | undefined
-  /** The public keys of age to which the file is encrypted. Without any, it is in the clear. */
-  recipients?: string[] | undefined
-  /** True writes the backup even if the program in force is missing. */
-  allowMissingProgram?: boolean | undefined
   /** The observers that are connected to a running node. */
   observers?: PublicKey[] | undefined
   /** Is called even if the backup then turns out not to fit on its disk. */
