@@ -49,7 +49,7 @@ export async function serveOperator(
 ): Promise<AdminSource> {
   const { config, lifecycle, log, signal } = node
   lifecycle.directory.watch((problem) => lifecycle.fail(problem))
-  const watches = [new StandstillWatch(node, log), new TimeWatch(node, log)]
+  const watches = [new StandstillWatch(node), new TimeWatch(node)]
   const timer = setInterval(() => {
     for (const watch of watches) watch.poll()
     node.lateness.poll(node)

@@ -68,7 +68,7 @@ export function createOperations(node: NodeView): AdminOperations {
     streamExport: (request, send, signal) => exportLedgers(node, request, send, signal),
     forgetVotes: (force) => forgetVotes(node, force),
     exportState: () => exportState(node.state),
-    stateDiff: ({ peer, files }) => compareStates(node, findPeer(node, peer), { files }),
+    stateDiff: ({ peer, files }) => compareStates(node, findPeer(node, peer), files),
     ping: (peer, count) => ping(node, findPeer(node, peer), count)
   }
 }

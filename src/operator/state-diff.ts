@@ -8,7 +8,7 @@ import { contractPaths } from '../config/index.js'
 import { RequestError, withDeadline } from '../network/index.js'
 import type { SharedLedgers } from '../storage/ledger/index.js'
 import { type DirNode, hashState, StateError } from '../storage/state/index.js'
-import { AdminError, type StateDiffRequest, type StateDiffView, type StateRootView } from './admin-api/index.js'
+import { AdminError, type StateDiffView, type StateRootView } from './admin-api/index.js'
 import type { NodeView } from './node-view.js'
 
 /** This many of the newest ledgers are searched for a root. */
@@ -33,11 +33,7 @@ export async function findStateRoot(ledgers: SharedLedgers, root: Hash): Promise
 }
 
 /** Compares this node's state with a peer's current state. Throws `AdminError` 'refused' with the reason. */
-export async function compareStates(
-  node: NodeView,
-  peer: PublicKey,
-  { files = false }: Omit<StateDiffRequest, 'peer'>
-): Promise<StateDiffView> {
+export async function compareStates(node: NodeView, peer: PublicKey, files = false): Promise<StateDiffView> {
   return await withDeadline(DIFF_TIMEOUT_MS, node.signal, async (signal) => {
     try {
       const local = files ? (await hashState(contractPaths(node.config.dir).state)).tree : agreedTree(node)

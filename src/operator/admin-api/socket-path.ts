@@ -34,19 +34,15 @@ async function throughDescriptor(socket: string): Promise<ShortPath | null> {
 }
 
 /** Shortens the path through a symbolic link in the temporary directory. */
-async function throughLink(socket: string): Promise<ShortPath> {
+export async function throughLink(socket: string): Promise<ShortPath> {
   const base = fits(join(tmpdir(), 'hp-XXXXXX', 'd', basename(socket))) ? tmpdir() : '/tmp'
   const place = await makeUniqueDir(join(base, 'hp-'))
   await symlink(dirname(socket), join(place, 'd'))
   return { path: join(place, 'd', basename(socket)), release: () => removeAll(place) }
 }
 
-/**
- * Returns an alias of a socket path that is short enough for bind and connect. The caller releases the alias
- * afterwards. `via` is for tests.
- */
-export async function shortSocketPath(socket: string, via: 'any' | 'link' = 'any'): Promise<ShortPath> {
+/** Returns an alias of a socket path that is short enough for bind and connect. The caller releases it afterwards. */
+export async function shortSocketPath(socket: string): Promise<ShortPath> {
   if (fits(socket)) return { path: socket, release: async () => {} }
-  const direct = via === 'any' ? await throughDescriptor(socket) : null
-  return direct ?? throughLink(socket)
+  return (await throughDescriptor(socket)) ?? throughLink(socket)
 }

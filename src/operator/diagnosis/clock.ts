@@ -6,7 +6,6 @@
  * operator, so the log, `status` and `doctor` explain it.
  */
 
-import type { Logger } from 'pino'
 import { describeSpan } from '../../base/util/duration.js'
 import { abbreviate, formatCount } from '../../base/util/format.js'
 import { TOLERATED_OFFSET_MS } from '../../engine/api/data.js'
@@ -109,13 +108,11 @@ function describeTimeAhead(aheadMs: number): string {
 
 /** Logs when agreed time gets ahead of the clocks, and when they have caught up. */
 export class TimeWatch {
-  readonly #node: View
-  readonly #log: Logger
+  readonly #node: NodeView
   #isAhead = false
 
-  constructor(node: View, log: Logger) {
+  constructor(node: NodeView) {
     this.#node = node
-    this.#log = log
   }
 
   poll(): void {
@@ -123,7 +120,7 @@ export class TimeWatch {
     const isAhead = aheadMs > 0
     if (isAhead === this.#isAhead) return
     this.#isAhead = isAhead
-    if (this.#isAhead) this.#log.warn(describeTimeAhead(aheadMs))
-    else this.#log.info('the clocks have reached agreed time, which advances normally again')
+    if (this.#isAhead) this.#node.log.warn(describeTimeAhead(aheadMs))
+    else this.#node.log.info('the clocks have reached agreed time, which advances normally again')
   }
 }

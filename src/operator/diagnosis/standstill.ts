@@ -4,7 +4,6 @@
  * effect on consensus.
  */
 
-import type { Logger } from 'pino'
 import type { PublicKey } from '../../base/model/index.js'
 import { BRISK_ROUNDTIME_MS } from '../../base/model/pace.js'
 import type { UserNotice } from '../../users/index.js'
@@ -74,14 +73,12 @@ function noticeOf(standstill: Standstill): UserNotice {
 
 /** Reports the beginning and the end of a standstill, with the missing validators, to the log and to users. */
 export class StandstillWatch {
-  readonly #node: View & Pick<NodeView, 'gateway'>
-  readonly #log: Logger
+  readonly #node: View & Pick<NodeView, 'gateway' | 'log'>
   /** The last report of the current standstill. Its times are by performance.now(). */
   #lastWarning: { cause: string; sinceMs: number; atMs: number } | null = null
 
-  constructor(node: View & Pick<NodeView, 'gateway'>, log: Logger) {
+  constructor(node: View & Pick<NodeView, 'gateway' | 'log'>) {
     this.#node = node
-    this.#log = log
   }
 
   poll(): void {
@@ -100,7 +97,7 @@ export class StandstillWatch {
       return
     const sinceMs = this.#lastWarning?.sinceMs ?? nowMs - standstill.silenceMs
     this.#lastWarning = { cause, sinceMs, atMs: nowMs }
-    this.#log.warn(describeStandstill(standstill))
+    this.#node.log.warn(describeStandstill(standstill))
     this.#node.gateway.server?.announce(noticeOf(standstill), true)
   }
 
@@ -111,7 +108,7 @@ export class StandstillWatch {
     this.#lastWarning = null
     const { seq } = this.#node.engine.status.tip
     const reason = `ledgers close again, after ${seconds} s`
-    this.#log.info(`${reason}: the network is at ledger ${seq}`)
+    this.#node.log.info(`${reason}: the network is at ledger ${seq}`)
     this.#node.gateway.server?.announce({ notice: 'standstill', status: 'over', seq, reason }, false)
   }
 }

@@ -6,7 +6,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { Logger } from 'pino'
 import { readBody } from '../admin-api/server.js'
-import { findChange, findRead } from './operations.js'
+import { CHANGES, findRead } from './operations.js'
 import { isFromOtherOrigin } from './origin.js'
 import { LINK_MS, SESSION_MS, Tokens } from './sessions.js'
 import type { ConsoleSource, Snapshot } from './types.js'
@@ -57,7 +57,7 @@ export class ConsoleApi {
     if (!isPost && path === '/snapshot' && (isOperator || this.#hasReaders)) return await this.#snapshot(isOperator)
     if (!isOperator) throw new ConsoleError(401, 'sign in with the link that `hp-p2p console` prints')
     if (isPost && path === '/sign-out') return this.sessions.revoke(token)
-    const change = isPost ? findChange(path) : undefined
+    const change = isPost ? CHANGES.get(path) : undefined
     if (change !== undefined) return await change(this.#source, await readBody(request), signal)
     const read = isPost ? undefined : findRead(path)
     if (read !== undefined) return await read(this.#source)

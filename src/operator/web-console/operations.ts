@@ -77,7 +77,8 @@ function approveDeploy({ deploys, backups }: ConsoleSource, { hash }: { hash: st
   return deploys.approve(hash)
 }
 
-const CHANGES = new Map<string, Change>([
+/** What a POST request can ask for, by its path. */
+export const CHANGES = new Map<string, Change>([
   ['/v1/wishes', change(APPROVAL, ({ admin }, { wish }) => admin.approve({ wish }))],
   ['/changes/preview', change(APPROVAL, ({ changes }, { wish }) => changes.preview(wish))],
   ['/changes/withdraw', change(CHANGE, ({ changes }, { wish }) => changes.withdraw(wish))],
@@ -96,9 +97,4 @@ const CHANGES = new Map<string, Change>([
 export function findRead(path: string): Read | undefined {
   const name = LEDGER_PATH.exec(path)?.[1]
   return name === undefined ? READS.get(path) : ({ admin }) => getLedger(admin, name)
-}
-
-/** Finds what a POST request asks for. */
-export function findChange(path: string): Change | undefined {
-  return CHANGES.get(path)
 }

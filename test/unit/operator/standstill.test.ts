@@ -31,8 +31,8 @@ function setUp() {
   const told: (UserNotice & { isLasting: boolean })[] = []
   const lines: string[] = []
   const log = pino({}, { write: (line: string) => lines.push(JSON.parse(line).msg) })
-  const view = node as unknown as ConstructorParameters<typeof StandstillWatch>[0]
-  return { node, view, told, lines, watch: new StandstillWatch(view, log) }
+  const view = Object.assign(node, { log }) as unknown as ConstructorParameters<typeof StandstillWatch>[0]
+  return { node, view, told, lines, watch: new StandstillWatch(view) }
 }
 
 beforeEach(() => vi.useFakeTimers({ toFake: ['performance'] }))

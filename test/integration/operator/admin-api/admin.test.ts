@@ -20,7 +20,7 @@ import {
   createAdminServer
 } from '../../../../src/operator/admin-api/index.js'
 import { QUERY_SECONDS } from '../../../../src/operator/admin-api/query.js'
-import { shortSocketPath } from '../../../../src/operator/admin-api/socket-path.js'
+import { throughLink } from '../../../../src/operator/admin-api/socket-path.js'
 import { CONFIG, createFakeSource, HASH, STATUS, TIP, UNL } from '../../../unit/operator/admin-api/fake-source.js'
 
 // Processes are started here, which takes its time on a busy machine.
@@ -562,7 +562,7 @@ describe('long paths', () => {
   it('has a way where there is no /proc, and leaves nothing behind', async () => {
     const folder = join(dir, 'a'.repeat(150))
     await mkdir(folder)
-    const short = await shortSocketPath(join(folder, 'admin.sock'), 'link')
+    const short = await throughLink(join(folder, 'admin.sock'))
     expect(Buffer.byteLength(short.path)).toBeLessThanOrEqual(100)
     const server = createServer()
     await new Promise<void>((resolve) => server.listen(short.path, resolve))
