@@ -30,7 +30,7 @@ import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js
 import { CliError, usageError } from '../errors.js'
 import { readNamedText } from '../named-file.js'
 import { untilSignal } from '../operator/long-task.js'
-import { collect, interfaceOption, wholeNumber } from '../options.js'
+import { collect, interfaceOption, type JsonOption, wholeNumber } from '../options.js'
 import {
   ADAPTER_HINT,
   adapterOf,
@@ -54,13 +54,12 @@ interface Input {
   user?: string | undefined
 }
 
-interface CheckOptions extends AdapterFlags {
+interface CheckOptions extends JsonOption, AdapterFlags {
   input?: Input[]
   user?: string[]
   inputs?: string
   interface?: 'fdlist' | 'hotpocket'
   rounds?: number
-  json?: boolean
   write?: boolean
 }
 

@@ -40,7 +40,7 @@ import { printable, printFields, printLine, printNote, printValue } from '../ter
 import { inWorkFolder } from '../work-folder.js'
 import { addForgetVotesCommand } from './forget-votes.js'
 
-interface NewOptions extends PortOptions, GrantOptions, ExecTimeoutOption {
+interface NewOptions extends JsonOption, PortOptions, GrantOptions, ExecTimeoutOption {
   binary?: string
   binargs?: string
   adapter?: AdapterChoice
@@ -50,7 +50,6 @@ interface NewOptions extends PortOptions, GrantOptions, ExecTimeoutOption {
   history?: History
   hotpocket?: string
   unsignedinputs?: 'on' | 'off'
-  json?: boolean
 }
 
 /** A contract's folder may not choose the node's own settings, such as the sandbox or access to the secret key. */

@@ -17,16 +17,15 @@ import { CliError, usageError } from '../errors.js'
 import { chooseOwnAddresses } from '../operator/invitation-addresses.js'
 import { ADDRESSES_MAX, formatInvitation, SEED_BYTES } from '../operator/invitation-line.js'
 import { approveOn } from '../operator/invitations.js'
-import { collect, nodeAddress, requireContractDir } from '../options.js'
+import { collect, type JsonOption, nodeAddress, requireContractDir } from '../options.js'
 import { formatTime, printLine, printNote, printValue } from '../terminal/output.js'
 
-interface InviteOptions {
+interface InviteOptions extends JsonOption {
   address?: string[]
   /** In ms. */
   expires: number
   observer?: boolean
   revoke?: boolean
-  json?: boolean
 }
 
 function readDuration(text: string): number {

@@ -20,10 +20,9 @@ import type { RecoveryOption } from '../operator/recovery-option.js'
 import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
 import { formatRange, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 
-interface ExportCommandOptions {
+interface ExportCommandOptions extends JsonOption {
   from?: number
   to?: number
-  json?: boolean
 }
 
 async function runExport(dir: string, file: string, options: ExportCommandOptions): Promise<void> {

@@ -55,11 +55,10 @@ const VERIFY_TIMEOUT_MS = 7 * 24 * 3_600_000
 const PROGRESS_POLL_MS = 1000
 const SEARCH_TIMEOUT_MS = 120_000
 
-interface ListOptions {
+interface ListOptions extends JsonOption {
   from?: number
   count: number
   user?: string
-  json?: boolean
 }
 
 async function listOffline(ledgers: OfflineLedgers, options: ListOptions): Promise<LedgerSummary[]> {

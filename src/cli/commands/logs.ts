@@ -8,18 +8,17 @@ import { closedError } from '../../base/system/directory-owner.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import { contractPaths, LOG_LEVELS, type LogLevel, loadConfig } from '../../config/index.js'
 import { DEFAULT_READS } from '../../config/user-limits.js'
-import { requireContractDir, wholeNumber } from '../options.js'
+import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
 import { formatLogEntry, hasColor } from '../terminal/log.js'
 import { formatJson, printNote } from '../terminal/output.js'
 
-interface LogsOptions {
+interface LogsOptions extends JsonOption {
   follow?: boolean
   lines: number
   node?: boolean
   contract?: boolean
   reads?: boolean
   level?: LogLevel
-  json?: boolean
 }
 
 type Log = [source: LogSource, reader: LogReader]

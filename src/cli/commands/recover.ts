@@ -15,16 +15,15 @@ import { usageError } from '../errors.js'
 import { readFullNetworkId } from '../operator/network-id.js'
 import { loadNode, withLedgers } from '../operator/node-api.js'
 import { collectRecovery } from '../operator/recovery-option.js'
-import { requireContractDir } from '../options.js'
+import { type JsonOption, requireContractDir } from '../options.js'
 import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
 import { completePrefix, readPrefix } from '../terminal/prefix.js'
 
-interface RecoverOptions {
+interface RecoverOptions extends JsonOption {
   unl?: PublicKey[]
   accept?: Hash[]
   discard?: boolean
-  json?: boolean
 }
 
 function collectKeys(text: string, previous: PublicKey[] = []): PublicKey[] {

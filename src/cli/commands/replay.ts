@@ -17,12 +17,12 @@ import type { ReplayOutcome, ReplayReport, VERDICTS } from '../debug/replay/repl
 import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { loadBackup, orOffline, readLedger, readLedgers } from '../operator/node-api.js'
-import { requireContractDir, wholeNumber } from '../options.js'
+import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
 import { requireOpenToOwner } from '../sudo/operator-files.js'
 import { printableLines, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 
-interface ReplayCommandOptions {
+interface ReplayCommandOptions extends JsonOption {
   seq?: number
   from?: number
   to?: number
@@ -30,7 +30,6 @@ interface ReplayCommandOptions {
   keep?: string
   shell?: boolean
   exec?: string
-  json?: boolean
 }
 
 const SHELL_HELP =

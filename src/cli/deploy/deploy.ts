@@ -56,7 +56,7 @@ import { inWorkFolder } from '../work-folder.js'
 import { awaitFirstRun, awaitTrial } from './await-execution.js'
 import { describeChanges, findChanges } from './changes.js'
 import { type ConfirmOptions, confirmDefaults } from './confirm-defaults.js'
-import { finishDryRun, showTextChanges, tryForSkippedStep, tryOnCopy } from './dry-run.js'
+import { type DryRunTarget, finishDryRun, showTextChanges, tryForSkippedStep, tryOnCopy } from './dry-run.js'
 import { refuseSkippedStep, warnOfProgramFaults } from './faults.js'
 import { refuseUndone } from './undone.js'
 
@@ -68,13 +68,9 @@ export interface DeployOptions extends ApprovalOptions, CommandOptions, ConfirmO
   unconfined?: boolean
 }
 
-interface Target {
-  hash: Hash
-  program: ProgramView
+interface Target extends DryRunTarget {
   /** The arguments without the adapter options that a deploy adds. A hash does not tell which those are. */
   ownArgs?: string[]
-  /** Puts the files into a node's store. A node fetches a program that is named by its hash. */
-  store?: (dir: string) => Promise<void>
   wantsSignedOnly?: boolean | undefined
 }
 

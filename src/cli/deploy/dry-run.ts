@@ -21,7 +21,7 @@ import { describeTextChanges } from './text-diff.js'
 export interface DryRunTarget {
   hash: Hash
   program: ProgramView
-  /** Puts the files into the store of a directory. It is missing for a program that is named by its hash. */
+  /** Puts the files into the store of a directory. It is missing for a program named by its hash, which a node fetches. */
   store?: (dir: string) => Promise<void>
 }
 

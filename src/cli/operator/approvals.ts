@@ -24,7 +24,7 @@ import {
 } from '../../operator/admin-api/index.js'
 import { BEFORE_STOPPING, NO_QUORUM_ADVICE } from '../../operator/admin-api/membership.js'
 import { CliError, EXIT } from '../errors.js'
-import { requireContractDir, seconds } from '../options.js'
+import { type JsonOption, requireContractDir, seconds } from '../options.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 import { LONG_TASK_TIMEOUT_MS } from './long-task.js'
 import { loadShownNames, withName } from './node-names.js'
@@ -34,11 +34,10 @@ const DEFAULT_WAIT_S = 60
 const CANCEL_S = 10
 const FORCE_ADVICE = ' (--force does it anyway)'
 
-export interface ApprovalOptions {
+export interface ApprovalOptions extends JsonOption {
   force?: boolean
   /** Seconds, or true for the default. */
   wait?: number | true
-  json?: boolean
 }
 
 /** What a node answered to an approval. */

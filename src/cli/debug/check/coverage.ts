@@ -9,26 +9,10 @@ import { isReservedKey } from '../../../base/model/reserved-keys.js'
 import { formatCount, listSome } from '../../../base/util/format.js'
 import { escapeText } from '../../../storage/compare/index.js'
 import { responseOf } from './adapters/browser.js'
-import type { JobsReport } from './jobs.js'
+import type { Answers, CheckReport } from './report.js'
 
 const LISTED_MAX = 8
 const QUOTED = { inputs: 3, lines: 6 }
-
-/** The requests of one ledger. */
-export interface Answers {
-  sent: number
-  refused: number
-  /** The contract's words for the first refusal. */
-  reason: string | null
-  /** The end of what an adapted program has printed, if it was refused. */
-  printed?: string
-}
-
-/** The part of a check's report that says what it has reached. */
-interface Reached {
-  ledgers: { about: string; answers?: Answers }[]
-  jobs?: JobsReport
-}
 
 export function countRefusals(sent: number, outputs: readonly UserOutput[], isWeb: boolean): Answers {
   const frames = outputs
@@ -43,13 +27,13 @@ export function countRefusals(sent: number, outputs: readonly UserOutput[], isWe
 }
 
 /** True if no request in any ledger got past a refusal. */
-export function isAllRefused({ ledgers }: Reached): boolean {
+export function isAllRefused({ ledgers }: CheckReport): boolean {
   const counted = ledgers.flatMap(({ answers }) => answers ?? [])
   return counted.length > 0 && counted.every(({ sent, refused }) => refused >= sent)
 }
 
 /** If more than half of the inputs have failed, quotes the program's words for the first few. */
-export function describeFailedInputs({ ledgers }: Reached): string[] {
+export function describeFailedInputs({ ledgers }: CheckReport): string[] {
   const inputs = ledgers.flatMap(({ about, answers }) =>
     answers && /^input \d/.test(about) ? { about, ...answers } : []
   )
@@ -69,7 +53,7 @@ function cut(lines: string[]): string[] {
   return rest > 0 ? [...lines.slice(0, LISTED_MAX), `not checked: ${rest} more of this kind`] : lines
 }
 
-export function describeCoverage({ ledgers, jobs }: Reached): string[] {
+export function describeCoverage({ ledgers, jobs }: CheckReport): string[] {
   const counted = ledgers.flatMap(({ about, answers }) => (answers === undefined ? [] : { about, ...answers }))
   const sum = (name: 'sent' | 'refused') => counted.reduce((total, each) => total + each[name], 0)
   const refusals = counted.flatMap(({ about, sent, refused, reason }) => {

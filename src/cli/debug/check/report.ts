@@ -2,7 +2,6 @@
 import type { Difference } from '../../../storage/compare/index.js'
 import type { Need } from './adapters/needs.js'
 import type { Leak } from './attribute.js'
-import type { Answers } from './coverage.js'
 import type { JobsReport } from './jobs.js'
 
 export interface CheckReport {
@@ -29,4 +28,14 @@ export interface CheckedLedger {
   failure: { reason: string; printed: string } | null
   /** Absent if the ledger had no requests, or the contract answers without frames. */
   answers?: Answers
+}
+
+/** The requests of one ledger. */
+export interface Answers {
+  sent: number
+  refused: number
+  /** The contract's words for the first refusal. */
+  reason: string | null
+  /** The end of what an adapted program has printed, if it was refused. */
+  printed?: string
 }

@@ -6,20 +6,12 @@ import type { Hash } from '../../../base/model/index.js'
 import { makeDirs } from '../../../base/util/files.js'
 import { contractPaths } from '../../../config/index.js'
 import { describeFile } from '../../../governance/programs/files.js'
-import {
-  byPath,
-  type ContractFile,
-  type ContractManifest,
-  manifestHash,
-  type ProgramCommand
-} from '../../../governance/programs/manifest.js'
+import { byPath, type ContractFile, manifestHash, type ProgramCommand } from '../../../governance/programs/manifest.js'
 import { isSeedContent, removeSeedContent } from '../../../governance/programs/seed-data.js'
+import type { Program } from '../prepare.js'
 import { unwrap } from './wrap.js'
 
-interface Files {
-  manifest: ContractManifest
-  sourceOf(path: string): string
-}
+type Files = Pick<Program, 'manifest' | 'sourceOf'>
 
 const dataPathsOf = (command: ProgramCommand): readonly string[] => unwrap(command).adapter?.options.data ?? []
 
