@@ -174,11 +174,9 @@ async function adviceOf(report: RestoreReport): Promise<string[]> {
     ]
   }
   const lines = [
-    'Never run this node and the original at the same time: two nodes with one key can cast conflicting votes.'
-  ]
-  lines.push(
+    'Never run this node and the original at the same time: two nodes with one key can cast conflicting votes.',
     `If you restore the whole network, start all nodes, the one with the highest ledger first, and then run \`forget-votes\` on each validator. This one has ledger ${report.tip}. See "Restore the whole network" in docs/recovery.md.`
-  )
+  ]
   if (report.isValidator && report.validators > 1)
     lines.push(
       'A backup holds no votes, so this validator abstains from the ledgers that it may have voted on, unless the quorum needs all validators.'

@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path'
 import { type Command, InvalidArgumentError } from 'commander'
 import { withTempDir } from '../../base/util/files.js'
 import { formatCount } from '../../base/util/format.js'
+import { orElse } from '../../base/util/thrown.js'
 import type { HotPocketClient } from '../../client/node.js'
 import { loadConfig } from '../../config/index.js'
 import type { ConfirmOptions } from '../deploy/confirm-defaults.js'
@@ -21,7 +22,7 @@ import type { NodeProcess } from '../devnet/node-process.js'
 import { DEFAULT_NODES, NODES_MAX, userUrls } from '../devnet/ports.js'
 import { CliError, usageError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
-import { interfaceOption, portNumber, seconds, wholeNumber } from '../options.js'
+import { interfaceOption, type JsonOption, portNumber, seconds, wholeNumber } from '../options.js'
 import { ADAPTER_HINT, adapterOf, hintOnSilence, mayNeedAdapter } from '../project/adapters/advice.js'
 import {
   type AdapterFlags,
@@ -39,7 +40,7 @@ import { type Answer, SESSION_NOTICES, UserSession } from '../user/session.js'
 /** The nodes whose contract output is shown. */
 type Logs = 'all' | 'none' | number
 
-interface DevnetOptions extends AdapterFlags, ConfirmOptions {
+interface DevnetOptions extends JsonOption, AdapterFlags, ConfirmOptions {
   nodes?: number
   dir?: string
   contract?: string
@@ -48,7 +49,6 @@ interface DevnetOptions extends AdapterFlags, ConfirmOptions {
   logs?: Logs
   once?: boolean
   timeout: number
-  json?: boolean
 }
 
 function describeNetwork(cluster: Cluster): object {
@@ -147,12 +147,8 @@ async function pipe(cluster: Cluster, options: DevnetOptions): Promise<void> {
 
 /** A pipe or a file on stdin holds inputs for the contract. With /dev/null or a closed stdin, the network just runs. */
 function hasPipedInput(): boolean {
-  try {
-    const info = fstatSync(0)
-    return info.isFIFO() || info.isFile() || info.isSocket()
-  } catch {
-    return false
-  }
+  const info = orElse(() => fstatSync(0), null)
+  return info !== null && (info.isFIFO() || info.isFile() || info.isSocket())
 }
 
 async function serve(cluster: Cluster, output: ContractOutput, options: DevnetOptions): Promise<void> {

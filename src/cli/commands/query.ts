@@ -51,7 +51,7 @@ type Ask = (request: QueryRequest, reader: QueryReader) => Promise<boolean>
 
 async function isBackup(source: string): Promise<boolean> {
   if (source === '-' || isMarkedAsNoNode(source)) return true
-  const found = await statOrNull(source).catch(() => null)
+  const found = await statOrNull(source)
   return found === null ? /\.hpb(\.age)?$/.test(source) : !found.isDirectory()
 }
 

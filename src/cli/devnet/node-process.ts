@@ -90,7 +90,7 @@ export class NodeProcess {
   /** The last lines of the log, for people. */
   tail(): string {
     return lastLines(this.#tail.split('\n'))
-      .map((line) => `    ${formatLogLine(line, false)}`)
+      .map((line) => `    ${formatLogLine(line)}`)
       .join('\n')
   }
 

@@ -5,7 +5,7 @@
  */
 import { spawn } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
-import { access, cp, lstat, readdir, realpath } from 'node:fs/promises'
+import { cp, lstat, readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { wasRoot } from '../../base/system/credentials.js'
 import { exists, makeDirs, removeAll } from '../../base/util/files.js'
@@ -13,6 +13,7 @@ import { PACKAGE_DIR } from '../../base/util/package.js'
 import { errorCodeOf } from '../../base/util/thrown.js'
 import { contractPaths } from '../../config/index.js'
 import { CliError } from '../errors.js'
+import { mayAccess } from '../sudo/become.js'
 import { printableLines } from '../terminal/output.js'
 import { findForeignPackage } from './foreign-packages.js'
 import { updateLibraries } from './libraries.js'
@@ -118,11 +119,7 @@ const isExample = async (folder: string): Promise<boolean> =>
 /** Says why a project must be built in a copy, or returns null. */
 async function reasonToCopy(folder: string): Promise<string | null> {
   if (await isExample(folder)) return 'it is an example'
-  const isWritable = await access(folder, constants.W_OK).then(
-    () => true,
-    () => false
-  )
-  return isWritable ? null : `this user cannot write to ${folder}`
+  return mayAccess(folder, constants.W_OK) ? null : `this user cannot write to ${folder}`
 }
 
 /** Another user's node is closed to this one. So a closed folder counts as a node, and no build could read it anyway. */

@@ -131,15 +131,14 @@ export async function requireRemote(settings: BackupSettings): Promise<void> {
   if (recipients.length === 0) throw usageError('--copy-to sends only encrypted backups: add --recipient')
   const { remote } = parseDestination(copyTo)
   const found = await ifThere(stat(RCLONE_CONFIG))
-  const listed = found && (await runTool('env', `PATH=${process.env.PATH}`, ...listRemotes()))
+  const listRemotes = ['rclone', 'listremotes', '--ask-password=false', '--config', RCLONE_CONFIG]
+  const listed = found && (await runTool('env', `PATH=${process.env.PATH}`, ...listRemotes))
   if (found === null || !listed?.split('\n').includes(`${remote}:`))
     throw new CliError(
       `${RCLONE_CONFIG} has no remote "${remote}": set it up with \`sudo rclone config --config ${RCLONE_CONFIG}\`, and repeat this command`
     )
   warnIfOpen(RCLONE_CONFIG, found.mode)
 }
-
-const listRemotes = () => ['rclone', 'listremotes', '--ask-password=false', '--config', RCLONE_CONFIG]
 
 /** Says why the record does not show a backup with these settings, or returns null. */
 function findLack(

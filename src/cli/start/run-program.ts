@@ -80,8 +80,7 @@ const CONTAINER_NAME = 'hp-container'
 const loadContainerProgram = async () => (await import('../container/program.js')).createContainerProgram()
 
 /** Runs one command line and gives its exit code; never throws. */
-export async function runProgram(given: string[], name = 'hp-p2p'): Promise<number> {
-  const argv = given
+export async function runProgram(argv: string[], name = 'hp-p2p'): Promise<number> {
   const variables = takeVariables(process.env)
   useVariables(WITHOUT_VARIABLES.includes(argv[0] as string) ? {} : variables)
   try {

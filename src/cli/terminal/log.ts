@@ -36,8 +36,8 @@ export function formatLogEntry({ timeMs, level, text }: LogEntry, style: { color
 }
 
 /** One line of a JSON log for people: time, level, part, message, fields. */
-export function formatLogLine(json: string, color: boolean): string {
-  return formatLogEntry(parseLogLine(json), { color, date: false })
+export function formatLogLine(json: string): string {
+  return formatLogEntry(parseLogLine(json), { color: false, date: false })
 }
 
 /** The journal adds the time itself. */
@@ -103,11 +103,7 @@ function logTo(level: LogLevel, stream: DestinationStream): Logger {
 }
 
 /** Logs readable lines to a terminal or the journal, and JSON lines otherwise. */
-export function createLogger(
-  level: LogLevel,
-  out: NodeJS.WriteStream = process.stdout,
-  format: LogFormat = 'auto'
-): Logger {
+export function createLogger(level: LogLevel, out: NodeJS.WriteStream, format: LogFormat = 'auto'): Logger {
   return logTo(level, toStream(out, format))
 }
 

@@ -105,7 +105,7 @@ function pairedTrial(lab: Lab, steps: Step[]): Trial {
     (await lastRuns(lab, [STILL_WORLD, { ...peer, ...change }], steps)) as [ScratchRun, ScratchRun]
 }
 
-async function lastRuns(lab: Lab, worlds: World[], steps: Step[]): Promise<ScratchRun[]> {
+export async function lastRuns(lab: Lab, worlds: World[], steps: Step[]): Promise<ScratchRun[]> {
   let last: ScratchRun[] = []
   for await (const { runs } of lab.run(worlds, steps)) last = runs
   return last

@@ -10,7 +10,7 @@ import { executionOf } from '../../../engine/run/run.js'
 import type { FoundProgram } from '../../../governance/deploy/store.js'
 import { compareResults } from '../../../storage/compare/index.js'
 import type { StateStore } from '../../../storage/state/index.js'
-import { findLeaks } from '../check/attribute.js'
+import { findLeaks, lastRuns } from '../check/attribute.js'
 import { describeLeak } from '../check/describe-leak.js'
 import { describeLimits, Lab, type Site } from '../check/lab.js'
 import { FIRST_WORLD, SECOND_WORLD } from '../check/world.js'
@@ -52,9 +52,7 @@ export async function findCause(
   const steps = [{ ...executionOf(ledger, config), partyRecord: findPartyRecord(entry.outputs), about: '' }]
   await makeDirs(dir)
   try {
-    let runs: ScratchRun[] = []
-    for await (const results of lab.run([FIRST_WORLD, SECOND_WORLD], steps)) runs = results.runs
-    const [first, second] = runs as [ScratchRun, ScratchRun]
+    const [first, second] = (await lastRuns(lab, [FIRST_WORLD, SECOND_WORLD], steps)) as [ScratchRun, ScratchRun]
     const found = await compareResults(first.result, second.result)
     if (found.differences.length === 0)
       return ['it gives the same result in two simulated environments', NOT_VARIED, ...describeLimits(lab)]

@@ -31,18 +31,17 @@ export interface LoneProgram {
 /** The program may be installed, or be the user's own file. An argument that names a file here brings that file along. */
 export async function findLoneProgram(named: string, binargs = ''): Promise<LoneProgram> {
   const files = new OwnFiles()
-  const take = (word: string) => files.take(word)
-  const words = await findStart(named, take)
+  const words = await findStart(named, files)
   for (const word of splitWords(binargs)) {
     const [option, value] = splitOption(word)
     const isOwn = !/^(\.\/)?state\//.test(value) && !isInSystem(resolve(value)) && (await isFile(value))
-    words.push(isOwn ? option + take(value) : word)
+    words.push(isOwn ? option + files.take(value) : word)
   }
   const [binary = '', ...args] = words
   return { command: { binary, args }, files: files.paths }
 }
 
-async function findStart(named: string, take: (word: string) => string): Promise<string[]> {
+async function findStart(named: string, files: OwnFiles): Promise<string[]> {
   const path = resolve(named)
   if (!(await isFile(path))) {
     if (!named.includes('/') && findInPath(named) !== null) return [named]
@@ -53,7 +52,7 @@ async function findStart(named: string, take: (word: string) => string): Promise
     )
   }
   const runner = RUNNERS[extname(path)]
-  if (runner !== undefined && (/\.(jar|wasm)$/.test(path) || !isExecutable(path))) return [...runner, take(path)]
+  if (runner !== undefined && (/\.(jar|wasm)$/.test(path) || !isExecutable(path))) return [...runner, files.take(path)]
   await checkProgram(named, path)
-  return [(await findInstalledPath(named)) ?? take(path)]
+  return [(await findInstalledPath(named)) ?? files.take(path)]
 }

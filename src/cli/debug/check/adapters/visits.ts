@@ -16,6 +16,7 @@ import { type ReadMarks, readMarks } from '../../../../adapters/http/read-verdic
 import { isMeantToRead } from '../../../../adapters/http/writing-paths.js'
 import type { AdapterOptions } from '../../../../adapters/options.js'
 import { TIMES_FILE } from '../../../../base/model/times-file.js'
+import { DAY_MS } from '../../../../base/util/duration.js'
 import { ITEMS } from '../../../../storage/compare/index.js'
 import type { ScratchRun } from '../../scratch-node.js'
 import { adaptedCommandOf, type Lab, withOptions } from '../lab.js'
@@ -26,7 +27,6 @@ import { type ReadAnswer, VisitReader } from './visit-reader.js'
 import { Visitor } from './visitor/visitor.js'
 import { isRead } from './web-notes.js'
 
-const DAY_MS = 86_400_000
 /** A day, an hour, five minutes and a second, so that most fields of a date differ in a varied reference. */
 const LATER_MS = 90_301_001
 /** The ledgers of a varied reference lie this far apart, so that a page's "just now" is not stable. */
