@@ -6,12 +6,11 @@ import { ContractError } from '../errors.js'
 import type { ContractLimits } from '../limits.js'
 import type { Command } from '../process/command.js'
 import { type ControlGroup, taskLimit } from '../process/control-group.js'
-import type { StartSpec } from '../start/types.js'
 import type { TempFiles } from '../temp-files.js'
 import { type BwrapFacts, findBwrap } from './bwrap.js'
 import { explainHidden } from './hidden.js'
 import { SandboxLaunch } from './launch.js'
-import { buildLayout, checkLayout, checkSandboxPath, type Layout } from './layout.js'
+import { buildLayout, checkLayout, checkSandboxPath, type Layout, type LayoutOptions } from './layout.js'
 import { findPrograms } from './programs.js'
 import { findRuntimes } from './runtimes.js'
 import { buildSyscallFilter, type FilterPart } from './seccomp.js'
@@ -34,8 +33,14 @@ export interface SandboxConfig extends SandboxOptions {
   log: Logger
 }
 
-/** With `tracing`, the sandbox allows ptrace(2) to the tracer, which refuses it to the contract. */
-export interface SandboxStart extends StartSpec {
+export interface SandboxStart extends Pick<LayoutOptions, 'binary' | 'workDir' | 'view'> {
+  args: string[]
+  /** This is set if `binary` comes from the network. */
+  agreedEnv?: Record<string, string>
+  programHash?: string | undefined
+  /** If this is set, the sandbox allows ptrace(2) to the tracer, which refuses it to the contract. */
+  tracing?: object
+  limits: ContractLimits
   method: StartMethod
   /** The command that bwrap runs inside the sandbox. */
   program: Command

@@ -16,13 +16,12 @@ import type { Logger } from 'pino'
 import { ledgerSecretOf } from '../../base/codec/ledger-secret.js'
 import { decodeRequestBatch, encodeRequestBatch, REQUEST_BATCH } from '../../base/codec/request-batch.js'
 import { createKeyPair, type KeyPair, Signer, taggedHash } from '../../base/crypto/index.js'
-import type { Hash, Ledger, LedgerHeader, LedgerInput } from '../../base/model/index.js'
+import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../../base/model/index.js'
 import { workOf } from '../../base/model/retry.js'
 import { pause } from '../../base/util/pause.js'
 import { TokenBucket } from '../../base/util/rates/token-bucket.js'
 import type { ContractRunner } from '../../contract/index.js'
 import { type LedgerStore, orNull } from '../../storage/ledger/index.js'
-import type { BatchOffer, OfferResult } from '../api/data.js'
 
 const KEY_DOMAIN = 'hp-p2p/common-start/1'
 const MESSAGE = /^hp-p2p common start (\d{16})$/
@@ -43,7 +42,12 @@ const POLL_MS = 5
 
 /** The part of `BatchIntake` that is needed to submit a batch. */
 interface Intake {
-  offer(batch: BatchOffer): OfferResult
+  offer(batch: {
+    user: PublicKey
+    content: Uint8Array
+    signature: Uint8Array
+    origin: string
+  }): { status: 'refused'; reason: string } | { status: 'queued' | 'taken' | 'expired' | 'unknown'; id: Hash }
   statusOf(id: Hash, expiryMs: number): { status: string }
 }
 

@@ -7,8 +7,7 @@ import { type DCUtRServiceComponents, dcutr } from '@libp2p/dcutr'
 import type { Connection, Startable, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 import { isRelayed } from '../addresses/addresses.js'
-import type { Peers } from '../peers/peers.js'
-import { interceptStreams, withOverrides } from '../wire/registrar.js'
+import { type HelloGate, interceptStreams, withOverrides } from '../wire/registrar.js'
 
 /**
  * Fault: DCUtR closes the relayed connection immediately, and the messages in flight on it are lost.
@@ -30,13 +29,13 @@ function intercept(handler: StreamHandler, stream: Stream, connection: Connectio
 }
 
 /** The service for libp2p. It works only with peers that have passed hello. */
-export function createHolePunching(peers: Pick<Peers, 'admit'>): (components: DCUtRServiceComponents) => Startable {
+export function createHolePunching(gate: HelloGate): (components: DCUtRServiceComponents) => Startable {
   return (components) => {
     const register: Registrar['register'] = (protocol, topology) =>
       components.registrar.register(protocol, {
         ...topology,
         onConnect: async (peerId, connection) => {
-          if ((await peers.admit(connection)) !== null) await topology.onConnect?.(peerId, keptOpen(connection))
+          if ((await gate.admit(connection)) !== null) await topology.onConnect?.(peerId, keptOpen(connection))
         }
       })
     return dcutr()(interceptStreams(components, intercept, { register })) as unknown as Startable

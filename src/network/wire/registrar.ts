@@ -5,6 +5,12 @@
 
 import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
+import type { PublicKey } from '../../base/model/index.js'
+
+export interface HelloGate {
+  /** Waits for hello and returns the peer's key, or null if the connection was refused or closed. */
+  admit(connection: Connection): Promise<PublicKey | null>
+}
 
 type Interceptor = (handler: StreamHandler, stream: Stream, connection: Connection) => void | Promise<void>
 
