@@ -61,10 +61,10 @@ function notePost({ value, body }, ledger) {
 
 serve(({ user, text }, ledger) => {
   const [, verb, rest] = /^(\w+) (.+)$/s.exec(text.trim()) ?? []
-  if (verb === 'order') return ledger.state.get(`orders/${rest}`, null)
-  // Whoever can make this contract emit a call spends the shop's money, so every sender is checked.
+  // Anybody can send a message. A call spends the shop's money, and an order is its secret, so every sender is checked.
+  if (verb === 'order' && user === KEYS.shop) return ledger.state.get(`orders/${rest}`, null)
   if (verb === 'charge' && user === KEYS.shop) return charge(rest, ledger)
   if (verb === 'reply' && user === KEYS.pay) return settle(JSON.parse(rest), ledger)
   if (verb === 'reply' && user === KEYS.chat) return notePost(JSON.parse(rest), ledger)
-  throw new Refusal('send "order ID"; only the integrations in keys.txt may charge and reply')
+  throw new Refusal('only the integrations in keys.txt may send "order", "charge" and "reply"')
 })

@@ -112,9 +112,9 @@ serve(
     const wallet = state.get('wallet') as Wallet | undefined
     const known = 'id' in ask ? (state.get(`order/${ask.id}`) as Order | undefined) : undefined
     if (ask.do === 'show') return { ...wallet, validators: ledger.unl }
-    if (ask.do === 'get') return known === undefined ? null : describe(ask.id, known, ask.without)
     if (request.user !== process.env.TREASURER) throw new Refusal('only the TREASURER of contract.json may do that')
 
+    if (ask.do === 'get') return known === undefined ? null : describe(ask.id, known, ask.without)
     if (ask.do === 'statement') {
       // A time of day follows a "T", so "U" comes after the whole day.
       const from = `dated/${ask.page ?? ask.from}`

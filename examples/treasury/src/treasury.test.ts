@@ -112,6 +112,7 @@ test('only the treasurer orders, and nothing that the XRP Ledger would never tak
   const stranger = network.user('stranger')
   await assert.rejects(stranger.request({ do: 'pay', id: 'a', to: PAYEE, drops: '1' }), /only the TREASURER/)
   await assert.rejects(stranger.request({ do: 'rotate', id: 'a', signers: {} }), /only the TREASURER/)
+  await assert.rejects(stranger.read({ do: 'get', id: 'a' }), /only the TREASURER/)
   await assert.rejects(
     stranger.read({ do: 'statement', from: '2000-01-01', until: '2999-01-01' }),
     /only the TREASURER/

@@ -73,15 +73,18 @@ it(
     const services = await followTo(/^node service/)
     const dev = await followTo(/^hp-p2p dev/)
     const options = { timeoutMs: 120_000 + PATIENCE_MS, everyMs: 500, describe: () => services() + dev() }
-    const reads = (port: number, message: string, text: string, headers = {}) => {
-      const ask = async () => (await fetch(`http://127.0.0.1:${port}/v1/read?message=${message}`, { headers })).text()
-      return waitUntil(`${message}: ${text}`, async () => (await ask()).includes(text), options)
+    const ask = async (port: number, message: string, headers = {}) =>
+      (await fetch(`http://127.0.0.1:${port}/v1/read?message=${message}`, { headers })).text()
+    const reads = (port: number, message: string, text: string) => {
+      const asShop = { Authorization: `Bearer ${known.token}` }
+      return waitUntil(`${message}: ${text}`, async () => (await ask(port, message, asShop)).includes(text), options)
     }
     known.token = find(/(hpt_\w+)/, (await followTo(/add .* shop/))())
     await followTo(/keys.txt$/)
-    await reads(base, 'charge x', 'PAYMENT_METHOD', { Authorization: `Bearer ${known.token}` })
+    await reads(base, 'charge x', 'PAYMENT_METHOD')
     await followTo(/pm_card_visa/)
     await reads(base, 'order 2', '"announced":true')
+    expect(await ask(base, 'order 2')).toContain('only the integrations')
     await followTo(/pm_card_slow/)
     await waitUntil('the slow payment', () => services().includes('charged order 3'), options)
     process.kill((await readNodePid(path('.devnet/node1'))) ?? expect.fail('the first node does not run'), 'SIGKILL')
