@@ -54,6 +54,15 @@ describe.each(MODES)('examples with the sandbox %s', { timeout: 60_000 }, (mode)
     }
   })
 
+  it('take only signed inputs, unless they treat all users alike', () => {
+    const takesUnsigned = (name: string) => {
+      const { adapter, unsignedinputs } = JSON.parse(readFileSync(example(`${name}/contract.json`), 'utf8'))
+      return adapter === undefined && unsignedinputs !== 'off'
+    }
+    const names = readdirSync(example('')).filter((name) => name !== 'gallery')
+    expect(names.filter(takesUnsigned).sort()).toEqual(['counter', 'echo', 'echo-node', 'multisig'])
+  })
+
   it('echo and echo-node answer the same', NEEDS_CC, async () => {
     const every = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)).toString('latin1')
     const inputs = [['hello'], [], ['Zürich äöü'], [every, 'x'.repeat(100_000)]]
