@@ -12,7 +12,6 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
-	"sync"
 	"unicode/utf8"
 )
 
@@ -23,10 +22,10 @@ func toJSON(value any) []byte {
 	encoder.SetEscapeHTML(false)
 	check(encoder.Encode(value))
 	data := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
-	// The walk doubles the cost, so it runs only if the text or the type shows that something may have been lost.
+	// The walk doubles the cost, so it runs only if the text shows that something may have been lost.
 	// Go 1.27 writes the replacement character itself, and earlier versions its escape.
 	isReplaced := bytes.Contains(data, []byte("\ufffd")) || bytes.Contains(data, []byte(`\ufffd`))
-	if isReplaced || bytes.Contains(data, []byte("{}")) || holdsLossyKeys(reflect.TypeOf(value)) {
+	if isReplaced || bytes.Contains(data, []byte("{}")) || repeatsName(data) {
 		refuseLossy(reflect.ValueOf(value))
 	}
 	if !utf8.Valid(data) {
@@ -38,43 +37,33 @@ func toJSON(value any) []byte {
 // Such text mostly stems from a message in another encoding, so the user is told.
 const textNotUTF8 = Refusal("a text is not UTF-8")
 
-// hasLossyKeys is true for a map whose keys would not come back, or would collide as 1 and "1" do.
-// Before Go 1.27, encoding/json refused it.
-func hasLossyKeys(kind reflect.Type) bool {
-	key, asText := kind.Key(), reflect.TypeOf((*encoding.TextMarshaler)(nil)).Elem()
-	return (key.Kind() == reflect.Interface || key.Kind() == reflect.Pointer) && !key.Implements(asText)
-}
-
-var lossyTypes sync.Map
-
-// holdsLossyKeys tells whether a type declares such a map at any depth.
-func holdsLossyKeys(root reflect.Type) bool {
-	if known, isKnown := lossyTypes.Load(root); isKnown {
-		return known.(bool)
-	}
-	isLossy, seen := false, map[reflect.Type]bool{nil: true}
-	for due := []reflect.Type{root}; len(due) > 0; due = due[1:] {
-		kind := due[0]
-		if seen[kind] {
-			continue
-		}
-		seen[kind] = true
-		switch kind.Kind() {
-		case reflect.Map, reflect.Pointer, reflect.Slice, reflect.Array:
-			isLossy = isLossy || (kind.Kind() == reflect.Map && hasLossyKeys(kind))
-			due = append(due, kind.Elem())
-		case reflect.Struct:
-			for index := 0; index < kind.NumField(); index++ {
-				due = append(due, kind.Field(index).Type)
+// repeatsName tells whether an object has one name twice in a row, as a map's colliding keys have once they are sorted.
+func repeatsName(data []byte) bool {
+	lastNames := make([][]byte, 0, 8)
+	for at, start, quoted := 0, 0, false; at < len(data); at++ {
+		switch character := data[at]; {
+		case character == '\\':
+			at++
+		case character == '"':
+			if quoted = !quoted; quoted {
+				start = at
 			}
+		case !quoted && character == '{':
+			lastNames = append(lastNames, nil)
+		case !quoted && character == '}':
+			lastNames = lastNames[:len(lastNames)-1]
+		case !quoted && character == ':':
+			if bytes.Equal(lastNames[len(lastNames)-1], data[start:at]) {
+				return true
+			}
+			lastNames[len(lastNames)-1] = data[start:at]
 		}
 	}
-	lossyTypes.Store(root, isLossy)
-	return isLossy
+	return false
 }
 
 // refuseLossy panics at what JSON would silently change: a struct of which it keeps nothing, a string whose bytes it
-// replaces, and lossy keys.
+// replaces, and a map whose keys collide.
 func refuseLossy(value reflect.Value) {
 	if !value.IsValid() || !value.CanInterface() {
 		return
@@ -99,8 +88,11 @@ func refuseLossy(value reflect.Value) {
 			refuseLossy(value.Index(index))
 		}
 	case reflect.Map:
-		if value.Len() > 0 && hasLossyKeys(value.Type()) {
-			panic(fmt.Sprintf("JSON cannot hold a %v: make its keys strings or integers", value.Type()))
+		// Before Go 1.27, encoding/json refused such keys itself.
+		if key := value.Type().Key().Kind(); key == reflect.Interface || key == reflect.Pointer {
+			if data, _ := json.Marshal(value.Interface()); repeatsName(data) {
+				panic(fmt.Sprintf(`JSON cannot hold a %v in which two keys have one text, such as 1 and "1"`, value.Type()))
+			}
 		}
 		for entry := value.MapRange(); entry.Next(); {
 			refuseLossy(entry.Key())
