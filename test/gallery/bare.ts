@@ -5,6 +5,7 @@ import { mkdir, open, readFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { CONTRACT_PATH } from '../../src/contract/process/command.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 import { waitUntil } from '../helpers/wait.js'
 import type { Site } from './site.js'
@@ -33,7 +34,7 @@ export async function withBareProgram<T>(project: string, dir: string, use: (sit
   const log = await open(logPath, 'w')
   const child = spawn(command, args, {
     cwd: join(dir, 'state'),
-    env: { PATH: process.env.PATH, HOME: dir, PYTHONPATH: join(dir, 'bin') },
+    env: { PATH: CONTRACT_PATH, HOME: dir, PYTHONPATH: join(dir, 'bin') },
     stdio: ['ignore', log.fd, log.fd]
   })
   const exited = once(child, 'exit')
