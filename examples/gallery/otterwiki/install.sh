@@ -12,7 +12,7 @@ python3 -m pip --python "$python" install --quiet --no-compile --no-deps --targe
   Jinja2==3.1.6 MarkupSafe==3.0.4 PyYAML==6.0.2 Pygments==2.20.0 SQLAlchemy==2.0.36 WTForms==3.3.2 Werkzeug==3.1.9 \
   beautifulsoup4==4.12.3 blinker==1.9.0 click==8.5.1 feedgen==1.0.0 gitdb==4.0.12 greenlet==3.5.6 itsdangerous==2.2.0 \
   lxml==6.1.1 mistune==3.3.3 pillow==13.0.0 pluggy==1.5.0 python-dateutil==4.0.0 regex==2026.2.28 smmap==5.0.3 \
-  soupsieve==4.1.6 typing_extensions==4.16.0 tzdata==2026.6 unidiff==0.7.5
+  soupsieve==2.10 typing_extensions==4.16.0 tzdata==2026.6 unidiff==0.7.5
 
 # These are the three settings that it requires. Flask looks for this file from bin/otterwiki, and the server works in the state.
 cat >bin/settings.cfg <<'END'
