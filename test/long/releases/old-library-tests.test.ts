@@ -76,7 +76,8 @@ function chooseFiles(): string[] {
 /** Checks the release out, and puts today's libraries wherever its tests look for its own. */
 async function prepare(): Promise<string> {
   const dir = await makeTempDir()
-  checkOut(commit, ['src', 'test', 'docs', 'templates', 'package.json', 'tsconfig.json'], dir, installPackages(commit))
+  const paths = ['src', 'test', 'scripts', 'docs', 'templates', 'package.json', 'tsconfig.json']
+  checkOut(commit, paths, dir, installPackages(commit))
   await cp(join(PACKAGE_DIR, 'dist/sdk'), join(dir, 'dist/sdk'), { recursive: true })
   for (const file of ['hp_contract.py', 'hp_testing.py', 'hp_client.py', 'hp.go'])
     await cp(join(dir, 'dist/sdk', file), join(dir, 'src/sdk', file))
