@@ -4,6 +4,8 @@ set -eu
 [ -e .installed ] && exit
 mkdir -p bin state
 
+# With the encoding/json of Go 1.27, this version overflows its stack at the first login.
+export GOEXPERIMENT=nojsonv2
 CGO_ENABLED=0 GOBIN="$PWD/bin" go install -trimpath -ldflags '-s -w' github.com/pocketbase/pocketbase/examples/base@v0.36.8
 mv bin/base bin/pocketbase
 
