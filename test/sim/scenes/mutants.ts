@@ -220,6 +220,13 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'false ? 0 :'
   ),
   mutant(
+    'attestations are sent before their version',
+    'test/unit/consensus/attestation.test.ts',
+    CORE,
+    'this.wire < WIRE.attestations',
+    'false'
+  ),
+  mutant(
     'a proposal counts that older releases cannot read',
     RULES,
     CORE,

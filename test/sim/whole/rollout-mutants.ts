@@ -1,4 +1,3 @@
-import { WIRE } from '../../../src/base/model/wire.js'
 import { QUIET, type WholeMutant } from './mutant-profiles.js'
 import type { WholeProfile } from './profile.js'
 import { OLDER_WIRE } from './rollout-profile.js'
@@ -9,7 +8,6 @@ const SHORT: Override = { ...QUIET, isHotPocket: false, inputEveryMs: 100, fault
 const DEPLOYING: Override = { ...SHORT, deployEveryMs: 300, requestLossRate: 0 }
 const CRASHING: Override = { ...DEPLOYING, crashEveryMs: 300, crashOnIoRate: 0.01, downMs: 10, powerShare: 1 }
 const FROM_LAST: Override = { ...SHORT, firstWire: OLDER_WIRE, updateEveryMs: 300 }
-const FROM_OLDEST: Override = { ...FROM_LAST, firstWire: WIRE.oldest }
 
 const STORE = 'governance/deploy/store.ts'
 const UPGRADE = 'governance/wire-upgrade.ts'
@@ -83,24 +81,5 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
     replacements: [{ file: UPGRADE, from: "[{ kind: 'wire', version: common }]", to: '[]' }],
     expected: ['no-progress'],
     override: { ...FROM_LAST, n: 1, quorum: 1, roundtimeMs: 1000, inputEveryMs: 5000 }
-  },
-  {
-    name: 'update: slow validators are named before their version',
-    replacements: [{ file: 'consensus/consensus.ts', from: 'this.wire < WIRE.slowValidators ? 0', to: 'false ? 0' }],
-    expected: ['wire'],
-    override: {
-      ...FROM_LAST,
-      firstWire: WIRE.slowValidators - 1,
-      slowNodes: 1,
-      stepMs: 5,
-      updateEveryMs: 2000,
-      faultMs: 6000
-    }
-  },
-  {
-    name: 'update: attestations are sent before their version',
-    replacements: [{ file: 'consensus/consensus.ts', from: 'this.wire < WIRE.attestations', to: 'false' }],
-    expected: ['wire'],
-    override: FROM_OLDEST
   }
 ]
