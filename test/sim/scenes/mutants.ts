@@ -185,7 +185,7 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   mutant('a slow validator is never taken back', SLOW, PUNCTUALITY, 'standing.probation--', ''),
   mutant(
     'a relapse costs no longer a probation',
-    SLOW,
+    'test/unit/consensus/slow-validator-detector.test.ts',
     PUNCTUALITY,
     'Math.min(2 * standing.term, TERM_MAX)',
     'TERM_MIN'

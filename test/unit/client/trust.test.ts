@@ -18,6 +18,7 @@ import {
   QuorumClient,
   type SubscribeOptions
 } from '../../../src/client/node.js'
+import { findWeakestSigners } from '../../../src/client/receipts/trust.js'
 import { refusalOf } from '../../../src/users/confirm/service/answer-signer.js'
 import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
 import { encodeNotice } from '../../../src/users/websocket/protocol.js'
@@ -485,6 +486,12 @@ describe('an untrusted node', () => {
     const { client } = await visit({}, { trust: [DEAD_URL.replace('//', '//ada:p@ss%2F@')] })
     expect(await client.link('a@b')).toMatch(/^http:\/\/127\.0\.0\.1:1\/v1\/read\?message=a%40b&/)
   })
+})
+
+it('a proof is only as strong as its smallest group of signers, wherever that stands', () => {
+  const groups = [['a', 'b'], ['a'], ['c', 'd', 'e']]
+  const steps = groups.map((signers, at) => ({ seq: at + 1, signers }))
+  expect(findWeakestSigners(steps, null)).toEqual(['a'])
 })
 
 describe("a network's only founder", () => {
