@@ -27,7 +27,8 @@ const CHANGED = [
   // A job waits longer after a timeout on the party line.
   'tries a refused job again within seconds',
   'serves requests while many jobs would time out',
-  'leaves ledgers without a wait between the jobs'
+  'leaves ledgers without a wait between the jobs',
+  'number through a refused call'
 ]
 
 process.env.PATH = pathToPython()
