@@ -60,6 +60,7 @@ function notePost({ value, body }, ledger) {
 }
 
 serve(({ user, text }, ledger) => {
+  if (text.trim() === 'help') return 'the shop sends "charge ORDER CENTS PAYMENT_METHOD" and "order ID"'
   const [, verb, rest] = /^(\w+) (.+)$/s.exec(text.trim()) ?? []
   // Anybody can send a message. A call spends the shop's money, and an order is its secret, so every sender is checked.
   if (verb === 'order' && user === KEYS.shop) return ledger.state.get(`orders/${rest}`, null)
