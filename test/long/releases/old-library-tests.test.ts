@@ -1,7 +1,8 @@
 // The previous release's own tests say how its contract libraries behaved. Today's must pass them.
 import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/util/package.js'
 import { makeTempDir } from '../../helpers/cluster.js'
@@ -33,8 +34,14 @@ const CHANGED = [
 
 process.env.PATH = pathToPython()
 
-// The old tests share this build. They would compile it with the headers that an npmrc names, which may be of another Node.js.
-if (!NEEDS_CXX.skip) beforeAll(async () => void (await installBetterSqlite()), 900_000)
+/** Puts today's build into the old tests' cache, because their own version does not compile for Node.js 26. */
+async function shareBetterSqlite(): Promise<void> {
+  const build = dirname(await installBetterSqlite())
+  const shared = join(installPackages(commit), relative(join(PACKAGE_DIR, 'node_modules'), build))
+  if (!existsSync(shared)) await cp(build, shared, { recursive: true })
+}
+
+if (!NEEDS_CXX.skip) beforeAll(shareBetterSqlite, 900_000)
 
 const git = (...args: string[]): string => execFileSync('git', args, { cwd: PACKAGE_DIR, encoding: 'utf8' })
 
