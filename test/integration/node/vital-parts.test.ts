@@ -101,7 +101,6 @@ const STARTS_WORK = /^\s*void |\b(setTimeout|setInterval|setImmediate|queueMicro
 /** The places that start work which no caller awaits, and why no error of that work goes astray. */
 const BACKGROUND_WORK: Record<string, string[]> = {
   'storage/ledger/reclaimer.ts': ['logs its error; a failed write also fails every later one'],
-  'storage/ledger/store.ts': ['only wakes a waiter'],
   'engine/replication/driver/consensus-driver.ts': ['the loop reports to `fail`', 'the same loop'],
   'engine/replication/driver/effects.ts': [
     '`push` reports to `fail`',
