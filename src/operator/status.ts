@@ -36,14 +36,7 @@ const STALL_MS = 3000
 export function createAdminSource(node: NodeView, consoleLink: AdminSource['consoleLink']): AdminSource {
   const queries = new Queries(node.reads)
   return {
-    id: () => ({
-      publicKey: node.publicKey,
-      peerId: node.network.peerId,
-      networkId: node.networkId,
-      fullNetworkId: node.chain.dates.fullIdOf(node.networkId),
-      contractId: node.genesis.contractId,
-      multiaddrs: node.network.addresses()
-    }),
+    id: () => ({ ...idsOf(node), multiaddrs: node.network.addresses() }),
     status: () => statusOf(node),
     peers: () => peerRows(node),
     unl: () => viewUnl(node),
@@ -71,6 +64,10 @@ export function createAdminSource(node: NodeView, consoleLink: AdminSource['cons
   }
 }
 
+function idsOf({ publicKey, network: { peerId }, networkId, chain, genesis: { contractId } }: NodeView) {
+  return { publicKey, peerId, networkId, fullNetworkId: chain.dates.fullIdOf(networkId), contractId }
+}
+
 function statusOf(node: NodeView): NodeStatus {
   const { config, engine, ledgers, network, gateway } = node
   const consensus = node.chain.agreed
@@ -88,11 +85,7 @@ function statusOf(node: NodeView): NodeStatus {
   const facts: NodeStatus = {
     version: VERSION,
     ...(config.network.name && { name: config.network.name }),
-    publicKey: node.publicKey,
-    peerId: network.peerId,
-    networkId: node.networkId,
-    fullNetworkId: node.chain.dates.fullIdOf(node.networkId),
-    contractId: node.genesis.contractId,
+    ...idsOf(node),
     isClosed: node.config.network.restrict,
     role: engine.status.isValidator ? 'validator' : 'observer',
     lcl: ledgers.tip().hash,

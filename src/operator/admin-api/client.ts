@@ -13,53 +13,16 @@ import { asOwnerOf, closedError } from '../../base/system/directory-owner.js'
 import type { Send } from '../../base/util/send.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { AdminError, type AdminErrorCode } from './errors.js'
-import type { Health } from './health.js'
-import type { IntegrationRow } from './integrations.js'
-import type { ConfigView, UnlView } from './membership.js'
-import type { StateRootView } from './operations.js'
 import { type QueryReader, type QueryRequest, readQueryAnswer } from './query.js'
 import type { AdminPosts } from './requests.js'
-import type { DeploymentsView, GuestRow } from './rollout.js'
+import type { AdminAnswers } from './routes.js'
 import { adminSocketPath, shortSocketPath } from './socket-path.js'
-import type {
-  DoctorReport,
-  LedgerSummary,
-  LedgerView,
-  NodeId,
-  NodeStatus,
-  PeerRow,
-  StateView,
-  VerifyProgress,
-  VerifyResult
-} from './types.js'
+import type { NodeStatus } from './types.js'
 
 /** This limit is far above the size of any real answer. */
 const MAX_ANSWER_BYTES = 32 * 1024 * 1024
 const DEFAULT_TIMEOUT_MS = 10_000
 const GONE = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTDIR', 'ENOTSOCK'])
-
-/** The response type of each GET route. */
-export interface AdminAnswers {
-  '/healthz': Health
-  '/readyz': Health
-  '/v1/id': NodeId
-  '/v1/status': NodeStatus
-  '/v1/peers': PeerRow[]
-  '/v1/verify': VerifyResult
-  '/v1/verify/progress': VerifyProgress
-  '/v1/unl': UnlView
-  '/v1/guests': GuestRow[]
-  '/v1/integrations': IntegrationRow[]
-  '/v1/config': ConfigView
-  '/v1/programs': DeploymentsView
-  '/v1/state': StateView
-  '/v1/doctor': DoctorReport
-  '/v1/ledgers': LedgerSummary[]
-  [key: `/v1/unl/removals/${string}`]: { notes: string[] }
-  [root: `/v1/state/roots/${string}`]: StateRootView
-  [ledger: `/v1/ledgers/${string}`]: LedgerView
-  [list: `/v1/ledgers?${string}`]: LedgerSummary[]
-}
 
 interface CallOptions {
   timeoutMs?: number

@@ -4,7 +4,7 @@
  */
 
 import { AdminError } from './errors.js'
-import { answerProbe, isProbe } from './health.js'
+import { answerProbe, type Health, isProbe } from './health.js'
 import { isOperation, MAX_SEQ } from './requests.js'
 import { type AdminSource, DEFAULT_LEDGERS, type LedgerRef, MAX_LEDGERS, type VerifyProgress } from './types.js'
 
@@ -28,13 +28,13 @@ export function parseLedgerRef(text: string): LedgerRef {
   )
 }
 
-async function getLedgers(source: AdminSource, query: URLSearchParams): Promise<unknown> {
+async function getLedgers(source: AdminSource, query: URLSearchParams) {
   const count = readCount(query.get('count'), 'count', 1, MAX_LEDGERS, DEFAULT_LEDGERS)
   const newestFirst = Math.max(0, source.status().seq - count + 1)
   return source.ledgers(readCount(query.get('from'), 'from', 0, MAX_SEQ, newestFirst), count)
 }
 
-export async function getLedger(source: Pick<AdminSource, 'ledger'>, name: string): Promise<unknown> {
+export async function getLedger(source: Pick<AdminSource, 'ledger'>, name: string) {
   const ref = parseLedgerRef(name)
   const ledger = await source.ledger(ref)
   if (ledger === null)
@@ -48,15 +48,15 @@ const verifyProgress = new WeakMap<object, VerifyProgress>()
 const examining: Running = new WeakMap()
 
 /** Concurrent requests for a slow answer share one computation. */
-function share(running: Running, source: object, work: () => Promise<unknown>): Promise<unknown> {
+function share<T>(running: Running, source: object, work: () => Promise<T>): Promise<T> {
   const found = running.get(source)
-  if (found !== undefined) return found
+  if (found !== undefined) return found as Promise<T>
   const next = work().finally(() => running.delete(source))
   running.set(source, next)
   return next
 }
 
-function getVerify(source: AdminSource): Promise<unknown> {
+function getVerify(source: AdminSource) {
   const verify = () => source.verify((seq, lastSeq) => verifyProgress.set(source, { seq, lastSeq }))
   return share(verifying, source, () => verify().finally(() => verifyProgress.delete(source)))
 }
@@ -69,7 +69,7 @@ interface Read {
   answer(source: AdminSource, name: string, query: URLSearchParams): unknown
 }
 
-export const READS: Record<string, Read> = {
+export const READS = {
   '/v1/id': {
     doc: "The node's public key, peer id and addresses, and the network's id.",
     answer: (source) => source.id()
@@ -119,7 +119,15 @@ export const READS: Record<string, Read> = {
     name: /^.{1,80}$/,
     answer: getLedger
   }
-}
+} satisfies Record<string, Read>
+
+type PathOf<Route> = Route extends `${infer Start}{${string}}` ? `${Start}${string}` : Route
+type Answers = { [Route in keyof typeof READS as PathOf<Route>]: Awaited<ReturnType<(typeof READS)[Route]['answer']>> }
+
+/** The response type of each GET route. */
+export type AdminAnswers = Answers &
+  Record<'/healthz' | '/readyz', Health> &
+  Record<`/v1/ledgers?${string}`, Answers['/v1/ledgers']>
 
 /** Answers a GET request. Throws `AdminError` 'not-found' or 'bad-request'. */
 export async function answerRequest(source: AdminSource, target: string): Promise<unknown> {
@@ -127,7 +135,7 @@ export async function answerRequest(source: AdminSource, target: string): Promis
   const { pathname, searchParams } = new URL(target, 'http://node')
   if (isProbe(pathname)) return answerProbe(source, pathname, searchParams)
   const last = pathname.slice(pathname.lastIndexOf('/') + 1)
-  for (const [path, { name, answer }] of Object.entries(READS)) {
+  for (const [path, { name, answer }] of Object.entries<Read>(READS)) {
     const fits = name === undefined ? path === pathname : name.test(last) && path.split('{')[0] + last === pathname
     if (fits) return answer(source, last, searchParams)
   }

@@ -52,14 +52,7 @@ export interface ConsoleServerOptions {
   log: Logger
 }
 
-export interface ConsoleServer {
-  port: number
-  url: string
-  createLink(): ConsoleLink
-  /** True when no link and no session is valid. */
-  isUnused(): boolean
-  stop(): Promise<void>
-}
+export type ConsoleServer = Awaited<ReturnType<typeof openConsoleServer>>
 
 interface Reply {
   status: number
@@ -99,7 +92,7 @@ function toFailure(error: unknown, log: Logger): Reply {
 }
 
 /** Serves the console, and the metrics if there are any. Throws `AdminError` 'refused' if the port cannot be opened. */
-export async function openConsoleServer(options: ConsoleServerOptions): Promise<ConsoleServer> {
+export async function openConsoleServer(options: ConsoleServerOptions) {
   const { host, source, metrics, probe, log } = options
   const page = await loadPage()
   const api = new ConsoleApi(source, metrics !== null, log)
@@ -158,7 +151,8 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
     port,
     url,
     // A browser never sends the fragment, so the secret stays out of proxies' logs, and a link preview cannot spend it.
-    createLink: () => ({ url: `${url}#link=${api.links.issue()}`, validS: LINK_MS / 1000, isLoopback }),
+    createLink: (): ConsoleLink => ({ url: `${url}#link=${api.links.issue()}`, validS: LINK_MS / 1000, isLoopback }),
+    /** True when no link and no session is valid. */
     isUnused: () => api.links.isEmpty && api.sessions.isEmpty,
     stop: () => closeServer(server)
   }
