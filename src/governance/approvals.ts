@@ -155,13 +155,13 @@ export class Approvals {
   ): Promise<'pending' | 'in-force' | 'taken-back'> {
     return this.#mutex.run(async () => {
       const others = this.#without(approval)
-      const inForce = isFulfilled(approval, config)
-      const isKnown = others.length < this.#own.length
-      const forced = this.#forced.filter((known) => includes(others, known))
-      if (!inForce) await this.#set([...others, approval], isForced ? [...forced, approval] : forced)
-      else if (isKnown) await this.#set(others, forced)
-      if (!inForce) return 'pending'
-      return isKnown ? 'taken-back' : 'in-force'
+      if (!isFulfilled(approval, config)) {
+        await this.#set(others, [approval], isForced)
+        return 'pending'
+      }
+      if (others.length === this.#own.length) return 'in-force'
+      await this.#set(others)
+      return 'taken-back'
     })
   }
 
@@ -178,8 +178,7 @@ export class Approvals {
       const others = this.#own.filter(
         (known) => !added.some((each) => targetOfApproval(each) === targetOfApproval(known))
       )
-      const forced = this.#forced.filter((known) => includes(others, known))
-      await this.#set([...others, ...added], isForced ? [...forced, ...added] : forced)
+      await this.#set(others, added, isForced)
     })
   }
 
@@ -207,11 +206,7 @@ export class Approvals {
       const left = this.#own.filter(
         (approval) => !isFulfilled(approval, config) && !(isReplaced && approval.kind === 'program')
       )
-      if (left.length < this.#own.length)
-        await this.#set(
-          left,
-          this.#forced.filter((approval) => includes(left, approval))
-        )
+      if (left.length < this.#own.length) await this.#set(left)
     })
   }
 
@@ -256,8 +251,10 @@ export class Approvals {
     return this.#own.filter((known) => targetOfApproval(known) !== targetOfApproval(approval))
   }
 
-  async #set(approvals: ConfigApproval[], forced: ConfigApproval[]): Promise<void> {
-    const own = [...approvals].sort(compareApprovals)
+  /** A kept approval stays forced if it was. An added one is forced only by `isForced`. */
+  async #set(kept: ConfigApproval[], added: ConfigApproval[] = [], isForced = false): Promise<void> {
+    const own = [...kept, ...added].sort(compareApprovals)
+    const forced = [...this.#forced.filter((known) => includes(kept, known)), ...(isForced ? added : [])]
     // An approval counts as forced only while it is in both lists, so a crash between the writes forces nothing by mistake.
     if (forced.length + this.#forced.length > 0)
       await writeApprovals(this.#store, META_FORCED, forced.sort(compareApprovals))

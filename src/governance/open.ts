@@ -15,12 +15,7 @@ import { JoinedId } from './join/named-validators.js'
 import { requestsPerLedger } from './programs/budget.js'
 import { WireUpgrade } from './wire-upgrade.js'
 
-export interface Membership {
-  readonly joinedId: JoinedId
-  readonly approvals: Approvals
-  readonly wire: WireUpgrade
-  readonly guests: Guests
-}
+export type Membership = Readonly<Awaited<ReturnType<typeof openMembership>>>
 
 export interface Governance extends Membership {
   readonly programs: Programs
@@ -28,7 +23,7 @@ export interface Governance extends Membership {
   readonly invitations: Invitations
 }
 
-export async function openMembership({ config, publicKey, ledgers, chain, signal, log }: Stores): Promise<Membership> {
+export async function openMembership({ config, publicKey, ledgers, chain, signal, log }: Stores) {
   const joinedId = await JoinedId.open(ledgers, log)
   const approvals = await Approvals.load(ledgers, chain.agreed, log)
   const wire = new WireUpgrade(chain, publicKey, log)
