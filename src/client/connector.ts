@@ -46,7 +46,8 @@ export class Connector {
   /** The attempts to connect since the last one that succeeded. */
   #attempts = 0
   isEnded = false
-  #onClosed: (() => void) | null = null
+  /** The calls of `close` that wait for the connection to end. */
+  readonly #closing: (() => void)[] = []
   #detachSignal = (): void => {}
   readonly #urls: string[]
   readonly #keyPair: KeyPair
@@ -112,19 +113,11 @@ export class Connector {
   }
 
   async #dial(url: string, timeoutMs: number, signal: AbortSignal): Promise<OpenConnection> {
-    const { keyTools, openWebSocket, notices, recoveries, network } = this.#options
     const { seen } = this.#host.line
-    const connection = await openConnection(url, {
-      keyPair: this.#keyPair,
-      keyTools,
-      openWebSocket,
-      notices: [...new Set([...notices, ...OWN_NOTICES])],
-      recoveries,
-      network,
-      seen,
-      timeoutMs,
-      signal
-    }).catch((error: HotPocketClientError) => {
+    const { network } = this.#options
+    const notices = [...new Set([...this.#options.notices, ...OWN_NOTICES])]
+    const options = { ...this.#options, keyPair: this.#keyPair, notices, seen, timeoutMs, signal }
+    const connection = await openConnection(url, options).catch((error: HotPocketClientError) => {
       throw this.#isUntrusted(url) ? withoutClaims(error, url) : error
     })
     if (!this.#isUntrusted(url)) return connection
@@ -223,11 +216,7 @@ export class Connector {
     const connection = this.connection
     if (connection === null) return
     await new Promise<void>((resolve) => {
-      const before = this.#onClosed
-      this.#onClosed = () => {
-        before?.()
-        resolve()
-      }
+      this.#closing.push(resolve)
       connection.socket.close(1000, 'the user leaves')
     })
   }
@@ -253,8 +242,7 @@ export class Connector {
     const isOver = this.#abort.signal.aborted
     const willReconnect = !isOver && this.#options.reconnect && error.code !== 'refused'
     this.#host.emitter.emit('close', { url, code, reason, willReconnect })
-    this.#onClosed?.()
-    this.#onClosed = null
+    for (const resolve of this.#closing.splice(0)) resolve()
     const reopen = async () => this.#emitOpen(await this.#open())
     const report = (failure: HotPocketClientError) => this.#host.emitter.emit('error', failure)
     if (willReconnect) void redial(reopen, this.#backoff, this.#dialing.signal, report)

@@ -8,7 +8,7 @@ import type { RequestAnswer } from '../base/model/index.js'
 import { checkUrls, hasTwins } from './addresses.js'
 import { LINES } from './calls/line.js'
 import type { Duty } from './conditions.js'
-import { HotPocketClientError, isUncertain } from './errors.js'
+import { HotPocketClientError } from './errors.js'
 import { copyMessage, encodeLine, type Message } from './frames.js'
 import { webKeyTools } from './keys.js'
 import { type ClientOptions, withDefaults } from './options.js'
@@ -130,11 +130,8 @@ export class QuorumClient {
   outcome<Answer = unknown>(ticket: string, options?: OutcomeOptions): Promise<Answer>
   async outcome(ticket: string, options: OutcomeOptions = {}): Promise<unknown> {
     const resumed = this.signer.resume(ticket, options.receipt === true)
-    const { batch, index } = resumed
-    const executed = await withDeadline(options, (signal) => this.#ask(resumed, signal)).catch((error: unknown) => {
-      throw isUncertain(error) ? batch.withTicket(error, index) : error
-    })
-    return outcomeOf(executed, batch.isRaw, options)
+    const asking = withDeadline(options, (signal) => this.#ask(resumed, signal))
+    return await outcomeOf(resumed.batch, resumed.index, asking, options)
   }
 
   async #gather(signal: Ending, duty: Duty = 'requests'): Promise<Witness[]> {

@@ -12,7 +12,7 @@ import { Changes } from '../../base/util/collections/changes.js'
 import { backoffAfter } from '../../base/util/pause.js'
 import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
-import { HotPocketClientError, isUncertain } from '../errors.js'
+import { HotPocketClientError } from '../errors.js'
 import type { Notice } from '../messages.js'
 import { Search } from '../search.js'
 import { type Ending, TIMER_MS_MAX } from '../waiting.js'
@@ -147,12 +147,8 @@ export class Outbox {
 
   async outcome(ticket: string, options: OutcomeOptions): Promise<unknown> {
     const resumed = this.options.maker.resume(ticket, options.receipt === true)
-    const executed = await this.line
-      .withDeadline(options, (ending) => this.#ask(resumed, ending))
-      .catch((error: unknown) => {
-        throw isUncertain(error) ? resumed.batch.withTicket(error, resumed.index) : error
-      })
-    return outcomeOf(executed, resumed.batch.isRaw, options)
+    const asking = this.line.withDeadline(options, (ending) => this.#ask(resumed, ending))
+    return await outcomeOf(resumed.batch, resumed.index, asking, options)
   }
 
   /** Sends the batch of a ticket again, until it has an outcome. */

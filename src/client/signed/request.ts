@@ -3,10 +3,10 @@
 import { tryDecodeText } from '../../base/codec/frames.js'
 import type { Receipt } from '../../base/model/index.js'
 import type { Output } from '../client-events.js'
-import { HotPocketClientError } from '../errors.js'
+import { HotPocketClientError, isUncertain } from '../errors.js'
 import { decodeAnswer } from '../frames.js'
 import { type CallOptions, TIMEOUT_MS } from '../waiting.js'
-import { answerOf, type Executed } from './batch.js'
+import { answerOf, type Executed, type SignedBatch } from './batch.js'
 
 /** The options of `request` and `requestRaw`. */
 export interface RequestOptions extends CallOptions {
@@ -76,9 +76,12 @@ export function resultOf(executed: Executed, options: RequestOptions): unknown {
   }
 }
 
-/** What the call that made a ticket would have resolved with. */
-export function outcomeOf(executed: Executed, isRaw: boolean, options: OutcomeOptions): unknown {
-  return isRaw ? rawResultOf(executed, options) : resultOf(executed, options)
+/** Ends as the call that made a ticket would have. An error that leaves the outcome open gets the ticket again. */
+export async function outcomeOf(batch: SignedBatch, index: number, asking: Promise<Executed>, options: OutcomeOptions) {
+  const executed = await asking.catch((error: unknown) => {
+    throw isUncertain(error) ? batch.withTicket(error, index) : error
+  })
+  return batch.isRaw ? rawResultOf(executed, options) : resultOf(executed, options)
 }
 
 export function rawResultOf({ answer, seq = 0, receipt }: Executed, options: RequestOptions): RawAnswer {
