@@ -9,14 +9,12 @@
 
 import type { Logger } from 'pino'
 import { networkIdOf } from '../../base/codec/index.js'
-import type { Genesis, Hash } from '../../base/model/index.js'
+import type { Genesis } from '../../base/model/index.js'
 import { clearSetgid } from '../../base/system/setgid.js'
 import { NodeError } from '../../base/util/node-error.js'
 import { SetAside } from '../../base/util/set-aside.js'
 import { contractPaths, markNetwork, type NodeConfig, requireMarkedNetwork } from '../../config/index.js'
-import { type AbstentionReason, abstentionAfterLoss } from '../../consensus/abstention.js'
-import type { LedgerTip } from '../../consensus/close-ledger.js'
-import type { ContractRunner } from '../../contract/index.js'
+import { abstentionAfterLoss } from '../../consensus/abstention.js'
 import { ConfigDates, readTip } from '../../storage/ledger/index.js'
 import { LEVEL_FILES } from '../../storage/ledger/leveldb/db.js'
 import { LedgerStore } from '../../storage/ledger/store.js'
@@ -25,8 +23,7 @@ import type { Lifecycle } from '../lifecycle/lifecycle.js'
 import { createGenesis, findGenesisDifference } from '../peers/genesis.js'
 import { createRunner } from '../run/runner.js'
 import { Chain } from './driver/chain.js'
-import { Journal, type JournalRecord, openJournalFile } from './driver/journal.js'
-import type { DiskJournalFile } from './driver/journal-file.js'
+import { Journal, openJournalFile } from './driver/journal.js'
 import { noteJournal } from './driver/journal-note.js'
 import { restoreResultFromFile } from './driver/journaled-result.js'
 import { migrateLastRun } from './migrate-last-run.js'
@@ -34,38 +31,12 @@ import { prepareForgetting } from './recovery/forget-votes.js'
 import { Recoveries } from './recovery/recoveries.js'
 
 /** The open stores of a node, and what they held at the start. */
-export interface Disk {
-  aside: SetAside
-  ledgers: LedgerStore
-  state: StateStore
-  runner: ContractRunner
-  genesis: Genesis
-  chain: Chain
-  recoveries: Recoveries
-  networkId: Hash
-  journal: Journal
-  journalFile: DiskJournalFile
-  journalRecords: JournalRecord[]
-  /** The last ledger at the start. */
-  tip: LedgerTip
-  /**
-   * The first ledger that this node can check for repeated forwarded inputs. Earlier ones depend on ledgers that are
-   * missing or damaged here.
-   */
-  knownFrom: number
-  abstentionReasons: AbstentionReason[]
-  restartWithoutVotes: ReturnType<typeof prepareForgetting>
-}
+export type Disk = Awaited<ReturnType<typeof openDisk>>
 
 export const DISK_PLATFORM = { createRunner, levelFiles: LEVEL_FILES }
 
 /** Opens the stores of a node directory that the caller has locked. */
-export async function openDisk(
-  config: NodeConfig,
-  log: Logger,
-  lifecycle: Lifecycle,
-  platform = DISK_PLATFORM
-): Promise<Disk> {
+export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifecycle, platform = DISK_PLATFORM) {
   const paths = contractPaths(config.dir)
   // bin/ and hist/ may have come from elsewhere. A group may rely on the bit to read log/, which no contract sees.
   await clearSetgid([paths.dir, paths.bin, paths.hist], paths.log)
@@ -118,6 +89,8 @@ export async function openDisk(
   const recoveries = await Recoveries.open(ledgers, chain, log)
   await migrateLastRun(paths.lastRun, ledgers, aside)
   journal.carryResults(() => ledgers.executions.unsynced)
+  // `knownFrom` is the first ledger that this node can check for repeated forwarded inputs. Earlier ones depend on
+  // ledgers that are missing or damaged here.
   const { tip, knownFrom } = await readTip(ledgers, log)
   if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', mayVoteFrom: knownFrom })
   const opened = { aside, ledgers, chain, recoveries, state, runner, genesis, networkId, restartWithoutVotes }

@@ -1,7 +1,7 @@
 /** Implements the engine's interface. Look a verb or a field of the status up here, to find the part that is behind it. */
 
 import { type Engine, forPart } from '../api/engine.js'
-import type { ContractStatus, EngineFacts, EngineQueries, StateRepairStatus } from '../api/status.js'
+import type { EngineFacts, EngineQueries } from '../api/status.js'
 import { holdingsOf } from '../peers/holdings.js'
 import type { Parts } from './assemble.js'
 import { learnSettlement } from './execution/fast-forward.js'
@@ -99,16 +99,13 @@ function createFacts(parts: Parts): EngineFacts {
     lastDifference: () => differences.last,
     failureStreak: () => executor.failures.streak,
     failsOnInputsSince: () => executor.failures.onInputsSince,
-    partyLine: () => {
-      const { note, usedSeq, rejected } = executor.partyLine
-      return { note, usedSeq, rejected }
-    },
-    contract: () => describeContract(runner),
+    partyLine: () => executor.partyLine,
+    contract: () => runner,
 
     agreedState: () => executor.agreedState.current,
     answeredUntilMs: () => delivered.timeMs,
     diverged: () => executor.diverged,
-    stateRepair: () => describeRepair(stateRepair),
+    stateRepair: () => stateRepair,
 
     isCatchingUp: () => catchUp.active,
     targetSeq: () => catchUp.target,
@@ -119,7 +116,7 @@ function createFacts(parts: Parts): EngineFacts {
     history: () => backfill.status,
     outputsAwaited: () => backfill.awaited,
     lostSeq: () => scrub.lost,
-    files: () => ({ rescued: files.rescued, failures: files.failures, lostTables: files.lostTables })
+    files: () => files
   })
   return facts
 }
@@ -137,16 +134,6 @@ function createQueries({ users: { pending }, ...parts }: Parts): EngineQueries {
     agreementOn: (seq) => parts.differences.agreementOn(seq),
     recoveryWarnings: (hasQuorum) => parts.recoveries.warnings(hasQuorum)
   }
-}
-
-function describeContract(runner: ContractStatus): ContractStatus {
-  const { sandbox, capabilities, diskBytes, lacksWorld, worldLack, lateWrite, lostWrite } = runner
-  return { sandbox, capabilities, diskBytes, lacksWorld, worldLack, lateWrite, lostWrite }
-}
-
-function describeRepair(repair: StateRepairStatus): StateRepairStatus {
-  const { copy, copyFailure, isDamaged, lostFile, isDisturbed, lastPass } = repair
-  return { copy, copyFailure, isDamaged, lostFile, isDisturbed, lastPass }
 }
 
 function withGetters<Values>(getters: { [Name in keyof Values]: () => Values[Name] }): Values {
