@@ -12,6 +12,7 @@ import type { PublicKey } from '../../../base/model/index.js'
 import { backoffAfter } from '../../../base/util/pause.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import type { Forward } from '../driver/forward-book.js'
+import type { ValidatorChoice } from './validator-choice.js'
 import type { ForwardAnswer } from './wire.js'
 
 /** A signed forward that ledgers may still take. */
@@ -19,18 +20,10 @@ export type OutgoingForward = Pick<Forward, 'hash' | 'part' | 'untilSeq'>
 
 export interface DeliveryOptions {
   log: Logger
-  /** Validators that can be reached, best first. */
-  validators: () => PublicKey[]
+  /** Ranks the validators, and learns how each has dealt with the forward. */
+  choice: ValidatorChoice
   /** Hands a forward over; rejects when no answer comes. */
   send: (validator: PublicKey, forward: OutgoingForward, signal: AbortSignal) => Promise<ForwardAnswer>
-  /** A validator has accepted the forward. */
-  onTaken: (validator: PublicKey) => void
-  /** A validator has not accepted the forward, for whatever reason. */
-  onRefused: (validator: PublicKey) => void
-  /** A validator did not answer. */
-  onSilent: (validator: PublicKey) => void
-  /** A validator has held the forward for several ledgers, with no sign that it was proposed. */
-  onIdle: (validator: PublicKey) => void
 }
 
 /** The backoff before retrying validators that refused or timed out. It doubles with each retry. */
@@ -89,7 +82,7 @@ export class Delivery {
     for (const [carrier, since] of this.#carriers) {
       if (!unl.includes(carrier)) this.#carriers.delete(carrier)
       else if (isProposed) this.#carriers.set(carrier, seq)
-      else if (seq === since + WAIT_LEDGERS) this.#options.onIdle(carrier)
+      else if (seq === since + WAIT_LEDGERS) this.#noteIdle(carrier)
     }
     // A validator is judged only by the ledgers that closed after it received the forward.
     if (this.#carriers.size === 0 || isProposed) this.#escalateAtSeq = seq + this.#waitLedgers
@@ -109,7 +102,7 @@ export class Delivery {
     this.#quietSeconds = this.#carriers.size === 0 ? 0 : this.#quietSeconds + 1
     if (this.#quietSeconds < WAIT_LEDGERS) return
     this.#quietSeconds = 0
-    for (const carrier of this.#carriers.keys()) this.#options.onIdle(carrier)
+    for (const carrier of this.#carriers.keys()) this.#noteIdle(carrier)
     this.#wanted = 2 * this.#carriers.size
     this.#push()
   }
@@ -131,22 +124,23 @@ export class Delivery {
   }
 
   async #deliver(): Promise<void> {
-    const { validators, onTaken, onRefused, log } = this.#options
+    const { choice, log } = this.#options
     const { signal } = this.#stopping
     while (!signal.aborted && this.#carriers.size < this.#wanted) {
-      const target = validators().find((key) => !this.#carriers.has(key) && !this.#tried.has(key))
+      const target = choice.ordered(this.#seq).find((key) => !this.#carriers.has(key) && !this.#tried.has(key))
       if (target === undefined) return
       const { verdict, reason } = await this.#offer(target)
       if (signal.aborted) return
       if (verdict === 'refused') {
         this.#tried.add(target)
-        onRefused(target)
+        choice.noteRefused(target)
         log.debug(`validator ${target} does not take inputs of users of this node: ${reason}`)
         continue
       }
       this.#carriers.set(target, this.#seq)
       this.#retries = 0
-      onTaken(target)
+      if (choice.noteTaken(target))
+        log.info({ validator: target }, 'a validator accepts the inputs that this node forwards')
     }
   }
 
@@ -154,9 +148,18 @@ export class Delivery {
     try {
       return await this.#options.send(target, this.#forward, this.#stopping.signal)
     } catch (error) {
-      if (!this.#stopping.signal.aborted) this.#options.onSilent(target)
+      if (!this.#stopping.signal.aborted) this.#options.choice.noteSilent(target)
       return { verdict: 'refused', reason: messageOf(error) }
     }
+  }
+
+  /** The validator has held the forward for several ledgers, with no sign that it was proposed. */
+  #noteIdle(validator: PublicKey): void {
+    if (!this.#options.choice.noteIdle(validator, this.#seq)) return
+    this.#options.log.info(
+      { validator },
+      'a validator accepted forwarded inputs, but they are in no ledger: this node now prefers other validators'
+    )
   }
 
   #retryLater(): void {

@@ -257,24 +257,7 @@ export class Forwarder {
     const payload = encodeForwardPayload({ networkId, untilSeq, users, inputs: indexInputs({ users, inputs }) })
     const part = encodeSigned(signPayload(SIGNING_DOMAINS.forward, payload, signer))
     const forward = { hash: partHashOf(part), part, untilSeq }
-    const delivery = new Delivery(forward, this.#seq, {
-      log,
-      validators: () => this.#choice.ordered(this.#seq),
-      send,
-      onTaken: (validator) => {
-        if (this.#choice.noteTaken(validator))
-          log.info({ validator }, 'a validator accepts the inputs that this node forwards')
-      },
-      onRefused: (validator) => this.#choice.noteRefused(validator),
-      onSilent: (validator) => this.#choice.noteSilent(validator),
-      onIdle: (validator) => {
-        if (!this.#choice.noteIdle(validator, this.#seq)) return
-        log.info(
-          { validator },
-          'a validator accepted forwarded inputs, but they are in no ledger: this node now prefers other validators'
-        )
-      }
-    })
+    const delivery = new Delivery(forward, this.#seq, { log, send, choice: this.#choice })
     return { forward, missing: new Set(inputs.map(({ id }) => id)), delivery }
   }
 
