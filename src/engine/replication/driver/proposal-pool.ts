@@ -40,6 +40,7 @@ import type {
   ProposalUser,
   PublicKey
 } from '../../../base/model/index.js'
+import { SetMap } from '../../../base/util/collections/index.js'
 import { messageOf } from '../../../base/util/thrown.js'
 import { ApprovalBook } from './approval-book.js'
 import { contentBytesOf, ForwardBook, identifyInputs, indexInputs, toProposalInput } from './forward-book.js'
@@ -112,7 +113,7 @@ export class ProposalPool {
   readonly #checked = new Map<Hash, { proposal: Proposal; whole: ProposalMessage }>()
   readonly #working = new Map<Hash, { work: Promise<Proposal | null>; isWhole: boolean }>()
   /** Hashes seen, by seq and validator. */
-  readonly #seen = new Map<string, Set<Hash>>()
+  readonly #seen = new SetMap<string, Hash>()
   /** The two newest user lists of each validator. */
   readonly #userLists = new Map<PublicKey, KnownUsers[]>()
   /**
@@ -129,20 +130,16 @@ export class ProposalPool {
   #oldest = 0
   /** Forwards that have travelled with an own proposal, with the last ledger that may take each. */
   readonly #forwardsSent = new Map<Hash, number>()
-  readonly #proofs: UserProofs
+  /** The signature cache, which the batch intake shares so that no signature is checked twice. */
+  readonly proofs: UserProofs
   readonly forwardBook: ForwardBook
   readonly approvalBook: ApprovalBook
 
   constructor(options: ProposalPoolOptions) {
     this.#options = options
-    this.#proofs = new UserProofs(options.networkId)
-    this.forwardBook = new ForwardBook(options.networkId, this.#proofs)
+    this.proofs = new UserProofs(options.networkId)
+    this.forwardBook = new ForwardBook(options.networkId, this.proofs)
     this.approvalBook = new ApprovalBook(options.networkId, options.signer)
-  }
-
-  /** The signature cache, which the batch intake shares so that no signature is checked twice. */
-  get proofs(): Pick<UserProofs, 'isAuthentic'> {
-    return this.#proofs
   }
 
   /** Makes and signs a proposal. */
@@ -191,8 +188,10 @@ export class ProposalPool {
     if (done !== undefined) return Promise.resolve(done)
     const working = this.#working.get(hash)
     if (working?.isWhole === true) return working.work
-    if (!wanted && this.#broken.has(hash)) return Promise.resolve(null)
-    if (!wanted && !this.#admit(payload.seq, message.signed.key, hash)) return Promise.resolve(null)
+    if (!wanted) {
+      if (this.#broken.has(hash) || this.isFull(payload.seq, message.signed.key, hash)) return Promise.resolve(null)
+      this.#seen.add(`${payload.seq} ${message.signed.key}`, hash)
+    }
     const parts = this.#partsOf(message, payload)
     const isWhole = hasAllParts(payload, parts)
     // A complete copy must not wait for a peer that withholds the parts of an earlier copy.
@@ -301,15 +300,6 @@ export class ProposalPool {
     return this.#working.get(hash)?.isWhole === true
   }
 
-  #admit(seq: number, validator: PublicKey, hash: Hash): boolean {
-    const key = `${seq} ${validator}`
-    const seen = this.#seen.get(key) ?? new Set()
-    this.#seen.set(key, seen)
-    if (seen.size >= PROPOSALS_PER_VALIDATOR) return seen.has(hash)
-    seen.add(hash)
-    return true
-  }
-
   #encodeUsers(validator: PublicKey, users: ProposalUser[]): KnownUsers {
     const known = this.#userLists.get(validator)?.find((list) => list.users === users)
     if (known !== undefined) return known
@@ -384,14 +374,14 @@ export class ProposalPool {
     if (all.length < names.length) throw INCOMPLETE
     const [usersPart, inputsPart, ...forwardParts] = all as [Uint8Array, Uint8Array, ...Uint8Array[]]
     const users = known?.users ?? decodeUserList(usersPart)
-    if (known === undefined) await this.#proofs.check(validator, users)
+    if (known === undefined) await this.proofs.check(validator, users)
     this.#rememberUsers(validator, { hash: payload.usersHash, part: usersPart, users })
     const inputBytes = Math.min(this.#options.inputBytes(), LIMITS.inputBytesPerLedger)
     const listed = decodeInputList(inputsPart, users.length)
     if (contentBytesOf(listed) > inputBytes)
       throw new CodecError('too-large', `more than ${inputBytes} bytes of inputs`)
     const inputs = identifyInputs(this.#options.networkId, validator, { users, inputs: listed, untilSeq: 0 })
-    await this.#proofs.checkInputs(inputs)
+    await this.proofs.checkInputs(inputs)
     const forwards = await checkForwards(this.forwardBook, payload, inputs, forwardParts, inputBytes)
     // Proposals share one copy of each forward.
     const whole = { signed: message.signed, parts: [usersPart, inputsPart, ...forwards.map(({ part }) => part)] }
