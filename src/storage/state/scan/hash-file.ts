@@ -5,11 +5,10 @@
  */
 
 import fs, { type BigIntStats } from 'node:fs'
-import { open } from 'node:fs/promises'
 import { blake3Hex } from '../../../base/crypto/index.js'
 import type { Part } from '../../../base/system/file-writes.js'
 import { loadLibc } from '../../../base/system/libc.js'
-import { readAtSync } from '../../../base/util/file-io.js'
+import { readAt, readAtSync } from '../../../base/util/file-io.js'
 import type { Pacer } from '../../../base/util/pacer.js'
 import { StateError } from '../disk/errors.js'
 import { OPEN_READ } from '../disk/files.js'
@@ -66,7 +65,7 @@ export async function hashFile(
       const entryOf = (index: number) => writes?.pageHashes?.entryOf(rel, index)
       let hashed =
         parts && last?.node.kind === 'file' ? await hashWritten(fd, size, last.node, parts, entryOf, pacer) : undefined
-      hashed ??= size <= CHUNK_BYTES ? hashSmall(fd, size) : await hashLarge(file, stat, last)
+      hashed ??= size <= CHUNK_BYTES ? hashSmall(fd, size) : await hashLarge(fd, stat, last)
       if (hashed === undefined) continue
       const { blocks, readBytes = size, racyBytes, isPatched = false } = hashed
       const after = fs.fstatSync(fd, { bigint: true })
@@ -166,7 +165,7 @@ async function hashWritten(
 
 /** Reading the next chunk overlaps with hashing the current chunk. */
 async function hashLarge(
-  file: string,
+  fd: number,
   stat: BigIntStats,
   last: TrackedFile | undefined
 ): Promise<HashedBlocks | undefined> {
@@ -179,29 +178,17 @@ async function hashLarge(
     readBytes = last.racyBytes
   }
   const buffers = [Buffer.allocUnsafeSlow(CHUNK_BYTES), Buffer.allocUnsafeSlow(CHUNK_BYTES)] as const
-  const handle = await open(file, OPEN_READ)
-  try {
-    if ((await handle.stat({ bigint: true })).ino !== stat.ino) return undefined
-    const readAhead = async (at: number, buffer: Buffer): Promise<Buffer | undefined> => {
-      const wanted = Math.min(CHUNK_BYTES, size - at)
-      if (trustAt(Date.now(), stat.ctimeNs) !== 'always') racyBytes = at + wanted
-      let length = 0
-      while (length < wanted) {
-        const { bytesRead } = await handle.read(buffer, length, wanted - length, at + length)
-        if (bytesRead === 0) return undefined
-        length += bytesRead
-      }
-      return buffer.subarray(0, wanted)
-    }
-    let next = readAhead(0, buffers[0])
-    for (let at = 0, turn = 1; at < readBytes; at += CHUNK_BYTES, turn ^= 1) {
-      const bytes = await next
-      if (bytes === undefined) return undefined
-      if (at + CHUNK_BYTES < readBytes) next = readAhead(at + CHUNK_BYTES, buffers[turn === 1 ? 1 : 0])
-      hashBlocks(bytes, hashes, at / BLOCK_BYTES)
-    }
-    return { blocks: hashes, readBytes, racyBytes }
-  } finally {
-    await handle.close()
+  const readAhead = async (at: number, buffer: Buffer): Promise<Buffer | undefined> => {
+    const bytes = buffer.subarray(0, Math.min(CHUNK_BYTES, size - at))
+    if (trustAt(Date.now(), stat.ctimeNs) !== 'always') racyBytes = at + bytes.length
+    return (await readAt(fd, bytes, at)) < bytes.length ? undefined : bytes
   }
+  let next = readAhead(0, buffers[0])
+  for (let at = 0, turn = 1; at < readBytes; at += CHUNK_BYTES, turn ^= 1) {
+    const bytes = await next
+    if (bytes === undefined) return undefined
+    if (at + CHUNK_BYTES < readBytes) next = readAhead(at + CHUNK_BYTES, buffers[turn === 1 ? 1 : 0])
+    hashBlocks(bytes, hashes, at / BLOCK_BYTES)
+  }
+  return { blocks: hashes, readBytes, racyBytes }
 }

@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import * as fileIo from '../../../../src/base/util/file-io.js'
 import type { StateStore } from '../../../../src/storage/state/index.js'
 import { NEEDS_LINUX } from '../../../helpers/needs.js'
 import { DISK_DIR, makeBytes, Sandbox } from './helpers.js'
@@ -66,12 +67,10 @@ it('reads again only the part of a large file that it read too soon after a writ
   vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
   const { root } = await store.scan()
   // From here on, each read of a mebibyte takes an hour.
-  const handle = await fs.promises.open(box.path('large'))
-  await handle.close()
-  const { read } = handle
-  vi.spyOn(Object.getPrototypeOf(handle), 'read').mockImplementation(function (this: unknown, ...values) {
+  const { readAt } = fileIo
+  vi.spyOn(fileIo, 'readAt').mockImplementation((...values) => {
     nowMs += HOUR_MS
-    return Reflect.apply(read, this, values)
+    return readAt(...values)
   })
   for (const hashedBytes of [4 * mib, mib, 0]) expect(await store.scan()).toMatchObject({ root, hashedBytes })
 
