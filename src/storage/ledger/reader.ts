@@ -132,7 +132,7 @@ export abstract class LedgerReader {
 
   /** Returns a few of the ledgers' hashes that begin with these digits. */
   hashesLike(prefix: string): Promise<Hash[]> {
-    return this.table.hashesLike(prefix)
+    return this.db.namesLike(KEYS.hash(prefix), 4)
   }
 
   /** Returns the number of the ledger with this hash. */
@@ -273,7 +273,7 @@ export abstract class LedgerReader {
 
   /** Numbers of the ledgers that changed the config, ascending from ledger `from` on. */
   milestoneSeqs(from = 1): AsyncGenerator<number> {
-    return this.table.milestones(Math.max(from, 1), this.tip().seq)
+    return this.db.seqs(KEYS.allMilestones, { from: Math.max(from, 1), to: this.tip().seq })
   }
 
   /** Returns the config hash of the last milestone up to `seq`, or null if there is no milestone. */

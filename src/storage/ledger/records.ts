@@ -122,11 +122,6 @@ export class LedgerTable {
     return config
   }
 
-  /** Yields the numbers of the milestones in a range, in order. */
-  milestones(from: number, to: number): AsyncGenerator<number> {
-    return this.#db.seqs(KEYS.allMilestones, { from, to })
-  }
-
   /** Hash of the config that the last milestone up to `seq` puts in force; null when there is none. */
   async milestoneConfig(seq: number): Promise<Hash | null> {
     for await (const last of this.#db.seqs(KEYS.allMilestones, { from: 0, to: seq, reverse: true, limit: 1 })) {
@@ -139,11 +134,6 @@ export class LedgerTable {
   async outputs(seq: number): Promise<UserOutput[] | null> {
     const bytes = await this.#db.get(KEYS.outputs(seq))
     return bytes === null ? null : this.#reading(`outputs of ledger ${seq}`, () => decodeOutputList(bytes))
-  }
-
-  /** The first few hashes of the index that begin with these digits. */
-  hashesLike(prefix: string): Promise<Hash[]> {
-    return this.#db.namesLike(KEYS.hash(prefix), 4)
   }
 
   /** The seq that the index has for a hash, which the caller must check against the ledger. */

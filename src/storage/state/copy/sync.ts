@@ -29,28 +29,30 @@ import { LocalBlocks } from './local-blocks.js'
 import { fetchTree } from './target-tree.js'
 
 /** The progress of a copy, for the log, `status` and progress bars. */
-export interface SyncProgress {
+export type SyncProgress = typeof NO_PROGRESS
+
+const NO_PROGRESS = {
   /** `tree` finds out what differs, `content` fetches it, and `applying` installs it. */
-  phase: 'tree' | 'content' | 'applying' | 'done'
+  phase: 'tree' as 'tree' | 'content' | 'applying' | 'done',
   /** Bytes of content that have to be put in place, known from phase 'content' on. */
-  totalBytes: number
+  totalBytes: 0,
   /** The bytes that are in place: localBytes + resumedBytes + fetchedContentBytes. */
-  doneBytes: number
+  doneBytes: 0,
   /** The bytes that were found on this node, at another path or in another state. */
-  localBytes: number
+  localBytes: 0,
   /** The bytes that an interrupted copy had fetched. */
-  resumedBytes: number
+  resumedBytes: 0,
   /** Files that are new or differ, known from phase 'content' on. */
-  totalFiles: number
+  totalFiles: 0,
   /** What this call has fetched, including listings and hash lists. */
-  fetchedBytes: number
-  fetchedChunks: number
+  fetchedBytes: 0,
+  fetchedChunks: 0,
   /** The number of peers that have sent correct chunks. */
-  sources: number
+  sources: 0,
   /** The number of peers that have sent wrong data. */
-  badSources: number
+  badSources: 0,
   /** Since the copy began. */
-  elapsedMs: number
+  elapsedMs: 0
 }
 
 export interface SyncOptions {
@@ -142,19 +144,7 @@ interface Need {
 }
 
 class Copy {
-  readonly progress: SyncProgress = {
-    phase: 'tree',
-    totalBytes: 0,
-    doneBytes: 0,
-    localBytes: 0,
-    resumedBytes: 0,
-    totalFiles: 0,
-    fetchedBytes: 0,
-    fetchedChunks: 0,
-    sources: 0,
-    badSources: 0,
-    elapsedMs: 0
-  }
+  readonly progress = { ...NO_PROGRESS }
   readonly #options: SyncOptions
   readonly #parts: Parts
   readonly #sources = new Set<string>()

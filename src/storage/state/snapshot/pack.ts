@@ -15,13 +15,11 @@ const SMALL_BYTES = 8 * 1024
  * transfer resumes from it. It is never synced, so each read verifies the chunk's hash.
  */
 export class ChunkPack {
-  readonly #file: string
   readonly #fd: number
   readonly #places = new Map<Hash, number>()
   #end = 0
 
-  private constructor(file: string, fd: number) {
-    this.#file = file
+  private constructor(fd: number) {
     this.#fd = fd
   }
 
@@ -31,12 +29,13 @@ export class ChunkPack {
    */
   static async open(file: string): Promise<ChunkPack> {
     const fd = fs.openSync(file, fs.constants.O_RDWR | fs.constants.O_CREAT, 0o600)
-    const pack = new ChunkPack(file, fd)
+    const pack = new ChunkPack(fd)
     try {
       await pack.#findChunks()
       return pack
     } catch (error) {
-      pack.discard()
+      pack.close()
+      fs.rmSync(file, { force: true })
       throw error
     }
   }
@@ -71,12 +70,6 @@ export class ChunkPack {
 
   close(): void {
     fs.closeSync(this.#fd)
-  }
-
-  /** Closes and removes the pack. */
-  discard(): void {
-    this.close()
-    fs.rmSync(this.#file, { force: true })
   }
 
   async #findChunks(): Promise<void> {
