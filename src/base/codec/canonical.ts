@@ -10,7 +10,7 @@ import type { MessageType } from './protobuf/message-type.js'
 import { Reader, TooManyElements } from './protobuf/reader.js'
 import type { Limits, Message } from './protobuf/schema.js'
 
-export { CodecError, type CodecErrorCode } from './error.js'
+export { CodecError, type CodecErrorCode, unlessMalformed } from './error.js'
 
 export const HASH_BYTES = 32
 export const KEY_BYTES = 32

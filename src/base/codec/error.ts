@@ -11,3 +11,13 @@ export type CodecErrorCode = 'malformed' | 'not-canonical' | 'too-large' | 'out-
 export class CodecError extends CodedError<CodecErrorCode> {
   override readonly name = 'CodecError'
 }
+
+/** Returns undefined if `decode` throws a CodecError. Other errors pass. */
+export function unlessMalformed<T>(decode: () => T): T | undefined {
+  try {
+    return decode()
+  } catch (error) {
+    if (error instanceof CodecError) return undefined
+    throw error
+  }
+}

@@ -5,7 +5,7 @@
  * Both stages read ahead. If their source fails, they first yield all that came before, so that the consumer sees
  * faults in the order of the chain, and keeps the sound ledgers.
  */
-import { CodecError, type ParsedRecord } from '../../base/codec/index.js'
+import { type ParsedRecord, unlessMalformed } from '../../base/codec/index.js'
 import type { Verify } from '../../base/crypto/keys.js'
 import { verifyOnThreads } from '../../base/crypto/verifier-pool.js'
 import type { SignedContent } from '../../base/crypto/verifier-thread.js'
@@ -66,14 +66,12 @@ export async function* verifyAhead<T>(
 
 /** The signatures of a record's certificate. A malformed one has none, and is left to the checks. */
 export function votesOf(record: ParsedRecord, unl: readonly PublicKey[]): SignedContent[] {
-  try {
+  const votes = unlessMalformed(() => {
     const certificate = record.certificate(unl)
     const content = certifiedBytes(certificate, record.ledger.header.networkId)
     return certificate.signatures.map(({ validator, signature }) => ({ user: validator, signature, content }))
-  } catch (error) {
-    if (error instanceof CodecError) return []
-    throw error
-  }
+  })
+  return votes ?? []
 }
 
 /** Returns a `votesOf` for consecutive records, which follows their changes of the validators. */

@@ -20,7 +20,8 @@ import {
   hashOf,
   type LedgerBody,
   outputsRootOf,
-  type ParsedRecord
+  type ParsedRecord,
+  unlessMalformed
 } from '../../base/codec/index.js'
 import type * as pb from '../../base/codec/pb/ledger.js'
 import { MessageType } from '../../base/codec/protobuf/message-type.js'
@@ -211,14 +212,5 @@ function assemble({ bytes, parts, header, hash }: Link, body: Uint8Array): Scann
     },
     encode: () => (body.length === 0 ? bytes : RECORD.encode({ ...parts, body })),
     outputsBefore: 'unread'
-  }
-}
-
-function unlessMalformed<T>(decode: () => T): T | undefined {
-  try {
-    return decode()
-  } catch (error) {
-    if (error instanceof CodecError) return undefined
-    throw error
   }
 }

@@ -12,12 +12,12 @@
  */
 
 import {
-  CodecError,
   decodeCanonical,
   HASH_BYTES,
   hexToBytes,
   KEY_BYTES,
-  PROPOSAL_LIMITS
+  PROPOSAL_LIMITS,
+  unlessMalformed
 } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/journal.js'
 import { CHECKSUM_BYTES, checksumOf } from '../../../base/crypto/index.js'
@@ -168,13 +168,9 @@ function readRecord(buffer: Buffer, offset: number, salt: Uint8Array): { record:
   if (length === 0 || length > PROPOSAL_LIMITS.messageBytes || start + length > buffer.length) return null
   const payload = buffer.subarray(start, start + length)
   if (!checksumOf(salt, lengthBytes, payload).equals(buffer.subarray(start - CHECKSUM_BYTES, start))) return null
-  try {
-    const options = { maxBytes: PROPOSAL_LIMITS.messageBytes, name: 'journal record' }
-    return { record: decodeCanonical(pb.JournalRecord, payload, options), end: start + length }
-  } catch (error) {
-    if (error instanceof CodecError) return null
-    throw error
-  }
+  const options = { maxBytes: PROPOSAL_LIMITS.messageBytes, name: 'journal record' }
+  const record = unlessMalformed(() => decodeCanonical(pb.JournalRecord, payload, options))
+  return record === undefined ? null : { record, end: start + length }
 }
 
 /**

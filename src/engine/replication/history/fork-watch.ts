@@ -11,7 +11,7 @@
  */
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import { CodecError, LIMITS, type ParsedRecord, parseLedgerRecord } from '../../../base/codec/index.js'
+import { LIMITS, type ParsedRecord, parseLedgerRecord, unlessMalformed } from '../../../base/codec/index.js'
 import * as pb from '../../../base/codec/pb/sync.js'
 import type { Hash, Ledger, PublicKey } from '../../../base/model/index.js'
 import { BoundedMap } from '../../../base/util/collections/index.js'
@@ -153,12 +153,8 @@ export class ForkWatch implements LedgerListener {
 
   #isCertified(record: ParsedRecord): boolean {
     const { agreed } = this.#options.chain
-    try {
-      return checkClosing(record.ledger, record.certificate([...agreed.unl].sort()), agreed) === null
-    } catch (error) {
-      if (error instanceof CodecError) return false
-      throw error
-    }
+    const check = () => checkClosing(record.ledger, record.certificate([...agreed.unl].sort()), agreed)
+    return unlessMalformed(check) === null
   }
 
   /** A chain is alive while a quorum stands at its end, even if wrong clocks have given the other one later times. */

@@ -7,7 +7,7 @@
  * `accepted` when a ledger includes it, or `rejected` with a reason.
  */
 
-import { CodecError, decodeInputContainer, isForged, LIMITS } from '../../../base/codec/index.js'
+import { decodeInputContainer, isForged, LIMITS, unlessMalformed } from '../../../base/codec/index.js'
 import { blake3Hex } from '../../../base/crypto/index.js'
 import type { Hash, Input, Ledger, PublicKey } from '../../../base/model/index.js'
 import { isSigned } from '../../../base/model/inputs/index.js'
@@ -158,17 +158,14 @@ export class SignedInputs {
 }
 
 function open(content: Uint8Array, signature: Uint8Array): Omit<Submission, 'user' | 'onStatus'> | null {
-  try {
-    const { input, nonce, maxSeq } = decodeInputContainer(content)
-    return {
-      kind: 'signed',
-      id: blake3Hex(signature),
-      content,
-      signed: { signature, nonce, maxSeq },
-      bytes: input.length
-    }
-  } catch (error) {
-    if (error instanceof CodecError) return null
-    throw error
+  const container = unlessMalformed(() => decodeInputContainer(content))
+  if (container === undefined) return null
+  const { input, nonce, maxSeq } = container
+  return {
+    kind: 'signed',
+    id: blake3Hex(signature),
+    content,
+    signed: { signature, nonce, maxSeq },
+    bytes: input.length
   }
 }
