@@ -12,11 +12,6 @@ import { errorCodeOf } from '../base/util/thrown.js'
 const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY
 const MEMORY_DIR = '/dev/shm'
 
-export interface FilePair {
-  read: number
-  write: number
-}
-
 /** Unlinked files for the contract's channels. They have no path to open, and vanish with their last descriptor. */
 export class TempFiles {
   readonly dir: string
@@ -55,25 +50,18 @@ export class TempFiles {
 
   /** A file that holds the chunks, open to read only, at its start. */
   openContent(chunks: Uint8Array[]): number {
-    const { read, write } = this.openPair()
-    return closeOnError(read, () => {
-      this.fill(write, chunks)
-      return read
-    })
+    const { read, write } = this.#openPair()
+    return closeOnError(read, () =>
+      withFd(write, () => {
+        writeChunks(write, chunks)
+        this.#memory?.seal(write)
+        return read
+      })
+    )
   }
 
-  /** Fills a file from `openPair`, seals it where possible, and closes `write`. */
-  fill(write: number, chunks: Uint8Array[]): void {
-    try {
-      writeChunks(write, chunks)
-      this.#memory?.seal(write)
-    } finally {
-      closeSync(write)
-    }
-  }
-
-  /** An empty file, open twice: to read only, at its start, and for `fill`. */
-  openPair(): FilePair {
+  /** An empty file, open twice: to read only, at its start, and to write. */
+  #openPair(): { read: number; write: number } {
     const memory = this.#createInMemory()
     if (memory !== null) return closeOnError(memory, () => ({ read: openAgain(memory), write: memory }))
     const path = this.#newPath()

@@ -2,32 +2,23 @@
  * The file descriptors of one execution under the `fdlist` interface (protocols/contract.md).
  *
  * The contract reads a JSON object from standard input (the "fd list") that names an input and an output descriptor for
- * each user. Inputs and outputs are unlinked temporary files, so neither side ever blocks on them. `runFdList` fills
- * the inputs before the start, polls the outputs' sizes against the limits, and reads the outputs after the exit.
+ * each user. Inputs and outputs are unlinked temporary files, so neither side ever blocks on them. The inputs are
+ * filled before the start, the outputs' sizes are polled against the limits, and the outputs are read after the exit.
  */
 
 import { constants, fstatSync, openSync } from 'node:fs'
 import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../base/codec/events/list.js'
-import type { PublicKey, UserOutput } from '../../base/model/index.js'
-import type { ContractLimits } from '../limits.js'
+import type { UserOutput } from '../../base/model/index.js'
+import { assertRequiredCalls } from '../../base/system/libc.js'
+import { MessageChannel } from '../party-line/message-channel.js'
 import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.js'
-import type { RequestClock } from '../run/marks.js'
-import { closeQuietly, readWhole, type TempFiles } from '../temp-files.js'
-import type { Execution, ExecutionUser } from '../types.js'
-import type { OutputFile, OutputFiles } from './output-files.js'
+import type { Channels } from '../run/supervisor.js'
+import type { RunContext } from '../run/types.js'
+import { closeQuietly, readWhole } from '../temp-files.js'
+import type { ExecutionUser } from '../types.js'
+import type { OutputFile } from './output-files.js'
+import { ReadingEnd } from './reading-end.js'
 import { encodeFdList, type FdPair } from './stdin.js'
-
-export interface ChannelOptions {
-  limits: ContractLimits
-  files: TempFiles
-  outputs: OutputFiles
-  stdout: number
-  stderr: number
-  /** Our descriptors for the ends of the party line that the contract gets. Without them it gets /dev/null. */
-  nplRead: number | undefined
-  nplWrite: number | undefined
-  clock?: RequestClock | null
-}
 
 /** The descriptor numbers of the party line in the contract. */
 const NPL_READ_FD = 3
@@ -36,61 +27,76 @@ const NPL_WRITE_FD = 4
 const FULL_POLL_EVERY = 16
 
 /** The descriptors of one execution. */
-export class FdListChannels {
-  /** The descriptors that every contract gets, indexed by their number in the contract. */
-  readonly common: readonly number[]
-  /** An input and an output for each user. They follow the common descriptors, and those of events and marks come last. */
-  readonly users: number[] = []
-  readonly #options: ChannelOptions
-  readonly #keys: PublicKey[] = []
+export class FdListChannels implements Channels {
+  /** Five that every contract gets, an input and an output for each user, and then those of events and marks. */
+  readonly fds: number[] = []
+  readonly #context: RunContext
   readonly #outputs: OutputFile[] = []
-  #list: number | null = null
+  /** The two ends of the party line. A read has none, and gets /dev/null instead. */
+  #reading: ReadingEnd | undefined
+  #writing: MessageChannel | undefined
   #empty: number | null = null
   #events: number | undefined
-  #takesPrivateEvents = false
   #marks: number | undefined
   /** The used bytes of the file system before the contract ran. */
   #usedBefore: number | null = null
   #polls = 0
+  /** True once every process that held the outputs has certainly ended. */
+  #areFree = false
   /** The node closes these descriptors once the contract has its copies. */
   readonly #given: number[] = []
 
-  constructor(options: ChannelOptions) {
-    this.#options = options
-    const { read, write } = options.files.openPair()
-    this.#given.push(read)
-    this.#list = write
-    try {
-      const nplRead = options.nplRead ?? this.#give(openSync('/dev/null', constants.O_RDWR))
-      this.common = [read, options.stdout, options.stderr, nplRead, options.nplWrite ?? nplRead]
-    } catch (error) {
-      this.close(false)
-      throw error
-    }
+  constructor(context: RunContext) {
+    this.#context = context
   }
 
-  /** Writes the inputs and opens the outputs. The contract must not be running yet. */
-  fill(execution: Execution, publicKey: PublicKey, isReadOnly = false): void {
-    const users = new Map<PublicKey, FdPair>()
-    for (const user of execution.users) {
-      const fd = this.common.length + this.users.length
-      users.set(user.key, [fd, fd + 1])
-      this.#openUser(user)
+  /** Writes the inputs and opens the outputs. The contract must not be running yet. Throws a system error. */
+  fill(): void {
+    const { options, execution, spec, clock } = this.#context
+    const { libc, files, stdout, stderr } = this.#context.tools
+    const isRead = options.readOnly !== undefined
+    assertRequiredCalls(libc)
+    if (!isRead) {
+      this.#writing = new MessageChannel(libc.openChannel('one-way'), spec.limits.nplMessageBytes)
+      this.#reading = new ReadingEnd(libc)
     }
-    const events = takesEvents(execution, isReadOnly) ? this.#openEvents() : undefined
-    this.#takesPrivateEvents = takesPrivateEvents(execution, isReadOnly)
-    const budgeted = this.#options.clock?.facts(this.#openMarks())
-    const list = encodeFdList(execution, publicKey, [NPL_READ_FD, NPL_WRITE_FD], users, isReadOnly, events, budgeted)
-    const file = this.#list
-    // `fill` closes the file even if it fails. Closing it again could hit a reused descriptor.
-    this.#list = null
-    if (file !== null) this.#options.files.fill(file, [list])
-    this.#usedBefore = this.#options.files.usedBytes()
+    const nplRead = this.#reading?.childEnd ?? this.#give(openSync('/dev/null', constants.O_RDWR))
+    // Standard input lists the other descriptors, and so is made last.
+    this.fds.push(-1, stdout.open(), stderr.open(), nplRead, this.#writing?.childEnd ?? nplRead)
+    const users = new Map(execution.users.map((user) => [user.key, this.#openUser(user)]))
+    const events = takesEvents(execution, isRead) ? this.#openEvents() : undefined
+    const budgeted = clock?.facts(this.#openMarks())
+    const list = encodeFdList(
+      execution,
+      options.publicKey,
+      [NPL_READ_FD, NPL_WRITE_FD],
+      users,
+      isRead,
+      events,
+      budgeted
+    )
+    this.fds[0] = this.#give(files.openContent([list]))
+    this.#usedBefore = files.usedBytes()
   }
 
-  /** The contract has its own copies now. */
-  closeGiven(): void {
-    for (const fd of this.#given.splice(0)) closeQuietly(fd)
+  onStarted(): void {
+    const { partyLine, hasUsedPartyLine, onStarted } = this.#context
+    const reading = this.#reading
+    this.#given.splice(0).forEach(closeQuietly)
+    reading?.closeChildEnd()
+    if (reading !== undefined) partyLine.start(() => reading.open())
+    this.#writing?.start(partyLine, hasUsedPartyLine)
+    onStarted()
+  }
+
+  check(): string | null {
+    return this.#checkOutputs() ?? this.#context.clock?.poll() ?? null
+  }
+
+  onEnded(areFree: boolean): void {
+    this.#areFree = areFree
+    this.#context.partyLine.stopDelivery()
+    this.#writing?.drain()
   }
 
   /**
@@ -99,8 +105,9 @@ export class FdListChannels {
    * Measuring thousands of files is skipped while the file system has grown too little. It still happens periodically,
    * because other processes may have freed space.
    */
-  checkOutputs(): string | null {
-    const { files, outputs, limits } = this.#options
+  #checkOutputs(): string | null {
+    const { files, outputs } = this.#context.tools
+    const { limits } = this.#context.spec
     const isDue = this.#polls++ % FULL_POLL_EVERY === FULL_POLL_EVERY - 1
     const grown = (files.usedBytes() ?? Number.POSITIVE_INFINITY) - (this.#usedBefore ?? 0)
     if (!isDue && grown <= Math.min(limits.userOutputBytes, limits.ledgerOutputBytes, EVENT_LIMITS.bytes)) return null
@@ -109,44 +116,41 @@ export class FdListChannels {
 
   /** Returns the outputs of a contract that has exited, sorted by user key, or the limit that they exceed. */
   collect(): { outputs: UserOutput[]; reason: string | null } {
-    const { sizes, eventBytes, reason } = this.#measure((output) => this.#options.outputs.finish(output))
+    const { options, execution, tools } = this.#context
+    const { sizes, eventBytes, reason } = this.#measure((output) => tools.outputs.finish(output))
     if (reason !== null) return { outputs: [], reason }
     const outputs: UserOutput[] = []
     for (const [index, { fd }] of this.#outputs.entries()) {
       const size = sizes[index] as number
-      const user = this.#keys[index]
+      const user = execution.users[index]?.key
       if (size > 0 && user) outputs.push({ user, content: readWhole(fd, size) })
     }
     const events = eventBytes === 0 ? new Uint8Array() : readWhole(this.#events as number, eventBytes)
-    const fault = checkEvents(events, this.#takesPrivateEvents)
+    const fault = checkEvents(events, takesPrivateEvents(execution, options.readOnly !== undefined))
     return { outputs: fault === null ? withEvents(outputs, events) : [], reason: fault }
   }
 
-  /**
-   * Idempotent.
-   *
-   * @param isOver whether every process that held these descriptors has certainly ended
-   */
-  close(isOver: boolean): void {
-    this.closeGiven()
-    this.#closeList()
+  /** Idempotent. */
+  close(): void {
+    this.#given.splice(0).forEach(closeQuietly)
     if (this.#events !== undefined) closeQuietly(this.#events)
     this.#events = undefined
-    this.#options.clock?.finish()
+    this.#context.clock?.finish()
     if (this.#marks !== undefined) closeQuietly(this.#marks)
     this.#marks = undefined
-    this.#options.outputs.giveBack(this.#outputs.splice(0), isOver)
+    this.#context.tools.outputs.giveBack(this.#outputs.splice(0), this.#areFree)
+    this.#reading?.close()
+    this.#writing?.close()
   }
 
   /** Users without input share /dev/null. A contract can notice this, so every node must do the same. */
-  #openUser({ key, inputs }: ExecutionUser): void {
-    const { files, outputs } = this.#options
+  #openUser({ inputs }: ExecutionUser): FdPair {
+    const { files, outputs } = this.#context.tools
     const hasInput = inputs.some((content) => content.length > 0)
     const input = hasInput ? this.#give(files.openContent(inputs)) : this.#openEmpty()
     const output = outputs.open()
     this.#outputs.push(output)
-    this.#keys.push(key)
-    this.users.push(input, output.fd)
+    return [this.fds.push(input) - 1, this.fds.push(output.fd) - 1]
   }
 
   /**
@@ -154,16 +158,14 @@ export class FdListChannels {
    * only if it is a user's output.
    */
   #openEvents(): number {
-    this.#events = this.#options.files.openAppend()
-    this.users.push(this.#events)
-    return this.common.length + this.users.length - 1
+    this.#events = this.#context.tools.files.openAppend()
+    return this.fds.push(this.#events) - 1
   }
 
   #openMarks(): number {
-    this.#marks = this.#options.files.openAppend()
-    this.#options.clock?.follow(this.#marks)
-    this.users.push(this.#marks)
-    return this.common.length + this.users.length - 1
+    this.#marks = this.#context.tools.files.openAppend()
+    this.#context.clock?.follow(this.#marks)
+    return this.fds.push(this.#marks) - 1
   }
 
   #openEmpty(): number {
@@ -176,13 +178,8 @@ export class FdListChannels {
     return fd
   }
 
-  #closeList(): void {
-    if (this.#list !== null) closeQuietly(this.#list)
-    this.#list = null
-  }
-
   #measure(sizeOf: (output: OutputFile) => number): { sizes: number[]; eventBytes: number; reason: string | null } {
-    const { userOutputBytes, ledgerOutputBytes } = this.#options.limits
+    const { userOutputBytes, ledgerOutputBytes } = this.#context.spec.limits
     const eventBytes = this.#events === undefined ? 0 : fstatSync(this.#events).size
     const sizes: number[] = []
     const result = (reason: string | null) => ({ sizes, eventBytes, reason })

@@ -4,11 +4,9 @@
  */
 
 import { dirname, join, relative, resolve } from 'node:path'
-import { assertRequiredCalls } from '../../base/system/libc.js'
 import { isWithin } from '../../base/util/is-within.js'
 import { checkShim, resolveBinary } from '../binary.js'
 import { startError } from '../errors.js'
-import { MessageChannel } from '../party-line/message-channel.js'
 import { describeExit, type Exit } from '../process/start.js'
 import { adapterOf, withAgreedPath } from '../run/agreed-world.js'
 import { linkOwnFiles } from '../run/own-files.js'
@@ -17,76 +15,27 @@ import type { RunContext, RunResult } from '../run/types.js'
 import { checkShebang } from '../shebang.js'
 import type { StartSpec } from '../start/types.js'
 import { FdListChannels } from './channels.js'
-import { ReadingEnd } from './reading-end.js'
-
-interface Prepared {
-  spec: StartSpec
-  channels: FdListChannels
-  /** A read has no party line. */
-  reading: ReadingEnd | undefined
-  writing: MessageChannel | undefined
-}
 
 /** Prepares the descriptors, runs the contract and collects its outputs. Throws ContractError. */
 export async function runFdList(context: RunContext): Promise<RunResult> {
-  const { supervisor, partyLine } = context
-  const { spec, channels, reading, writing } = prepare(context)
-  let canReuseOutputs = false
+  const { supervisor } = context
+  const channels = new FdListChannels(context)
   try {
-    const exit = await supervisor.run(spec, {
-      fds: channels.common.concat(channels.users),
-      onStarted: () => {
-        channels.closeGiven()
-        reading?.closeChildEnd()
-        if (reading !== undefined) partyLine.start(() => reading.open())
-        writing?.start(partyLine, context.hasUsedPartyLine)
-        context.onStarted()
-      },
-      check: () => channels.checkOutputs() ?? context.clock?.poll() ?? null,
-      onEnded: (areFree) => {
-        canReuseOutputs = areFree
-        partyLine.stopDelivery()
-        writing?.drain()
-      }
-    })
+    const spec = prepare(context, channels)
+    const exit = await supervisor.run(spec, channels)
     const reason = supervisor.failure ?? checkExit(exit, spec.binary)
     return { ...exit, ...(reason === null ? channels.collect() : { reason, outputs: [] }) }
   } finally {
-    channels.close(canReuseOutputs)
-    reading?.close()
-    writing?.close()
+    channels.close()
   }
 }
 
-function prepare(context: RunContext): Prepared {
-  const { options, tools, execution } = context
-  const { libc, files, outputs } = tools
-  let writing: MessageChannel | undefined
-  let reading: ReadingEnd | undefined
-  let channels: FdListChannels | undefined
+function prepare(context: RunContext, channels: FdListChannels): StartSpec {
   try {
     const spec = specOf(context)
-    assertRequiredCalls(libc)
-    if (options.readOnly === undefined) {
-      writing = new MessageChannel(libc.openChannel('one-way'), spec.limits.nplMessageBytes)
-      reading = new ReadingEnd(libc)
-    }
-    channels = new FdListChannels({
-      limits: spec.limits,
-      files,
-      outputs,
-      stdout: tools.stdout.open(),
-      stderr: tools.stderr.open(),
-      nplRead: reading?.childEnd,
-      nplWrite: writing?.childEnd,
-      clock: context.clock
-    })
-    channels.fill(execution, options.publicKey, options.readOnly !== undefined)
-    return { spec, channels, reading, writing }
+    channels.fill()
+    return spec
   } catch (error) {
-    channels?.close(false)
-    reading?.close()
-    writing?.close()
     throw startError(error)
   }
 }

@@ -14,6 +14,7 @@ import { type Libc, loadLibc } from '../../../src/base/system/libc.js'
 import { FdListChannels } from '../../../src/contract/fdlist/channels.js'
 import { OutputFiles } from '../../../src/contract/fdlist/output-files.js'
 import { DEFAULT_LIMITS } from '../../../src/contract/index.js'
+import type { RunContext } from '../../../src/contract/run/types.js'
 import { chooseTempDir, closeQuietly, readWhole, TempFiles } from '../../../src/contract/temp-files.js'
 import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { makeDir, makeExecution, NODE, onCleanup } from '../../unit/contract/helpers.js'
@@ -108,12 +109,18 @@ it('a list of users that could not be written leaves the descriptors of others a
   }
   const files = new TempFiles(makeDir(), { ...(loadLibc() as Libc), seal: full })
   const outputs = new OutputFiles(files, {})
-  const ends = { stdout: 1, stderr: 2, nplRead: 0, nplWrite: 0 }
-  const channels = new FdListChannels({ limits: DEFAULT_LIMITS, files, outputs, ...ends })
-  expect(() => channels.fill(makeExecution([]), NODE)).toThrow('ENOSPC')
-  // It gets the number that has just become free.
-  const other = openSync('/dev/null', 'r')
-  onCleanup(() => closeQuietly(other))
-  channels.close(true)
-  expect(fstatSync(other).isCharacterDevice()).toBe(true)
+  const tools = { libc: loadLibc(), files, outputs, stdout: { open: () => 1 }, stderr: { open: () => 2 } }
+  const context = {
+    options: { publicKey: NODE },
+    tools,
+    spec: { limits: DEFAULT_LIMITS },
+    execution: makeExecution([])
+  }
+  const channels = new FdListChannels(context as unknown as RunContext)
+  expect(() => channels.fill()).toThrow('ENOSPC')
+  // They get the two numbers that have just become free.
+  const others = [openSync('/dev/null', 'r'), openSync('/dev/null', 'r')]
+  onCleanup(() => others.forEach(closeQuietly))
+  channels.close()
+  for (const other of others) expect(fstatSync(other).isCharacterDevice()).toBe(true)
 })
