@@ -3,44 +3,6 @@
 import { CONFIG_RANGES } from '../base/codec/limits.js'
 import { ContractError } from './errors.js'
 
-/** The limits of one execution. Exceeding a limit kills the contract's processes and fails the execution. */
-export interface ContractLimits {
-  /** Wall time, ms. */
-  execTimeoutMs: number
-  /** Output bytes of one user. */
-  userOutputBytes: number
-  /** Output bytes of all users. */
-  ledgerOutputBytes: number
-  /** Party line bytes that our contract may send, and each other node to it. */
-  nplBytes: number
-  /** Party line messages that our contract may send, and each other node to it. */
-  nplMessages: number
-  /** Bytes of one party line message, at most 131,072. */
-  nplMessageBytes: number
-  /** How long the party line stays open after its last message when not every node has said that it is done, ms. */
-  nplGraceMs: number
-  /** CPU time of the contract with its children, seconds. */
-  cpuSeconds: number
-  /** Resident bytes of the contract with its children. */
-  memoryBytes: number
-  /** The data segment of each process, which includes what a runtime only reserves. The default is `memoryBytes`. */
-  dataBytes?: number
-  /** Files that a process may open besides those it is given. */
-  openFiles: number
-  /** Processes of the contract that may be alive at the same time. */
-  processes: number
-  /** Bytes of one file that a process may write. */
-  fileBytes: number
-  /** Disk space that the contract may fill in its directory, including the state. */
-  stateBytes: number
-  /** Bytes of the sandbox's /tmp, which lies in memory. */
-  tmpBytes: number
-  /** Bytes of a log file before it is rotated. Exceeding this does not fail an execution. */
-  logBytes: number
-  /** Log files kept of each stream, the current one included. */
-  logFiles: number
-}
-
 /**
  * The largest message that a SOCK_SEQPACKET socket passes with the kernel's default buffers. It is also HotPocket's
  * limit.
@@ -49,26 +11,48 @@ export const NPL_MESSAGE_BYTES_MAX = 131_072
 
 const MIB = 1024 * 1024
 
-export const DEFAULT_LIMITS: ContractLimits = {
+/** The limits of one execution. Exceeding a limit kills the contract's processes and fails the execution. */
+export const DEFAULT_LIMITS = {
+  /** Wall time, ms. */
   execTimeoutMs: CONFIG_RANGES.execTimeoutMs.default,
+  /** Output bytes of one user. */
   userOutputBytes: CONFIG_RANGES.userOutputBytes.default,
+  /** Output bytes of all users. */
   ledgerOutputBytes: CONFIG_RANGES.ledgerOutputBytes.default,
+  /** Party line bytes that our contract may send, and each other node to it. */
   nplBytes: CONFIG_RANGES.nplBytes.default,
+  /** Party line messages that our contract may send, and each other node to it. */
   nplMessages: 4096,
+  /** Bytes of one party line message, at most 131,072. */
   nplMessageBytes: NPL_MESSAGE_BYTES_MAX,
+  /** How long the party line stays open after its last message when not every node has said that it is done, ms. */
   nplGraceMs: 1_000,
+  /** CPU time of the contract with its children, seconds. */
   cpuSeconds: 60,
+  /** Resident bytes of the contract with its children. */
   memoryBytes: 1024 * MIB,
+  /** Files that a process may open besides those it is given. */
   openFiles: 1024,
+  /** Processes of the contract that may be alive at the same time. */
   processes: 64,
+  /** Bytes of one file that a process may write. */
   fileBytes: 1024 * MIB,
+  /** Disk space that the contract may fill in its directory, including the state. */
   stateBytes: 16 * 1024 * MIB,
+  /** Bytes of the sandbox's /tmp, which lies in memory. */
   tmpBytes: 64 * MIB,
+  /** Bytes of a log file before it is rotated. Exceeding this does not fail an execution. */
   logBytes: 10 * MIB,
+  /** Log files kept of each stream, the current one included. */
   logFiles: 3
 }
 
-type RequiredLimit = Exclude<keyof ContractLimits, 'dataBytes'>
+type RequiredLimit = keyof typeof DEFAULT_LIMITS
+
+export interface ContractLimits extends Record<RequiredLimit, number> {
+  /** The data segment of each process, which includes what a runtime only reserves. The default is `memoryBytes`. */
+  dataBytes?: number
+}
 
 export const LIMIT_RANGES: Record<RequiredLimit, [min: number, max: number]> = {
   execTimeoutMs: [1, 3_600_000],

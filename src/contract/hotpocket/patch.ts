@@ -18,16 +18,18 @@ import { SMALL_FILE_BYTES } from './small-files.js'
 export { PatchError }
 
 /** The fields of patch.cfg that `ConsensusConfig.patch` holds. A limit of 0 stands for none. */
-export interface PatchSettings {
-  version: string
-  bin_path: string
-  bin_args: string
-  environment: Record<string, string>
-  max_input_ledger_offset: number
-  consensus: { mode: Mode; stage_slice: number }
-  npl: { mode: Mode }
-  round_limits: { user_input_bytes: number; proc_cpu_seconds: number; proc_mem_bytes: number; proc_ofd_count: number }
+export const DEFAULT_SETTINGS = {
+  version: '1.0',
+  bin_path: 'contract',
+  bin_args: '',
+  environment: {} as Record<string, string>,
+  max_input_ledger_offset: 10,
+  consensus: { mode: 'private' as Mode, stage_slice: 25 },
+  npl: { mode: 'private' as Mode },
+  round_limits: { user_input_bytes: 0, proc_cpu_seconds: 0, proc_mem_bytes: 0, proc_ofd_count: 0 }
 }
+
+export type PatchSettings = typeof DEFAULT_SETTINGS
 
 /** The content of patch.cfg. */
 export type Patch = PatchSettings & {
@@ -41,17 +43,6 @@ export interface AppliedPatch {
   config: ConsensusConfig
   /** A sentence for each value that was replaced by the nearest safe one. */
   notes: string[]
-}
-
-export const DEFAULT_SETTINGS: PatchSettings = {
-  version: '1.0',
-  bin_path: 'contract',
-  bin_args: '',
-  environment: {},
-  max_input_ledger_offset: 10,
-  consensus: { mode: 'private', stage_slice: 25 },
-  npl: { mode: 'private' },
-  round_limits: { user_input_bytes: 0, proc_cpu_seconds: 0, proc_mem_bytes: 0, proc_ofd_count: 0 }
 }
 
 const VERSION_BYTES_MAX = 256

@@ -80,9 +80,9 @@ const SHELL_LIMITS: Record<Exclude<ResourceLimit['resource'], 'tasks'>, [option:
  * would leave the process a moment to fork without limits.
  */
 export function buildCommand(
-  { file, args }: Command,
+  command: Command,
   limits: readonly ResourceLimit[],
-  joinFiles: readonly string[] = []
+  joinFiles: readonly string[]
 ): Command {
   const lines = limits.flatMap(({ resource, soft, hard }) => {
     // The option for RLIMIT_NPROC is -p in dash and busybox, and -u in bash and ksh.
@@ -91,20 +91,14 @@ export function buildCommand(
     const set = (kind: string, value: number) => `ulimit ${kind} ${option} ${Math.floor(value / unit)}`
     return [set('-S', soft), set('-H', hard)]
   })
-  const script = [RAISE_OOM_SCORE, ...enter(joinFiles), 'umask 022', ...lines, 'exec "$0" "$@"'].join(' && ')
+  return enterGroups(command, joinFiles, ['umask 022', ...lines])
+}
+
+/** Wraps a command in a shell that raises the OOM score, joins the control groups, and runs the further `lines`. */
+export function enterGroups({ file, args }: Command, joinFiles: readonly string[], lines: string[] = []): Command {
+  const joins = joinFiles.map((path) => `echo 0 > '${path.replaceAll("'", "'\\''")}'`)
+  const script = [RAISE_OOM_SCORE, ...joins, ...lines, 'exec "$0" "$@"'].join(' && ')
   return { file: SHELL, args: ['-c', script, file, ...args] }
-}
-
-/** Wraps a command in a shell that joins the control groups and raises the OOM score. */
-export function enterGroups({ file, args }: Command, joinFiles: readonly string[]): Command {
-  return {
-    file: SHELL,
-    args: ['-c', [RAISE_OOM_SCORE, ...enter(joinFiles), 'exec "$0" "$@"'].join(' && '), file, ...args]
-  }
-}
-
-function enter(joinFiles: readonly string[]): string[] {
-  return joinFiles.map((path) => `echo 0 > '${path.replaceAll("'", "'\\''")}'`)
 }
 
 const hardLimits = new Map<Resource, number>()

@@ -4,12 +4,11 @@ import type { Logger } from 'pino'
 import type { BoundLibc } from '../../base/system/libc.js'
 import { ContractError } from '../errors.js'
 import type { ContractLimits } from '../limits.js'
-import type { Command } from '../process/command.js'
 import { type ControlGroup, taskLimit } from '../process/control-group.js'
 import type { TempFiles } from '../temp-files.js'
 import { type BwrapFacts, findBwrap } from './bwrap.js'
 import { explainHidden } from './hidden.js'
-import { SandboxLaunch } from './launch.js'
+import { type LaunchOptions, SandboxLaunch } from './launch.js'
 import { buildLayout, checkLayout, checkSandboxPath, type Layout, type LayoutOptions } from './layout.js'
 import { findPrograms } from './programs.js'
 import { findRuntimes } from './runtimes.js'
@@ -17,13 +16,9 @@ import { buildSyscallFilter, type FilterPart } from './seccomp.js'
 import { systemArguments } from './system-paths.js'
 import { countSupervisors, RUN_UNCONFINED, type SandboxFact, type SandboxOptions, type StartMethod } from './types.js'
 
-export interface SandboxConfig extends SandboxOptions {
+export interface SandboxConfig extends SandboxOptions, Pick<LayoutOptions, 'dir' | 'secretPaths'> {
   /** Why there can be no sandbox, if that is known without trying. */
   obstacle?: string | null
-  /** Contract directory, absolute. */
-  dir: string
-  /** Paths to hide beside the node's own in the node directory. */
-  secretPaths: string[]
   /** Where contracts find programs. */
   searchPath: string
   files: TempFiles
@@ -33,7 +28,9 @@ export interface SandboxConfig extends SandboxOptions {
   log: Logger
 }
 
-export interface SandboxStart extends Pick<LayoutOptions, 'binary' | 'workDir' | 'view'> {
+export interface SandboxStart
+  extends Pick<LayoutOptions, 'binary' | 'workDir' | 'view'>,
+    Pick<LaunchOptions, 'method' | 'program' | 'givenFds'> {
   args: string[]
   /** This is set if `binary` comes from the network. */
   agreedEnv?: Record<string, string>
@@ -41,11 +38,6 @@ export interface SandboxStart extends Pick<LayoutOptions, 'binary' | 'workDir' |
   /** If this is set, the sandbox allows ptrace(2) to the tracer, which refuses it to the contract. */
   tracing?: object
   limits: ContractLimits
-  method: StartMethod
-  /** The command that bwrap runs inside the sandbox. */
-  program: Command
-  /** Descriptors that the program gets. */
-  givenFds: number
 }
 
 /**
