@@ -52,7 +52,7 @@ export function createContext(options: NetworkOptions): Context {
   const { log, keyPair } = options
   const unset = Object.entries(DEFAULT_OPTIONS).filter(([name]) => Reflect.get(options, name) === undefined)
   const limits = fitToOpenFiles({ ...DEFAULT_LIMITS, ...options.limits }, openFilesMax())
-  const dialGate = new DialGate(limits.maxAddressLength)
+  const dialGate = new DialGate()
   for (const address of [options.peers ?? [], options.relays ?? []].flat()) dialGate.noteConfigured(address)
   return {
     self: keyPair.publicKey,

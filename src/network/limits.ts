@@ -84,7 +84,6 @@ export const DEFAULT_LIMITS = {
 
   maxKnownPeers: 1000,
   maxAddressesPerPeer: 12,
-  maxAddressLength: 256,
   peersExchangeIntervalMs: 30_000,
   /** While members of the UNL are missing, a few peers are asked for peers this often. */
   missingPeersIntervalMs: 3000,

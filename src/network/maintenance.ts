@@ -22,7 +22,7 @@ export function startMaintenance(parts: Parts): void {
   })
   for (const { publicKey, leftMs, reason } of scores.bans()) dialer.postpone(publicKey, leftMs, reason)
   parts.book.listensAt(parts.endpoint.listening().map((address) => address.replace(/\/p2p\/[^/]+$/, '')))
-  dialer.start([...relays.configured, ...parseConfigured(options.peers, log, limits.maxAddressLength)])
+  dialer.start([...relays.configured, ...parseConfigured(options.peers, log)])
 }
 
 function check(parts: Parts, localAddresses: LocalAddresses): void {

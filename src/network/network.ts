@@ -269,7 +269,7 @@ export class Network {
    */
   async connect(address: string): Promise<PublicKey> {
     this.#parts.tasks.throwIfStopped()
-    const parsed = parseAddress(address, this.limits.maxAddressLength)
+    const parsed = parseAddress(address)
     const target = parsed.peerId === null ? parsed.transport : `${parsed.transport}/p2p/${parsed.peerId}`
     this.#parts.dialGate.noteConfigured(target)
     let key: PublicKey | null
@@ -291,7 +291,7 @@ export class Network {
   /** A connection to the same peer at another address says nothing about this one, so the dial is forced. */
   async #dial(target: string): Promise<PublicKey | null> {
     const { endpoint, tasks, peers } = this.#parts
-    const { transport, peerId } = parseAddress(target, this.limits.maxAddressLength)
+    const { transport, peerId } = parseAddress(target)
     const there = peers.findByAddress(transport)
     if (there !== null && peers.isResponsive(there) && toPeerId(there).toString() === peerId) return there
     const connection = await endpoint.dial(multiaddr(target), tasks.signal, { force: true, isUrgent: true })

@@ -35,8 +35,8 @@ function mayName({ isTrusted, isLocal }: AddressSource, { transport }: DialAddre
 }
 
 /** A peer may run a newer version with kinds of addresses that we do not know. */
-function parseOrNull(text: string, maxLength: number): DialAddress | null {
-  return orElse(() => parseAddress(text, maxLength), null)
+function parseOrNull(text: string): DialAddress | null {
+  return orElse(() => parseAddress(text), null)
 }
 
 /** Returns the transports of at most `max` addresses of the node `about`, from those that `source` may name. */
@@ -44,14 +44,13 @@ export function checkToldAddresses(
   told: readonly string[],
   about: PublicKey,
   source: AddressSource,
-  max: number,
-  maxLength: number
+  max: number
 ): string[] {
   const peerId = toPeerId(about).toString()
   const good = new Set<string>()
   for (const text of told.slice(0, max * 4)) {
     if (good.size >= max) break
-    const address = parseOrNull(text, maxLength)
+    const address = parseOrNull(text)
     if (address === null || (address.peerId !== null && address.peerId !== peerId)) continue
     if (mayName(source, address)) good.add(address.transport)
   }
@@ -67,15 +66,10 @@ function firstHopOf(address: Multiaddr): string {
 
 /** Lets libp2p dial the addresses that anybody may name, and those that this node is dialling on purpose. */
 export class DialGate {
-  readonly #maxLength: number
   /** For each running dial of this node, its first hop, and the hops to which a /dnsaddr name has expanded. */
   readonly #ownDials = new Set<Set<string>>()
   /** The IP addresses that the operator has named. */
   readonly #configuredIps = new Set<string | null>()
-
-  constructor(maxLength: number) {
-    this.#maxLength = maxLength
-  }
 
   /** Admits the address while `dial` runs. It must come from the operator, or have passed `checkToldAddresses`. */
   async whileDialling<T>(address: Multiaddr, dial: () => Promise<T>): Promise<T> {
@@ -90,7 +84,7 @@ export class DialGate {
 
   allows(address: Multiaddr): boolean {
     if (this.#dialsOf(address).length > 0) return true
-    const parsed = parseOrNull(address.toString(), this.#maxLength)
+    const parsed = parseOrNull(address.toString())
     return parsed !== null && mayName(STRANGER, parsed)
   }
 

@@ -25,6 +25,7 @@ export interface DialAddress {
 const HOSTS = new Set(['ip4', 'ip6', 'dns', 'dns4', 'dns6'])
 const STACKS = new Set(['tcp', 'tcp/ws', 'tcp/wss', 'tcp/tls/ws'])
 const CIRCUIT = '/p2p-circuit'
+const MAX_LENGTH = 256
 
 /** Every peer reports the same addresses again and again, and parsing them is slow. */
 const parsed = new BoundedMap<string, DialAddress>(DEFAULT_LIMITS.maxKnownPeers)
@@ -65,11 +66,11 @@ function checkParts(parts: readonly Component[], peerId: string | null): string 
  *
  * Throws NetworkError 'bad-address' with the reason.
  */
-export function parseAddress(text: string, maxLength = DEFAULT_LIMITS.maxAddressLength): DialAddress {
+export function parseAddress(text: string): DialAddress {
   const fail = (why: string): never => {
     throw new NetworkError('bad-address', `${JSON.stringify(text.slice(0, 100))} is not a valid peer address: ${why}`)
   }
-  if (text.length > maxLength) fail(`it is longer than ${maxLength} characters`)
+  if (text.length > MAX_LENGTH) fail(`it is longer than ${MAX_LENGTH} characters`)
   const known = parsed.get(text)
   if (known !== undefined) return known
   // Other characters take up to three bytes, which could push our list of peers over the receiver's size limit.
@@ -161,10 +162,10 @@ export function listenAddress(host: string, port: number, kind: 'ws' | 'tcp'): s
 }
 
 /** Parses the configured addresses. An invalid address is logged and skipped. */
-export function parseConfigured(addresses: readonly string[], log: Logger, maxLength: number): DialAddress[] {
+export function parseConfigured(addresses: readonly string[], log: Logger): DialAddress[] {
   return addresses.flatMap((text) => {
     try {
-      return [parseAddress(text, maxLength)]
+      return [parseAddress(text)]
     } catch (error) {
       log.warn((error as Error).message)
       return []

@@ -45,11 +45,11 @@ export class Contacts {
   }
 
   #onConnect({ publicKey, hello, primary: { connection } }: Peer): void {
-    const { book, limits } = this.#parts
+    const { book } = this.#parts
     this.remember(publicKey, originOf(this.#parts, connection), hello.addresses)
     if (connection.direction !== 'outbound') return
     try {
-      book.worked(publicKey, parseAddress(connection.remoteAddr.toString(), limits.maxAddressLength).transport)
+      book.worked(publicKey, parseAddress(connection.remoteAddr.toString()).transport)
     } catch {
       // Some addresses, such as those of WebRTC, cannot be dialled again.
     }
@@ -71,8 +71,7 @@ export class Contacts {
     const told = status.addresses.filter((address) => !needsRelay(address))
     // A name that this node has dialled itself needs no trust in the relay.
     const used = connection.direction === 'outbound' ? [connection.remoteAddr.toString()] : []
-    const { maxAddressLength } = this.#parts.limits
-    const dialled = checkToldAddresses(used, publicKey, { isTrusted: true, isLocal: true }, 1, maxAddressLength)
+    const dialled = checkToldAddresses(used, publicKey, { isTrusted: true, isLocal: true }, 1)
     const reported = this.#check(told, publicKey, publicKey, originOf(this.#parts, connection))
     const good = [...new Set([...dialled.filter((transport) => !needsRelay(transport)), ...reported])]
     return good.length > 0 ? good : this.#parts.book.addresses(publicKey).filter((transport) => !needsRelay(transport))
@@ -115,7 +114,7 @@ export class Contacts {
     const isTrusted = members.isTrusted(reporter)
     // Behind a relay on this machine, a stranger may be anywhere.
     const source = { isTrusted, isLocal: isLoopback(remote) && (isTrusted || !needsRelay(remote)) }
-    return checkToldAddresses(told, about, source, limits.maxAddressesPerPeer, limits.maxAddressLength)
+    return checkToldAddresses(told, about, source, limits.maxAddressesPerPeer)
   }
 
   #mayReport(reporter: PublicKey, about: PublicKey): boolean {

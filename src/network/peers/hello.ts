@@ -55,32 +55,19 @@ function readRecovery(recovery: Hello['recoveries'][number]): { hash: Hash; seq:
 
 export function encodeHello(info: HelloInfo): Uint8Array {
   return Hello.encode({
-    protocolVersion: info.protocolVersion,
+    ...info,
     newestVersion: info.newestVersion ?? 0,
-    agent: info.agent,
     networkId: fromHex(info.networkId),
-    contractId: info.contractId,
     unlHash: fromHex(info.unlHash),
     configHash: fromHex(info.configHash),
     genesisStateRoot: fromHex(info.genesisStateRoot),
-    threshold: info.threshold,
-    roundtimeMs: info.roundtimeMs,
-    minRoundtimeMs: info.minRoundtimeMs,
     limitsHash: fromHex(info.limitsHash),
     role: info.role === 'validator' ? 1 : 0,
     publicKey: fromHex(info.publicKey),
-    addresses: info.addresses,
-    seq: info.seq,
     lcl: fromHex(info.lcl),
-    timeMs: info.timeMs,
     instance: fromHex(info.instance),
-    alone: info.alone,
-    relay: info.relay,
     recoveries: (info.recoveries ?? []).map(({ hash, seq }) => ({ hash: fromHex(hash), seq })),
-    observed: info.observed,
     nonVotingReasons: encodeNonVotingReasons(info.nonVotingReasons),
-    fullHistory: info.fullHistory,
-    historyMs: info.historyMs,
     name: info.name ?? ''
   })
 }

@@ -33,7 +33,7 @@ import { describeOutdated, newestOf, offerTo } from '../peers/versions.js'
 import type { PeerScores } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
 import type { HelloInfo } from '../types.js'
-import { Deadline } from '../wire/deadline.js'
+import { Deadline, withDeadline } from '../wire/deadline.js'
 import { finishStream } from '../wire/frames.js'
 
 export interface GreeterParts extends Context {
@@ -95,15 +95,9 @@ export class Greeter {
   }
 
   async #greet(link: Link): Promise<void> {
-    const deadline = new Deadline(this.#parts.limits.helloTimeoutMs, this.#parts.tasks.signal)
-    try {
-      const stream = await link.connection.newStream(HELLO_PROTOCOL, { signal: deadline.signal })
-      await this.#hello(link, stream, true)
-    } catch (error) {
-      this.#failHello(link, error)
-    } finally {
-      deadline.clear()
-    }
+    await withDeadline(this.#parts.limits.helloTimeoutMs, this.#parts.tasks.signal, async (signal) =>
+      this.#hello(link, await link.connection.newStream(HELLO_PROTOCOL, { signal }), true)
+    ).catch((error: unknown) => this.#failHello(link, error))
   }
 
   /** Handler of the hello protocol: the other side has dialled. */

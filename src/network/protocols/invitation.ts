@@ -12,7 +12,7 @@ import type { Logger } from 'pino'
 import { LIMITS } from '../../base/codec/limits.js'
 import type { KeyPair } from '../../base/crypto/index.js'
 import type { PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
+import { PeerRates } from '../../base/util/rates/peer-rates.js'
 import { TokenBucket } from '../../base/util/rates/token-bucket.js'
 import { toError } from '../../base/util/thrown.js'
 import { adviseOnAddress } from '../addresses/address-advice.js'
@@ -27,6 +27,7 @@ import { provideWithResolvers } from '../patches/with-resolvers.js'
 import { repairedYamux } from '../patches/yamux.js'
 import type { Knocks } from '../peers/knocks.js'
 import { Deadline, HANDSHAKE_SLACK_MAX_MS, HandshakeDeadline, raceAbort } from '../wire/deadline.js'
+import { printable } from '../wire/decode.js'
 import { FRAME_ERROR, FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'
 
 export const JOIN_PROTOCOL = '/hp/join/1'
@@ -95,7 +96,7 @@ export class Inviter {
   readonly #standingOf: (connection: Connection) => Standing
   readonly #log: Logger
   readonly #all = new TokenBucket(IN_ALL.perSecond, IN_ALL.burst)
-  readonly #addresses = new BoundedMap<string, TokenBucket>(ADDRESSES_MAX)
+  readonly #addresses = new PeerRates(PER_ADDRESS, ADDRESSES_MAX)
   readonly #refused = new WeakSet<Connection>()
   readonly #knocked = new WeakSet<Connection>()
 
@@ -116,7 +117,7 @@ export class Inviter {
   readonly onStream: StreamHandler = (stream, connection) => {
     const standing = this.#standingOf(connection)
     const respond = async () => (standing === 'stranger' ? '' : this.#invitation())
-    if (standing === 'admitted') this.#serveIf(this.#bucketOf(`${connection.remotePeer}`).take(), stream, respond)
+    if (standing === 'admitted') this.#serveIf(this.#addresses.take(`${connection.remotePeer}`), stream, respond)
     else if (standing === 'stranger' && isFirst(this.#refused, connection)) this.#serveIf(true, stream, respond)
     else this.#serve(stream, connection, respond)
   }
@@ -149,7 +150,7 @@ export class Inviter {
 
   #serve(stream: Stream, connection: Connection, respond: Responder): void {
     const from = connection.remoteAddr.toString()
-    this.#serveIf(this.#bucketOf(ipOf(from) ?? from).take() && this.#all.take(), stream, respond)
+    this.#serveIf(this.#addresses.take(ipOf(from) ?? from) && this.#all.take(), stream, respond)
   }
 
   #serveIf(mayAsk: boolean, stream: Stream, respond: Responder): void {
@@ -161,10 +162,6 @@ export class Inviter {
       stream.abort(toError(error))
       this.#log.debug({ err: error }, 'a stranger who asked for the network went away')
     })
-  }
-
-  #bucketOf(asker: string): TokenBucket {
-    return this.#addresses.touch(asker, () => new TokenBucket(PER_ADDRESS.perSecond, PER_ADDRESS.burst))
   }
 
   async #answer(stream: Stream, respond: Responder): Promise<void> {
@@ -236,9 +233,7 @@ export async function askForInvitation(
     }
     const closed = await ask(connection, ENTRY_PROTOCOL, claim, deadline)
     if (!closed.isRefused) return { invitation: closed.body, peer, neededClaim: true }
-    const reason = Buffer.from(closed.body)
-      .toString('latin1', 0, MAX_REASON_CHARS)
-      .replace(/[^ -~]/g, '?')
+    const reason = printable(Buffer.from(closed.body).toString('latin1'), MAX_REASON_CHARS)
     throw new NetworkError('refused', `the invitation is not accepted (${reason}): \`hp-p2p invite\` makes a new one`)
   } catch (error) {
     if (signal?.aborted === true) throw signal.reason

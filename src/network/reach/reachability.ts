@@ -292,7 +292,7 @@ export class Reachability {
     const slackMs = () => Math.min(2 * slackOf(this.#parts.peers.get(from)), HANDSHAKE_SLACK_MAX_MS)
     const deadline = new Deadline(PROBE_TIMEOUT_MS, signal, true).allowing(slackMs)
     try {
-      const { transport } = parseAddress(text, this.#parts.limits.maxAddressLength)
+      const { transport } = parseAddress(text)
       if (needsRelay(transport) || ipOf(transport) === null || ipOf(transport) !== ipOf(remote)) return false
       return await this.#parts.endpoint.probe(withPeerId(transport, from), deadline.signal)
     } catch {

@@ -51,8 +51,8 @@ export class Relays {
   constructor(parts: RelaysParts) {
     this.#parts = parts
     this.#retryAtMs = new BoundedMap(parts.limits.maxKnownPeers)
-    const { options, log, limits, peers, events } = parts
-    this.configured = parseConfigured(options.relays.map(withoutCircuit), log, limits.maxAddressLength)
+    const { options, log, peers, events } = parts
+    this.configured = parseConfigured(options.relays.map(withoutCircuit), log)
     for (const name of ['peer:connect', 'peer:ready', 'peer:disconnect'] as const) events.on(name, () => this.check())
     peers.events.on('status', (peer) => {
       if (this.#mayAsk(peer) && this.#isWanted(peer.publicKey)) this.check()

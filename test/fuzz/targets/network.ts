@@ -294,7 +294,7 @@ export const networkTargets = [
     const told: string[][] = []
     const { peerExchange, state } = makeExchanges((_teller, about, addresses) => {
       claim(/^[0-9a-f]{64}$/.test(about), 'a peer of no key was told of')
-      told.push(checkToldAddresses(addresses, about, { isTrusted: true, isLocal: false }, 8, 256))
+      told.push(checkToldAddresses(addresses, about, { isTrusted: true, isLocal: false }, 8))
     })
     return {
       shape: 'protobuf',

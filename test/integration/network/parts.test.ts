@@ -75,13 +75,11 @@ describe('addresses', () => {
       '/ip4/10.0.0.3/tcp/1',
       '/ip4/10.0.0.4/tcp/1'
     ]
-    expect(checkToldAddresses(told, about, { isTrusted: true, isLocal: false }, 2, 256)).toEqual([
+    expect(checkToldAddresses(told, about, { isTrusted: true, isLocal: false }, 2)).toEqual([
       '/ip4/10.0.0.1/tcp/1/ws',
       '/ip4/10.0.0.3/tcp/1'
     ])
-    expect(
-      checkToldAddresses(['/ip4/127.0.0.1/tcp/1'], about, { isTrusted: false, isLocal: true }, 2, 256)
-    ).toHaveLength(1)
+    expect(checkToldAddresses(['/ip4/127.0.0.1/tcp/1'], about, { isTrusted: false, isLocal: true }, 2)).toHaveLength(1)
   })
 
   it('turn keys into peer ids and back', () => {

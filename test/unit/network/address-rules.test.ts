@@ -39,12 +39,12 @@ describe('the rules for addresses', () => {
     { isTrusted: true, isLocal: true, hosts: HOSTS }
   ])('depend on who names them (trusted: $isTrusted, local: $isLocal)', ({ hosts, ...source }) => {
     for (const form of FORMS) {
-      expect(HOSTS.filter((host) => checkToldAddresses([host + form], about, source, 1, 256).length > 0)).toEqual(hosts)
+      expect(HOSTS.filter((host) => checkToldAddresses([host + form], about, source, 1).length > 0)).toEqual(hosts)
     }
   })
 
   it('are those of a stranger at the gate, but for the time of an own dial', async () => {
-    const gate = new DialGate(256)
+    const gate = new DialGate()
     const allowed = (): string[] => HOSTS.filter((host) => gate.allows(multiaddr(`${host}/tcp/1/p2p/${relay}`)))
     expect(allowed()).toEqual(OTHERS)
     expect(gate.allows(multiaddr('/ip4/192.0.2.1/tcp/1/http-path/admin/ws'))).toBe(false)
@@ -54,7 +54,7 @@ describe('the rules for addresses', () => {
   })
 
   it('let only the operator send the proxy to a private address, and no library use it', async () => {
-    const gate = new DialGate(256)
+    const gate = new DialGate()
     const mayUse = (host: string) => {
       const address = multiaddr(`${host}/tcp/1`)
       return gate.whileDialling(address, async () => gate.mayUseProxy(address))
@@ -66,7 +66,7 @@ describe('the rules for addresses', () => {
   })
 
   it('let a /dnsaddr name be looked up only for an own dial, which may then go where it leads', async () => {
-    const gate = new DialGate(256)
+    const gate = new DialGate()
     const [name, found] = [multiaddr('/dnsaddr/nodes.example'), multiaddr('/dns4/a.example/tcp/1')]
     const resolver = gate.guard({ canResolve: () => true, resolve: async () => [found] })
     const lookUp = async (): Promise<[Multiaddr[], boolean]> => [

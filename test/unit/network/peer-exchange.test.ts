@@ -96,7 +96,7 @@ it('never tells more of peers than those who ask take, whatever the peers say of
         peers: { all: () => peers.map((publicKey) => ({ publicKey }) as Peer) },
         contacts: {
           of: (peer) =>
-            checkToldAddresses(told.toReversed(), peer, { isTrusted: true, isLocal: false }, 8, 256).map((transport) =>
+            checkToldAddresses(told.toReversed(), peer, { isTrusted: true, isLocal: false }, 8).map((transport) =>
               withPeerId(transport, peer).toString()
             )
         }
