@@ -4,6 +4,7 @@
  * distinguishes by their first byte.
  */
 
+import { once } from 'node:events'
 import { createServer, type Server as HttpServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
@@ -115,16 +116,12 @@ export class Port {
       if (events.request !== undefined) http.on('checkContinue', events.request).on('checkExpectation', events.request)
     }
     this.#server = server
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', (error) => reject(describeListenError(error, this.#options)))
-      // Beyond the backlog, the system drops packets, and their senders back off for longer than the timeouts allow.
-      server.listen({ host, port, backlog: maxConnections }, () => {
-        server.removeAllListeners('error')
-        // Failing accepts (no file descriptors left) come here; the server goes on.
-        server.on('error', () => {})
-        resolve()
-      })
+    // Beyond the backlog, the system drops packets, and their senders back off for longer than the timeouts allow.
+    await once(server.listen({ host, port, backlog: maxConnections }), 'listening').catch((error: Error) => {
+      throw describeListenError(error, this.#options)
     })
+    // Failing accepts (no file descriptors left) come here; the server goes on.
+    server.on('error', () => {})
   }
 
   /** Applies to new connections. If the certificate is unusable, this throws and the old one stays. */

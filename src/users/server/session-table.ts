@@ -3,20 +3,15 @@
  * of users that goes into a proposal.
  */
 import type { ProposalUser, PublicKey } from '../../base/model/index.js'
+import { SetMap } from '../../base/util/collections/index.js'
 import type { Connection } from './connection.js'
 
 /** The connections of each user, and the users sorted by key. */
 export class SessionTable<T extends { connection: Connection }> {
-  readonly #sessions = new Map<PublicKey, Set<T>>()
+  readonly #sessions = new SetMap<PublicKey, T>()
   /** Kept sorted by key, because sorting again for each of thousands of arrivals would be slow. */
   readonly #sorted: ProposalUser[] = []
   #list: ProposalUser[] | null = []
-  #version = 0
-
-  /** Rises whenever the list changes. */
-  get version(): number {
-    return this.#version
-  }
 
   get users(): number {
     return this.#sessions.size
@@ -33,25 +28,18 @@ export class SessionTable<T extends { connection: Connection }> {
 
   /** True when the user list changed. */
   add(user: PublicKey, session: T): boolean {
-    const sessions = this.#sessions.get(user)
-    if (sessions !== undefined) {
-      sessions.add(session)
-      return false
-    }
-    this.#sessions.set(user, new Set([session]))
+    const isKnown = this.#sessions.has(user)
+    this.#sessions.add(user, session)
+    if (isKnown) return false
     this.#sorted.splice(this.#placeOf(user), 0, entryOf(user, session))
     return this.#change()
   }
 
   /** True when the user list changed: the user is gone, or their proof is now that of another connection. */
   remove(user: PublicKey, session: T): boolean {
-    const sessions = this.#sessions.get(user)
-    if (sessions === undefined) return false
-    const [oldest] = sessions
-    if (!sessions.delete(session)) return false
-    if (oldest !== session) return false
-    const [next] = sessions
-    if (next === undefined) this.#sessions.delete(user)
+    const [oldest] = this.sessionsOf(user)
+    if (!this.#sessions.remove(user, session) || oldest !== session) return false
+    const [next] = this.sessionsOf(user)
     this.#sorted.splice(this.#placeOf(user), 1, ...(next === undefined ? [] : [entryOf(user, next)]))
     return this.#change()
   }
@@ -76,7 +64,6 @@ export class SessionTable<T extends { connection: Connection }> {
 
   #change(): true {
     this.#list = null
-    this.#version += 1
     return true
   }
 }

@@ -143,11 +143,6 @@ export class UserServer {
     return this.#port?.address() ?? null
   }
 
-  /** Rises whenever `users()` changes. */
-  get version(): number {
-    return this.#table.version
-  }
-
   /** Every connected user once, ascending by key, each with a proof; the same array until a change. */
   users(): ProposalUser[] {
     return this.#table.list()

@@ -150,7 +150,6 @@ describe('the list of users', () => {
     expect(list.map(({ key }) => key)).toEqual(users.map(({ keyPair }) => keyPair.publicKey).sort())
     expect(server.users()).toBe(list)
     expect(changes).toBe(10)
-    expect(server.version).toBe(10)
     // A second connection goes: nothing changes. The first goes: the proof is that of the second.
     const third = await RawUser.join(url, users[0]?.keyPair)
     await until(() => server.status().connections === 12)
@@ -160,7 +159,7 @@ describe('the list of users', () => {
     const proofOf = (): unknown => server.users().find(({ key }) => key === third.keyPair.publicKey)?.proof
     const before = proofOf()
     await users[0]?.leave()
-    await until(() => server.version === 11)
+    await until(() => changes === 11)
     expect(proofOf()).not.toEqual(before)
     expect(server.users().length).toBe(10)
     await Promise.all([third.leave(), ...users.map((user) => user.leave())])
