@@ -4,7 +4,7 @@
  */
 
 export { DEFAULT_USER_LIMITS, type UserLimits } from '../config/user-limits.js'
-export { type OrderedReads, READS_PER_USER, type ReadAnswer, ReadError, type Reads } from './reads/types.js'
+export { READS_PER_USER, type ReadAnswer, ReadError, type Reads } from './reads/types.js'
 export { followCertificate, readCertificate } from './server/certificate.js'
 export { CloseCode } from './server/close-codes.js'
 export type * from './server/types.js'

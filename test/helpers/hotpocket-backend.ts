@@ -6,7 +6,7 @@ const signer = new Signer(createKeyPair(Buffer.alloc(32, 6)))
 /** Stands for the node behind the HotPocket 0.6 protocol: it accepts every input, and echoes every read. */
 export const echoBackend: HotPocketBackend = {
   signer,
-  reads: { isEnabled: true, read: async (_user, content) => [content] },
+  reads: { isEnabled: true, toldSeq: 1, readWithSeq: async (_user, content) => ({ outputs: [content], seq: 1 }) },
   contract: () => ({ id: 'shop', version: '1.0', unl: [signer.publicKey], maxOffset: 10 }),
   lcl: () => ({ ledger_seq_no: 1 }),
   stat: () => ({ ledger_seq_no: 1 }),

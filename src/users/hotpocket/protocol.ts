@@ -9,7 +9,7 @@ import { blake3 } from '../../base/crypto/index.js'
 import type { PublicKey } from '../../base/model/index.js'
 import { TokenBucket } from '../../base/util/rates/token-bucket.js'
 import { TurnBudget } from '../../base/util/rates/turn-budget.js'
-import type { CutOff, ReadError } from '../reads/types.js'
+import type { ReadError } from '../reads/types.js'
 import { CloseCode } from '../server/close-codes.js'
 import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../server/user-protocol.js'
 import type { Audience, Recipient } from './audience.js'
@@ -191,13 +191,12 @@ class HotPocketSession implements ProtocolSession, Recipient {
     const end = (failure: Message): void => {
       if (this.#wantsNotices) this.#send({ type: 'notice', notice: 'read_ended', id, ...failure })
     }
-    this.#backend.reads.arrived?.(this.user, this.link.address)
-    let mark: Message = {}
-    const onCutOff = ({ seq, ageMs, reason }: CutOff): void => {
-      mark = { cut_off: { seq, age_ms: ageMs, reason } }
-    }
-    this.#backend.reads.read(this.user, content, this.link.signal, acceptsStale ? onCutOff : undefined).then(
-      (outputs) => {
+    const { reads } = this.#backend
+    reads.arrived?.(this.user, this.link.address)
+    reads.readWithSeq(this.user, content, this.link.signal, { acceptsStale }).then(
+      ({ outputs, seq }) => {
+        const cutOff = acceptsStale ? reads.cutOff : null
+        const mark = cutOff && { cut_off: { seq: Math.max(0, seq), age_ms: cutOff.ageMs, reason: cutOff.reason } }
         for (const output of outputs) {
           if (!this.#send({ type: 'contract_read_response', reply_for: id, content: new Content(output), ...mark }))
             return

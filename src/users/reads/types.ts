@@ -38,23 +38,19 @@ export interface Reads {
   readonly cutOff?: CutOff | null
   /** Names the address of a user who is about to read, by which the node shares its time. */
   arrived?(user: PublicKey, address: string): void
+  /** All that this node has told its users comes from this ledger or earlier ones. */
+  readonly toldSeq: number
   /**
-   * Runs the contract on an agreed state that includes everything which this node has answered so far.
+   * Runs the contract on an agreed state that includes everything which this node has answered so far. The user passes
+   * on the newest ledger that it has seen, so that no node answers from an older state. Rejects only with a ReadError.
    *
    * @param signal cancels the read, as a rule because the connection has closed
-   * @param onCutOff accepts stale data, and gets the answer's mark if it has one. Without it, a node that is cut off refuses.
-   * @returns the contract's messages, perhaps none. A rejection is always a ReadError.
    */
-  read(
-    user: PublicKey,
-    content: Uint8Array,
-    signal: AbortSignal,
-    onCutOff?: (mark: CutOff) => void
-  ): Promise<Uint8Array[]>
+  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal, options?: ReadOptions): Promise<ReadAnswer>
 }
 
 export interface ReadAnswer {
-  /** The contract's messages. */
+  /** The contract's messages, perhaps none. */
   outputs: Uint8Array[]
   /** The last ledger whose execution the state includes. */
   seq: number
@@ -67,15 +63,4 @@ export interface ReadOptions {
   payer?: PublicKey
   /** Without it, a node that is cut off refuses the read. */
   acceptsStale?: boolean | undefined
-}
-
-/**
- * Monotonic reads: the user passes on the newest ledger that it has seen, so that no node answers from an older state.
- */
-export interface OrderedReads extends Pick<Reads, 'arrived' | 'cutOff'> {
-  readonly isEnabled: boolean
-  /** All that this node has told its users comes from this ledger or earlier ones. */
-  readonly toldSeq: number
-  /** Like `Reads.read`. */
-  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal, options?: ReadOptions): Promise<ReadAnswer>
 }

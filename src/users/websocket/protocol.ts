@@ -9,7 +9,7 @@
 
 import { isJsonObject, tryParseJson } from '../../base/util/json.js'
 import { TurnBudget } from '../../base/util/rates/turn-budget.js'
-import { type OrderedReads, READS_PER_USER } from '../reads/types.js'
+import { READS_PER_USER, type Reads } from '../reads/types.js'
 import { CloseCode } from '../server/close-codes.js'
 import type { UserConditions } from '../server/conditions.js'
 import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../server/user-protocol.js'
@@ -110,7 +110,7 @@ class PrototypeSession implements ProtocolSession {
 
   constructor(
     private readonly link: ProtocolLink,
-    private readonly reads: OrderedReads | undefined,
+    private readonly reads: Reads | undefined,
     private readonly services: readonly CallService[],
     private readonly bursts: TurnBudget,
     private readonly conditions?: UserConditions
@@ -180,7 +180,7 @@ class PrototypeSession implements ProtocolSession {
 
 /** The protocol of the Hot Pocket prototype: a challenge, its answer, then every message is an input or an output. */
 export function createPrototypeProtocol(
-  reads?: OrderedReads,
+  reads?: Reads,
   services: readonly CallService[] = [],
   conditions?: UserConditions
 ): UserProtocol {

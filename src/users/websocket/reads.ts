@@ -6,7 +6,7 @@
  * client changes nodes. See protocols/users.md, "Reads".
  */
 import type { PublicKey } from '../../base/model/index.js'
-import type { OrderedReads, ReadError } from '../reads/types.js'
+import type { ReadError, Reads } from '../reads/types.js'
 import { CloseCode } from '../server/close-codes.js'
 import type { ProtocolLink, UserNotice } from '../server/user-protocol.js'
 
@@ -33,7 +33,7 @@ export class PrototypeReads {
 
   constructor(
     private readonly link: ProtocolLink,
-    private readonly reads: OrderedReads,
+    private readonly reads: Reads,
     private readonly user: PublicKey,
     private readonly tag: Buffer,
     helo: { positions?: boolean; stale?: boolean },

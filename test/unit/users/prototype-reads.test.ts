@@ -1,12 +1,14 @@
 import { setImmediate as settle } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
-import { createPrototypeProtocol, ReadError, type Reads } from '../../../src/users/index.js'
+import { createPrototypeProtocol, ReadError } from '../../../src/users/index.js'
 import type { ReadOptions } from '../../../src/users/reads/types.js'
 
 const TAG = 'c4'.repeat(16)
 const HELO = { type: 'helo', challenge: 'c', pubkey: 'ab'.repeat(32), timestamp: 1, sig: 'ab'.repeat(64) }
 
-function connect(readTag: unknown, read: Reads['read'] = async (_, content) => [content, new Uint8Array()], more = {}) {
+type Read = (user: string, content: Uint8Array, signal: AbortSignal) => Promise<Uint8Array[]>
+
+function connect(readTag: unknown, read: Read = async (_, content) => [content, new Uint8Array()], more = {}) {
   const sent: Buffer[] = []
   const link = {
     challenge: HELO.challenge,

@@ -8,7 +8,6 @@ import { answerOfRead, toLine } from '../../../base/codec/frames.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { fitsJsonBounds, isJson } from '../../../base/util/json.js'
 import type { ReadError, Reads } from '../../index.js'
-import type { ContractReads } from '../../reads/service/contract-reads.js'
 import type { ReadOptions } from '../../reads/types.js'
 import type { ReadState, Refusal } from '../types.js'
 
@@ -17,7 +16,7 @@ const STATE_BOUNDS = { structure: 8 * 1024 * 1024, depth: 900 }
 
 /** Runs a subscriber's read, and says which ledgers its state includes. */
 export async function readState(
-  reads: Pick<ContractReads, 'readWithSeq'> & Pick<Reads, 'cutOff'>,
+  reads: Pick<Reads, 'readWithSeq' | 'cutOff'>,
   user: PublicKey,
   message: Uint8Array,
   signal: AbortSignal,

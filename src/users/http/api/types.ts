@@ -1,6 +1,6 @@
 /** The interface between the HTTP API and the node. `src/users/http/service` implements it. */
 import type { Hash, PublicKey } from '../../../base/model/index.js'
-import type { OrderedReads } from '../../reads/types.js'
+import type { Reads } from '../../reads/types.js'
 import type { Requests } from '../../requests/types.js'
 
 /** What may change from ledger to ledger. */
@@ -21,7 +21,7 @@ export interface ApiNode {
   /** The recoveries that the node accepts, as its WebSocket's challenge names them. */
   recoveries: readonly Hash[]
   requests: Requests
-  reads: Omit<OrderedReads, 'toldSeq'>
+  reads: Omit<Reads, 'toldSeq'>
   facts(): NetworkFacts
   /** True if the program in force asks for unsigned HTTP requests also where the network takes only signed inputs. */
   invitesOneTimeUsers(): boolean

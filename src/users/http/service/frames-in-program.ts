@@ -29,13 +29,13 @@ const PROBE_TIMEOUT_MS = 20_000
  * Sends an empty read, and returns whether the answer is a frame. Returns null if this node serves no reads or the
  * program fails in them. Rejects on a temporary failure.
  */
-export async function answersInFrames(reads: Pick<Reads, 'read'>): Promise<boolean | null> {
+export async function answersInFrames(reads: Pick<Reads, 'readWithSeq'>): Promise<boolean | null> {
   try {
     // The form does not depend on the state, so stale data will do.
-    const output = await withDeadline(PROBE_TIMEOUT_MS, undefined, (signal) =>
-      reads.read(createKeyPair().publicKey, Buffer.from('\n'), signal, () => {})
+    const { outputs } = await withDeadline(PROBE_TIMEOUT_MS, undefined, (signal) =>
+      reads.readWithSeq(createKeyPair().publicKey, Buffer.from('\n'), signal, { acceptsStale: true })
     )
-    return ANSWER_OF_READ.test(Buffer.concat(output).toString('latin1'))
+    return ANSWER_OF_READ.test(Buffer.concat(outputs).toString('latin1'))
   } catch (error) {
     if (error instanceof ReadError && (error.code === 'off' || error.code === 'failed')) return null
     throw error

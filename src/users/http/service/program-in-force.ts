@@ -12,7 +12,7 @@ import { contractPaths, type NodeConfig } from '../../../config/index.js'
 import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
 import type { Installed, Programs } from '../../../governance/deploy/programs.js'
 import { readConfig, type SharedLedgers } from '../../../storage/ledger/index.js'
-import type { OrderedReads, Reads } from '../../index.js'
+import type { Reads } from '../../index.js'
 import { HttpError } from '../errors.js'
 import { answersInFrames, holdsLibrary } from './frames-in-program.js'
 
@@ -22,7 +22,7 @@ export interface ProgramParts {
   chain: Pick<AgreedChain, 'agreed'>
   programs: Pick<Programs, 'use'>
   engine: Pick<Engine, 'status'>
-  reads: Reads & OrderedReads
+  reads: Reads
 }
 
 const notReady = (cause: string) =>

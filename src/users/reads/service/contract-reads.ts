@@ -32,7 +32,7 @@ import { contractLimits, type createRunner, type RunnerPlace } from '../../../en
 import type { Programs } from '../../../governance/deploy/programs.js'
 import { orNull, readConfig, type SharedLedgers } from '../../../storage/ledger/index.js'
 import { isStateError, listChangedBlocks, roomOfReader, type SharedState } from '../../../storage/state/index.js'
-import { type ReadAnswer as Answer, type OrderedReads, ReadError, type Reads } from '../../index.js'
+import { type ReadAnswer as Answer, ReadError, type Reads } from '../../index.js'
 import { judgeAnswer, RecentCalls } from '../../server/recent-calls.js'
 import type { CutOff, ReadOptions } from '../types.js'
 import { CheckedReader, type Reader } from './checked-reader.js'
@@ -82,7 +82,7 @@ interface Hold {
 /** A turn, or a read that only warms a further runner. */
 type Run = Turn & { isWarmUp?: boolean; isLate?: boolean; queuedMs?: number }
 
-export class ContractReads implements Reads, OrderedReads {
+export class ContractReads implements Reads {
   /** Monitoring sets this to count and time the reads. */
   observer: ((answer: Promise<unknown>) => void) | null = null
   readonly recent = new RecentCalls(() => this.#options.chain.agreed.program)
@@ -192,18 +192,6 @@ export class ContractReads implements Reads, OrderedReads {
 
   arrived(user: PublicKey, address: string): void {
     this.#queue.arrived(user, address)
-  }
-
-  async read(
-    user: PublicKey,
-    content: Uint8Array,
-    signal: AbortSignal,
-    onCutOff?: (mark: CutOff) => void
-  ): Promise<Uint8Array[]> {
-    const { outputs, seq } = await this.readWithSeq(user, content, signal, { acceptsStale: onCutOff !== undefined })
-    const { cutOff } = this
-    if (cutOff) onCutOff?.({ ...cutOff, seq: Math.max(0, seq) })
-    return outputs
   }
 
   /** @param hold makes the read wait for a coming ledger, so that several nodes read the same state */

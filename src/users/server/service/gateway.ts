@@ -12,7 +12,7 @@ import {
   createPrototypeProtocol,
   followCertificate,
   type HotPocketPort,
-  type OrderedReads,
+  type Reads,
   type RequestTerms,
   readCertificate
 } from '../../index.js'
@@ -36,7 +36,7 @@ export interface GatewayOptions {
 
 /** What the server offers besides taking inputs. */
 export interface UserServices {
-  reads: OrderedReads
+  reads: Reads
   hotPocket: HotPocketPort | undefined
   http: HttpService
   calls: CallService[]

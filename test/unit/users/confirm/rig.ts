@@ -10,8 +10,8 @@ import { readState } from '../../../../src/users/events/service/read-state.js'
 import {
   type CallService,
   createPrototypeProtocol,
-  type OrderedReads,
   ReadError,
+  type Reads,
   RequestCalls
 } from '../../../../src/users/index.js'
 import type { Submission } from '../../../../src/users/requests/types.js'
@@ -27,7 +27,7 @@ export type Cheat = (call: Call, body: Buffer, ask: (body: Buffer) => Promise<Bu
 export class Validator {
   readonly events: ReturnType<typeof startNode>
   readonly calls: ConfirmCalls
-  readonly reads: OrderedReads & { arrived(): void }
+  readonly reads: Reads & { arrived(): void }
   /** Without it, the validator is of an older release. */
   handler: RequestHandler | undefined
   isBehind = false

@@ -54,7 +54,7 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
   onTestFinished(() => reads.stop())
   let users = 0
   const readAtOnce = async (count: number): Promise<void> => {
-    const read = () => reads.read(`user ${users++}`, new Uint8Array(1), new AbortController().signal)
+    const read = () => reads.readWithSeq(`user ${users++}`, new Uint8Array(1), new AbortController().signal)
     await Promise.all([...Array.from({ length: count }, read), vi.advanceTimersByTimeAsync(2000)])
   }
   await readAtOnce(1)
@@ -100,7 +100,7 @@ it('holds a read until its ledger comes, or until its time is up', async () => {
 it('tells the user why the engine can lend no state', async () => {
   const { reads, leaseState } = await rig('none', 1, [])
   leaseState.mockRejectedValue(new StateError('unavailable', 'too little disk space'))
-  const failure = reads.read('user', new Uint8Array(1), new AbortController().signal).catch((error) => error)
+  const failure = reads.readWithSeq('user', new Uint8Array(1), new AbortController().signal).catch((error) => error)
   await vi.advanceTimersByTimeAsync(200)
   expect(await failure).toBeInstanceOf(ReadError)
   expect(await failure).toMatchObject({ code: 'unavailable', message: 'too little disk space' })
