@@ -129,7 +129,8 @@ function overviewOf(program: Command): string {
   return blocks(fenced('text', paragraphs.at(-1) ?? ''), table(['Use', 'Commands'], rows))
 }
 
+const program = await createProgram()
+
 export function describeCommands(): string {
-  const program = createProgram()
   return `${blocks('# Commands', CONVENTIONS, overviewOf(program), ...sectionsOf(program, new Map()))}\n`
 }

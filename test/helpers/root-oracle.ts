@@ -95,7 +95,7 @@ export async function listCommands(): Promise<string[]> {
       const acts = command.commands.length === 0 || command.registeredArguments.length > 0
       return [...(acts ? [path.join(' ')] : []), ...below(command, path)]
     })
-  return below(createProgram(), [])
+  return below(await createProgram(), [])
 }
 
 interface Scene {

@@ -99,10 +99,12 @@ function listRoutes(): Record<string, string[]> {
   return routes
 }
 
+const program = await createProgram()
+
 /** All but the answers, of this version. */
 export function readSurface(): Omit<Surface, 'answers' | 'officeAnswers' | 'userAnswers'> {
   return {
-    commands: Object.fromEntries(listCommands(createProgram())),
+    commands: Object.fromEntries(listCommands(program)),
     exports: {
       '.': Object.keys(library).sort(),
       './client': Object.keys(nodeClient).sort(),

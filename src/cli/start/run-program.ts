@@ -5,7 +5,7 @@
 
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
-import { type Command, CommanderError } from 'commander'
+import { CommanderError } from 'commander'
 import { DirectoryError } from '../../base/system/directory-error.js'
 import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
 import { ConfigError, takeVariables, useVariables } from '../../config/index.js'
@@ -13,34 +13,8 @@ import { AdminError } from '../../operator/admin-api/index.js'
 import { explainNoRoom, findFullPlace, pathOf } from '../../storage/state/snapshot/disk-space.js'
 import { CliError, EXIT } from '../errors.js'
 import { hideSecrets, INVITATION_PREFIX } from '../terminal/pasted.js'
-import { createRootCommand, oneLine, reportMistakes } from './root-command.js'
-
-/** These frequent commands start sooner without the modules of all the others. */
-export const QUICK_COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
-  ['client', async () => (await import('../commands/client.js')).addClientCommand],
-  ['config', async () => (await import('../commands/config.js')).addConfigCommands],
-  ['deploy', async () => (await import('../commands/deploy.js')).addDeployCommand],
-  ['devnet', async () => (await import('../commands/devnet.js')).addDevnetCommand],
-  ['health', async () => (await import('../commands/show.js')).addShowCommands],
-  ['ledger', async () => (await import('../commands/ledger.js')).addLedgerCommands],
-  ['logs', async () => (await import('../commands/logs.js')).addLogsCommand],
-  ['new', async () => (await import('../commands/directory.js')).addDirectoryCommands],
-  ['peers', async () => (await import('../commands/peers.js')).addPeersCommands],
-  ['run', async () => (await import('../commands/run.js')).addRunCommand],
-  ['state', async () => (await import('../commands/state.js')).addStateCommands],
-  ['status', async () => (await import('../commands/show.js')).addShowCommands],
-  ['stop', async () => (await import('../commands/stop.js')).addStopCommand],
-  ['unl', async () => (await import('../commands/unl.js')).addUnlCommands]
-])
-
-/** Returns a program that has at least the named command, if there is such a command. */
-export async function loadProgram(name = ''): Promise<Command> {
-  const add = await QUICK_COMMANDS.get(name)?.()
-  if (add === undefined) return (await import('./program.js')).createProgram()
-  const program = createRootCommand()
-  add(program)
-  return program
-}
+import { createProgram } from './program.js'
+import { oneLine, reportMistakes } from './root-command.js'
 
 /** Prints a failure on stderr, one line for each mistake, and returns the exit code. */
 function report(error: unknown, argv: string[]): number {
@@ -88,7 +62,7 @@ export async function runProgram(argv: string[], name = 'hp-p2p'): Promise<numbe
       // Every account can read a command line, and whoever has an unused invitation can enter the network.
       process.title = `${name} ${argv[0]}`
     }
-    const program = await (name === CONTAINER_NAME ? loadContainerProgram() : loadProgram(argv[0]))
+    const program = await (name === CONTAINER_NAME ? loadContainerProgram() : createProgram(argv[0]))
     reportMistakes(program, argv)
     await program.parseAsync(argv, { from: 'user' })
     return typeof process.exitCode === 'number' ? process.exitCode : EXIT.ok

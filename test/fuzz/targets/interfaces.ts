@@ -32,8 +32,8 @@ const SOURCE = {
 const HASH = hashHex('a ledger')
 
 /** The real program with nothing behind its commands. */
-function makeProgram(): Command {
-  const program = createProgram()
+async function makeProgram(): Promise<Command> {
+  const program = await createProgram()
   const silence = (command: Command): void => {
     command.exitOverride().configureOutput({ writeOut: () => {}, writeErr: () => {}, outputError: () => {} })
     if (command.commands.length === 0) command.action(() => {})
@@ -152,7 +152,7 @@ export const interfaceTargets = [
         '--version'
       ].map(utf8),
       run: async (input) => {
-        await makeProgram().parseAsync(textOf(input).split('\0'), { from: 'user' })
+        await (await makeProgram()).parseAsync(textOf(input).split('\0'), { from: 'user' })
       }
     }),
     0.05

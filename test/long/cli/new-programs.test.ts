@@ -35,8 +35,10 @@ async function startContract(dir: string): Promise<string> {
   return execFileSync(contract.binary, contract.args, { cwd: dir, encoding: 'utf8' })
 }
 
+const program = await createProgram()
+
 function readExamples(): string[][] {
-  const command = createProgram().commands.find((each) => each.name() === 'new')
+  const command = program.commands.find((each) => each.name() === 'new')
   const help: string[] = []
   command?.configureOutput({ writeOut: (text) => void help.push(text) }).outputHelp()
   return [...help.join('').matchAll(/^ {2}hp-p2p new (.+)$/gm)].map(([, words = '']) => words.split(' '))

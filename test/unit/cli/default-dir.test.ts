@@ -7,13 +7,15 @@ import { createProgram } from '../../../src/cli/start/program.js'
 
 let base: string
 
+const { commands } = await createProgram()
+
 function makeNode(name: string): void {
   mkdirSync(join(base, name, 'cfg'), { recursive: true })
   writeFileSync(join(base, name, 'cfg', 'hp.cfg'), '{}')
 }
 
 /** Returns the arguments that the command's action would get. */
-function parse(line: string): string {
+async function parse(line: string): Promise<string> {
   let taken = ''
   const disarm = (command: Command): void => {
     command.configureOutput({ outputError: () => {} }).action(() => {
@@ -21,7 +23,7 @@ function parse(line: string): string {
     })
     command.commands.forEach(disarm)
   }
-  const program = createProgram()
+  const program = await createProgram()
   disarm(program)
   program.parse(line.split(' '), { from: 'user' })
   return taken
@@ -61,32 +63,31 @@ it.each([
   ['ledger show latest', 'latest one'],
   ['unl remove KEY --wait', 'one KEY'],
   ['config set roundtime 500', 'one roundtime 500']
-])('%s gets %s', (line, taken) => {
-  expect(parse(line)).toBe(taken)
+])('%s gets %s', async (line, taken) => {
+  expect(await parse(line)).toBe(taken)
 })
 
-it.each(['new', 'rekey', 'forget-votes', 'recover', 'backup one'])('%s takes no directory by itself', (line) => {
-  expect(() => parse(line)).toThrow(/missing required argument/)
+it.each(['new', 'rekey', 'forget-votes', 'recover', 'backup one'])('%s takes no directory by itself', async (line) => {
+  await expect(parse(line)).rejects.toThrow(/missing required argument/)
 })
 
-it('prefers the environment, then the working directory, and never chooses among several', () => {
+it('prefers the environment, then the working directory, and never chooses among several', async () => {
   makeNode('two')
-  expect(() => parse('status')).toThrow(/several are here \(one, two\)/)
+  await expect(parse('status')).rejects.toThrow(/several are here \(one, two\)/)
   makeNode('.')
-  expect(parse('status')).toBe('.')
+  expect(await parse('status')).toBe('.')
   vi.stubEnv('HP_P2P_DIR', '/srv/node')
-  expect([parse('status'), parse('new')]).toEqual(['/srv/node', '/srv/node'])
+  expect([await parse('status'), await parse('new')]).toEqual(['/srv/node', '/srv/node'])
 })
 
-it('names a node of `dev` in a project, but does not choose it', () => {
+it('names a node of `dev` in a project, but does not choose it', async () => {
   makeNode('.devnet/node1')
-  expect(parse('status')).toBe('one')
+  expect(await parse('status')).toBe('one')
   rmSync(join(base, 'one'), { recursive: true })
-  expect(() => parse('status')).toThrow(/is a project.* such as \.devnet\/node1/)
+  await expect(parse('status')).rejects.toThrow(/is a project.* such as \.devnet\/node1/)
 })
 
 it('help shows the directory as optional only where it has a default', () => {
-  const { commands } = createProgram()
   const helpOf = (name: string) => commands.find((each) => each.name() === name)?.helpInformation()
   expect(helpOf('peers')).toMatch(/^Usage: .*\[dir\]/)
   expect(helpOf('peers')).not.toContain('<dir>')

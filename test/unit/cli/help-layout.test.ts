@@ -3,15 +3,17 @@ import { expect, it } from 'vitest'
 import { COMMAND_GROUPS, OPTION_GROUPS } from '../../../src/cli/start/help-layout.js'
 import { createProgram } from '../../../src/cli/start/program.js'
 
+const program = await createProgram()
+
 function find(path: string): Command {
   const below = (parent: Command, name: string) => parent.commands.find((each) => each.name() === name) as Command
-  return path.split(' ').reduce(below, createProgram())
+  return path.split(' ').reduce(below, program)
 }
 
 const headingsOf = (help: string) => help.match(/^[A-Z].*:$/gm)
 
-it('lists every command once, in its group and on one line', () => {
-  const program = createProgram().configureOutput({ getOutHelpWidth: () => 80 })
+it('lists every command once, in its group and on one line', async () => {
+  const program = (await createProgram()).configureOutput({ getOutHelpWidth: () => 80 })
   const listed = Object.values(COMMAND_GROUPS).flatMap(Object.keys)
   expect(listed.toSorted()).toEqual([...program.commands.map((each) => each.name()), 'help'].sort())
   const help = program.helpInformation()

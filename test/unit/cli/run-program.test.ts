@@ -1,9 +1,11 @@
 import { expect, it } from 'vitest'
-import { createProgram } from '../../../src/cli/start/program.js'
-import { loadProgram, QUICK_COMMANDS } from '../../../src/cli/start/run-program.js'
+import { createProgram, MODULES } from '../../../src/cli/start/program.js'
 
-it.each([...QUICK_COMMANDS.keys()])('loads %s without the others, as the whole program has it', async (name) => {
-  const [quick, whole] = [await loadProgram(name), createProgram()].map(({ commands }) => ({
+const WHOLE = await createProgram()
+const FREQUENT = MODULES.flatMap(([, ...frequent]) => frequent)
+
+it.each(FREQUENT)('loads %s without the others, as the whole program has it', async (name) => {
+  const [quick, whole] = [await createProgram(name), WHOLE].map(({ commands }) => ({
     count: commands.length,
     help: commands.find((command) => command.name() === name)?.helpInformation()
   }))
