@@ -13,7 +13,7 @@ function describeKeys(): string {
 }
 
 function describeAdapterOptions(): string {
-  const docs = readPropertyDocs('adapters/options.ts', 'AdapterOptions')
+  const docs = readPropertyDocs('adapters/options.ts', 'OPTIONS')
   const rows = [...OPTION_ROWS]
     .filter(([, { isInternal }]) => !isInternal)
     .map(([name, row]) => [

@@ -1,11 +1,11 @@
 /**
- * The adapter's options. `AdapterOptions` says what each means, and its row of `OPTIONS` has all the rest: validation,
+ * The adapter's options. Each has a row in `OPTIONS`: its type, its validation,
  * the command line (arguments.ts) and the reference are derived from that table. A changed default needs a row in
  * src/cli/project/adapters/changed-defaults.ts.
  */
 import { DATA_PATHS_MAX, isDataPath } from './data.js'
 import { DEFAULT_DISPOSABLE, DISPOSABLE_MAX, isDisposableEntry } from './http/disposable.js'
-import { PORT_RULES, type PortRule } from './http/port-choice.js'
+import { PORT_RULES } from './http/port-choice.js'
 import { checkPatternIntent, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
 import { isLocalPath, LOCAL_PATHS_MAX } from './local.js'
 
@@ -24,108 +24,6 @@ export const START_FACTOR = 3
 /** The same with that time, which depends on the machine and its load. */
 export const BUSY_START_FACTOR = 12
 
-/** The comments become docs/reference/contract-json.md. */
-export interface AdapterOptions {
-  /**
-   * The seconds that one request may take. A server gets three times as long to start, and twelve times if it is
-   * computing. Keep 1.5 × `timeout` + 0.5 s below the network's `exectimeout`. With the default `exectimeout`, the
-   * commands therefore warn of a `timeout` above 19.
-   */
-  timeout: number
-  /**
-   * The most requests in one ledger. The last quarter is kept for users who have had no request in it. Nodes keep their
-   * proposals within the other three quarters, so further requests wait. One that still does not fit gets `not run`
-   * (status 503 from `http`, a `contract_error` from `stdio`), and can be sent again.
-   */
-  requests: number
-  /** With `"arguments"`, a message's first line holds further arguments. With `"stdin"`, the default, all of it is standard input. */
-  input?: 'stdin' | 'arguments'
-  /** What a user's arguments must begin with, as in `["list", "remote add"]`. It needs `"input": "arguments"`. */
-  subcommands?: string[]
-  /** With `true`, a text without a final line end gets one, as `bc` needs, and a text answer loses its last one. */
-  lines?: boolean
-  /**
-   * Adds the first 4 KiB of standard error to the answer, and the last words on both streams to the error of a command that
-   * fails. That text must be the same on all nodes.
-   */
-  stderr: boolean
-  /** With `false`, `stderr` never shows a failed command's standard output. */
-  stdout?: boolean
-  /**
-   * Keeps the servers for reads running when the state changes. `"sqlite"` is right for a server that caches no rows of its
-   * SQLite databases, and `true` for one that caches no files either.
-   */
-  keepreader?: boolean | 'sqlite'
-  /** The milliseconds by which a program has saved after its answer. Each ledger with requests waits that long, and for no later timer. */
-  linger?: number
-  /**
-   * With `false`, the server keeps running between ledgers. That is right if it has saved all when it has responded, or
-   * after `linger`.
-   */
-  shutdown: boolean
-  /**
-   * With `true`, the server sees every caller at 127.0.0.1, as behind a proxy on its own machine. That is right if it takes
-   * the caller from `X-Forwarded-For`, and grants nothing to that address. A server in Go, or a statically linked one, runs
-   * only with it.
-   */
-  localproxy?: boolean
-  /** With `false`, the program sees each machine's own clock and random bytes, in place of the agreed ones. */
-  world?: boolean
-  /**
-   * With `false`, files keep no modification times, and a server's responses lose `Last-Modified`. With `true`, they
-   * keep them even on nodes without the agreed world. `deploy` sets that if no validator lacks it.
-   */
-  times?: boolean
-  /** With `false`, libgcrypt and C++'s `random_device` get no agreed bytes. */
-  entropy?: boolean
-  /**
-   * The port at which the server takes requests, if it opens several. `PORT` then has this value. Without it, such a
-   * server starts only if the choice is clear.
-   */
-  port?: number
-  /**
-   * The paths at which GET and the other safe methods always go through a ledger, as in `["/logout", "/confirm/*"]`. Those
-   * after a `!` never do, as in `["/*", "!/static/*"]`.
-   */
-  writes?: string[]
-  /**
-   * The paths at which a POST runs as a GET does, as in `["/graphql", "/search/*"]`. It takes a ledger only if it turns out
-   * to write. The patterns are those of `writes`.
-   */
-  reads?: string[]
-  /**
-   * With `false`, nodes unpack a request's body in gzip, refuse other codings, and drop the body of a GET and headers with
-   * names such as `order_id`.
-   */
-  verbatim?: boolean
-  /**
-   * The MiB that a request's body may have if it exceeds a node's `pubmaxsize`. Every such body stays in the ledgers, even
-   * if the server refuses it, so anybody who can reach a node can fill the disks faster.
-   */
-  maxbody?: number
-  /**
-   * The files, folders and SQLite tables whose changes by a read are thrown away, as in `["state/tmp/", "table:hits"]`. It
-   * replaces the default, which is `["__pycache__/"]`, and is empty under `stdio`.
-   */
-  disposable?: string[]
-  /** With `false`, the commands do not compile a Python program's modules, so it does that at each start. */
-  bytecode?: boolean
-  /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. */
-  local?: string[]
-  /** With `false`, the program has no home folder. Otherwise its home is the state. */
-  home?: boolean
-  /** With `true`, installed packages find `data` and `local` from their own location too. Each node then copies them. */
-  copypackages?: boolean
-  /** The key `data` of contract.json. */
-  data?: string[]
-  /** `deploy` sets this when it replaces nothing but the adapter, or when the command names a new port. */
-  portrule?: PortRule
-  /** `check` sets this for the run in which it finds out what the program needs. */
-  survey?: boolean
-  /** `check` sets this to count the server's starts. */
-  announce?: boolean
-}
-
 /** With the option `announce`, the adapter prints this line before each start of a server. */
 export const ANNOUNCEMENT = '[adapter] The server starts.'
 
@@ -138,9 +36,9 @@ const READS_MAX = { patterns: 32, length: 240 }
 const SUBCOMMANDS_CHARS_MAX = 24 * 240
 
 /** The values that an option takes. */
-interface Kind {
+interface Kind<Value = unknown> {
   type: 'switch' | 'number' | 'word' | 'list'
-  accepts(value: unknown): boolean
+  accepts(value: unknown): value is Value
   /** Completes "NAME must". */
   must: string
   range?: [number, number]
@@ -154,24 +52,29 @@ export interface Option extends Kind {
   isInternal?: true
 }
 
-const SWITCH: Kind = { type: 'switch', accepts: (value) => typeof value === 'boolean', must: 'be true or false' }
+const SWITCH: Kind<boolean> = {
+  type: 'switch',
+  accepts: (value) => typeof value === 'boolean',
+  must: 'be true or false'
+}
 
-const between = (lowest: number, highest: number): Kind => ({
+const between = (lowest: number, highest: number): Kind<number> => ({
   type: 'number',
   range: [lowest, highest],
-  accepts: (value) => typeof value === 'number' && Number.isInteger(value) && value >= lowest && value <= highest,
+  accepts: (value): value is number =>
+    typeof value === 'number' && Number.isInteger(value) && value >= lowest && value <= highest,
   must: `be a whole number from ${lowest} to ${highest}`
 })
 
-const oneOf = (...words: string[]): Kind => ({
+const oneOf = <Word extends string>(...words: Word[]): Kind<NoInfer<Word>> => ({
   type: 'word',
-  accepts: (value) => words.some((word) => word === value),
+  accepts: (value): value is Word => words.some((word) => word === value),
   must: `be ${words.map((word) => `"${word}"`).join(' or ')}`
 })
 
-const listOf = (most: number, isEntry: (entry: unknown) => boolean, entries: string): Kind => ({
+const listOf = (most: number, isEntry: (entry: unknown) => boolean, entries: string): Kind<string[]> => ({
   type: 'list',
-  accepts: (value) => Array.isArray(value) && value.length <= most && value.every(isEntry),
+  accepts: (value): value is string[] => Array.isArray(value) && value.length <= most && value.every(isEntry),
   must: `list up to ${most} ${entries}`
 })
 
@@ -182,9 +85,9 @@ const DISPOSABLE = listOf(
 )
 
 const isSubcommand = (each: unknown) => typeof each === 'string' && /^\S+( \S+)*$/.test(each) && !/\p{C}/u.test(each)
-const SUBCOMMANDS: Kind = {
+const SUBCOMMANDS: Kind<string[]> = {
   type: 'list',
-  accepts: (value) =>
+  accepts: (value): value is string[] =>
     Array.isArray(value) &&
     value.length > 0 &&
     value.every(isSubcommand) &&
@@ -192,34 +95,94 @@ const SUBCOMMANDS: Kind = {
   must: `list one or more, such as ["list", "remote add"], in up to ${SUBCOMMANDS_CHARS_MAX} characters`
 }
 
+/** The comments become docs/reference/contract-json.md. */
 export const OPTIONS = {
+  /**
+   * The seconds that one request may take. A server gets three times as long to start, and twelve times if it is
+   * computing. Keep 1.5 × `timeout` + 0.5 s below the network's `exectimeout`. With the default `exectimeout`, the
+   * commands therefore warn of a `timeout` above 19.
+   */
   timeout: { ...between(1, 3600), default: 5 },
+  /**
+   * The most requests in one ledger. The last quarter is kept for users who have had no request in it. Nodes keep their
+   * proposals within the other three quarters, so further requests wait. One that still does not fit gets `not run`
+   * (status 503 from `http`, a `contract_error` from `stdio`), and can be sent again.
+   */
   requests: { ...between(1, 65_536), default: 1024 },
+  /** The milliseconds by which a program has saved after its answer. Each ledger with requests waits that long, and for no later timer. */
   linger: between(0, LINGER_MS_MAX),
+  /**
+   * The port at which the server takes requests, if it opens several. `PORT` then has this value. Without it, such a
+   * server starts only if the choice is clear.
+   */
   port: { ...between(1, 65_535), adapter: 'http' },
+  /**
+   * The MiB that a request's body may have if it exceeds a node's `pubmaxsize`. Every such body stays in the ledgers, even
+   * if the server refuses it, so anybody who can reach a node can fill the disks faster.
+   */
   maxbody: { ...between(1, MAXBODY_MAX), adapter: 'http' },
+  /**
+   * Adds the first 4 KiB of standard error to the answer, and the last words on both streams to the error of a command that
+   * fails. That text must be the same on all nodes.
+   */
   stderr: { ...SWITCH, adapter: 'stdio', default: false },
+  /** With `false`, `stderr` never shows a failed command's standard output. */
   stdout: { ...SWITCH, adapter: 'stdio' },
+  /**
+   * Keeps the servers for reads running when the state changes. `"sqlite"` is right for a server that caches no rows of its
+   * SQLite databases, and `true` for one that caches no files either.
+   */
   keepreader: {
     ...SWITCH,
-    accepts: (value) => SWITCH.accepts(value) || value === 'sqlite',
+    accepts: (value): value is boolean | 'sqlite' => SWITCH.accepts(value) || value === 'sqlite',
     must: 'be true, false or "sqlite"',
     adapter: 'http'
   },
+  /**
+   * With `false`, the server keeps running between ledgers. That is right if it has saved all when it has responded, or
+   * after `linger`.
+   */
   shutdown: { ...SWITCH, adapter: 'http', default: true },
+  /**
+   * With `true`, the server sees every caller at 127.0.0.1, as behind a proxy on its own machine. That is right if it takes
+   * the caller from `X-Forwarded-For`, and grants nothing to that address. A server in Go, or a statically linked one, runs
+   * only with it.
+   */
   localproxy: { ...SWITCH, adapter: 'http' },
+  /** With `false`, the program sees each machine's own clock and random bytes, in place of the agreed ones. */
   world: SWITCH,
+  /**
+   * With `false`, files keep no modification times, and a server's responses lose `Last-Modified`. With `true`, they
+   * keep them even on nodes without the agreed world. `deploy` sets that if no validator lacks it.
+   */
   times: SWITCH,
+  /** With `false`, libgcrypt and C++'s `random_device` get no agreed bytes. */
   entropy: { ...SWITCH, adapter: 'http', default: true },
+  /** With `false`, the commands do not compile a Python program's modules, so it does that at each start. */
   bytecode: SWITCH,
+  /** With `false`, the program has no home folder. Otherwise its home is the state. */
   home: SWITCH,
+  /** With `true`, installed packages find `data` and `local` from their own location too. Each node then copies them. */
   copypackages: SWITCH,
+  /**
+   * With `false`, nodes unpack a request's body in gzip, refuse other codings, and drop the body of a GET and headers with
+   * names such as `order_id`.
+   */
   verbatim: { ...SWITCH, adapter: 'http' },
+  /** With `true`, a text without a final line end gets one, as `bc` needs, and a text answer loses its last one. */
   lines: { ...SWITCH, adapter: 'stdio' },
+  /**
+   * The paths at which GET and the other safe methods always go through a ledger, as in `["/logout", "/confirm/*"]`. Those
+   * after a `!` never do, as in `["/*", "!/static/*"]`.
+   */
   writes: {
     ...listOf(WRITING_PATHS_MAX, isPathPattern, 'paths as a URL spells them, such as ["/logout", "/confirm/*"]'),
     adapter: 'http'
   },
+  /**
+   * The paths at which a POST runs as a GET does, as in `["/graphql", "/search/*"]`. It takes a ledger only if it turns out
+   * to write. The patterns are those of `writes`.
+   */
   reads: {
     ...listOf(
       READS_MAX.patterns,
@@ -228,19 +191,33 @@ export const OPTIONS = {
     ),
     adapter: 'http'
   },
+  /**
+   * The files, folders and SQLite tables whose changes by a read are thrown away, as in `["state/tmp/", "table:hits"]`. It
+   * replaces the default, which is `["__pycache__/"]`, and is empty under `stdio`.
+   */
   disposable: DISPOSABLE,
+  /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. */
   local: listOf(
     LOCAL_PATHS_MAX,
     isLocalPath,
     'files or folders without patterns, such as ["state/server.pid", "bin/log/"]'
   ),
+  /** With `"arguments"`, a message's first line holds further arguments. With `"stdin"`, the default, all of it is standard input. */
   input: { ...oneOf('stdin', 'arguments'), adapter: 'stdio' },
+  /** What a user's arguments must begin with, as in `["list", "remote add"]`. It needs `"input": "arguments"`. */
   subcommands: { ...SUBCOMMANDS, adapter: 'stdio' },
+  /** The key `data` of contract.json. */
   data: { ...listOf(DATA_PATHS_MAX, (path) => isDataPath(String(path)), 'paths in bin/'), isInternal: true },
+  /** `deploy` sets this when it replaces nothing but the adapter, or when the command names a new port. */
   portrule: { ...oneOf(...PORT_RULES), adapter: 'http', isInternal: true },
+  /** `check` sets this for the run in which it finds out what the program needs. */
   survey: { ...SWITCH, isInternal: true },
+  /** `check` sets this to count the server's starts. */
   announce: { ...SWITCH, isInternal: true }
-} satisfies Record<keyof AdapterOptions, Option>
+} satisfies Record<string, Option>
+
+type Values = { [Key in keyof typeof OPTIONS]: (typeof OPTIONS)[Key] extends Kind<infer Value> ? Value : never }
+export type AdapterOptions = Partial<Values> & Pick<Values, 'timeout' | 'requests' | 'stderr' | 'shutdown'>
 
 /** The table, for keys that come from outside. */
 export const OPTION_ROWS: ReadonlyMap<string, Option> = new Map(Object.entries(OPTIONS))

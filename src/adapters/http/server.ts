@@ -22,7 +22,7 @@ import {
   type Thread,
   withDescendants
 } from '../machine.js'
-import { ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.js'
+import { type AdapterOptions, ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.js'
 import { NOT_FOUND, signalQuietly, startProgram, warnOperator } from '../program.js'
 import { awaitEnd, endProcesses, Quiet } from '../quiet.js'
 import { HAS_HELPERS, writeHelper } from '../stdio/run-folders.js'
@@ -61,20 +61,13 @@ export class StartFailure extends Error {}
 /** A further server has ignored its free port, or has ended as it would if it found its usual one taken. */
 export class PortClash extends StartFailure {}
 
-interface ServerOptions {
+type OwnOptions = 'port' | 'portrule' | 'home' | 'entropy' | 'localproxy' | 'survey' | 'announce'
+
+interface ServerOptions extends Pick<AdapterOptions, OwnOptions> {
   /** The private copy of bin/ from which the server runs (../mirror.ts), if there is one. */
   bin?: string | undefined
-  /** The option `port`. */
-  port?: number | undefined
   /** The only TCP port that this server may open, because another one runs beside it (shared-loopback.ts). */
   freePort?: number | undefined
-  portrule?: PortRule | undefined
-  home?: boolean | undefined
-  entropy?: boolean | undefined
-  localproxy?: boolean | undefined
-  /** True in the profiling run of `hp-p2p check` (../profile.ts), which only reports the ports, and so takes any. */
-  survey?: boolean | undefined
-  announce?: boolean | undefined
   /** It serves reads, which can leave a request to a ledger. So none of its threads is ever excused from being quiet. */
   isReader?: boolean
 }
@@ -123,6 +116,7 @@ export class WebServer {
     this.#quiet = new Quiet(() => this.pids(), !this.#isReader)
     this.#namedPort = port
     this.#freePort = freePort
+    // The profiling run of `hp-p2p check` (../profile.ts) only reports the ports, and so takes any.
     this.#rule = options.portrule ?? (options.survey ? 'lowest' : undefined)
     this.likelyPorts = [...new Set([usualPort, PORT]), ...findNamedPorts(words)]
     const env = {
