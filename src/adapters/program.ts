@@ -87,12 +87,7 @@ const NOWHERE = '/nonexistent'
  * The state is the program's home, so that what it keeps there is replicated. Caches and sockets must stay out of the
  * state. They get a place that lasts for one run of the server or the command.
  */
-function homeVariables({
-  stateDir,
-  home,
-  scratch,
-  runFolder
-}: Pick<Start, 'stateDir' | 'home' | 'scratch' | 'runFolder'>) {
+function homeVariables({ stateDir, home, scratch, runFolder }: Start) {
   if (home === false && runFolder === undefined) return { HOME: NOWHERE }
   const HOME = home === false ? NOWHERE : resolve(stateDir)
   const cache = `${scratch ?? runFolder ?? NOWHERE}/cache`
@@ -101,23 +96,8 @@ function homeVariables({
   return { HOME, XDG_CACHE_HOME: cache, npm_config_cache: `${cache}/npm`, ...ofServer }
 }
 
-export function startProgram(
-  words: readonly string[],
-  {
-    stateDir,
-    bin: mirror,
-    env,
-    home,
-    scratch,
-    runFolder,
-    args = [],
-    guard,
-    preload,
-    library,
-    cpuSeconds,
-    ...options
-  }: Start
-): ChildProcess {
+export function startProgram(words: readonly string[], start: Start): ChildProcess {
+  const { stateDir, bin: mirror, env, runFolder, args = [], guard, preload, library, cpuSeconds } = start
   const bin = mirror ?? findBin(stateDir)
   const limits = [memoryKib && `ulimit -d ${memoryKib}`, cpuSeconds && `ulimit -t ${cpuSeconds} 2>/dev/null`]
   // pip installs a project's packages into bin/.
@@ -135,13 +115,14 @@ export function startProgram(
   // A project's `env` may replace these.
   const folders = runFolder && { TMPDIR: `${runFolder}/tmp`, XDG_RUNTIME_DIR: `${runFolder}/runtime` }
   return spawn(file, rest, {
-    ...options,
+    stdio: start.stdio,
+    detached: start.detached,
     cwd: stateDir,
     env: {
       ...folders,
       ...base,
       ...(guard && { PWD: undefined }),
-      ...homeVariables({ stateDir, home, scratch, runFolder }),
+      ...homeVariables(start),
       ...agreed.env,
       ...env,
       ...paths,

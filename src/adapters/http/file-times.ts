@@ -24,6 +24,7 @@ import { followStateClock, nextFileTime, reachFileTime, timeAfterWrites } from '
 import { type Entries, listEntries } from '../files.js'
 import { listMappedPaths, orElse } from '../machine.js'
 import { parentOf } from '../mirror-plan.js'
+import { asStart } from '../program.js'
 import { journalModeOf } from '../wal.js'
 import { type RealFile, world } from '../world.js'
 import { clampTime, hasTime, keyOf, setTime, TimeRecord, toSettable } from './time-record.js'
@@ -86,12 +87,14 @@ export class FileTimes {
     private readonly isOfCommand = false
   ) {}
 
-  get isLoaded(): boolean {
-    return this.#record !== undefined || running.facts?.timems === undefined
-  }
-
   get areKept(): boolean {
     return Boolean(this.#record)
+  }
+
+  /** Like `beginLedger`. The first call lists the whole state, which no request should be charged for. */
+  beginUncharged(isDeploy: boolean): Promise<void> {
+    const isLoaded = this.#record !== undefined || running.facts?.timems === undefined
+    return isLoaded ? this.beginLedger(isDeploy) : asStart(() => this.beginLedger(isDeploy))
   }
 
   /** Call this before the server gets to run in a ledger, or before a restart. Further calls do nothing. */

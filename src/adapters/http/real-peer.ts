@@ -4,30 +4,26 @@
  *
  * The sandbox could own a remote address, but then nodes of different releases would show a server different callers.
  */
-import { closeSync, openSync, readFileSync, readSync } from 'node:fs'
+import { readFileSync, readSync } from 'node:fs'
+import { withFile } from '../file-blocks.js'
 import { orElse } from '../machine.js'
 
 export const SEES_LOOPBACK =
   'the server is written in Go, is linked statically or ignores LD_PRELOAD, so it would take every caller for a local one. Turn off whatever it grants to 127.0.0.1, and set "localproxy": true in "adapteroptions" of contract.json'
 
 /** Go makes its own system calls, even if it is linked dynamically. The offsets are those of a 64-bit ELF file. */
-function isGo(path: string): boolean {
-  const fd = openSync(path, 'r')
+function isGo(fd: number): boolean {
   const read = (position: bigint, length: number): Buffer => {
     const bytes = Buffer.alloc(length)
     readSync(fd, bytes, 0, length, position)
     return bytes
   }
-  try {
-    const header = read(0n, 64)
-    const sectionNames = read(header.readBigUInt64LE(40) + 64n * BigInt(header.readUInt16LE(62)), 64)
-    return read(sectionNames.readBigUInt64LE(24), sectionNames.readUInt16LE(32)).includes('.go.buildinfo\0')
-  } finally {
-    closeSync(fd)
-  }
+  const header = read(0n, 64)
+  const sectionNames = read(header.readBigUInt64LE(40) + 64n * BigInt(header.readUInt16LE(62)), 64)
+  return read(sectionNames.readBigUInt64LE(24), sectionNames.readUInt16LE(32)).includes('.go.buildinfo\0')
 }
 
 /** @param library the path of src/contract/native/peer, if it is preloaded */
 export const seesRealPeer = (pid: number, library: string | undefined): boolean =>
-  orElse(() => isGo(`/proc/${pid}/exe`), false) ||
+  orElse(() => withFile(`/proc/${pid}/exe`, 'r', isGo), false) ||
   (library !== undefined && !orElse(() => readFileSync(`/proc/${pid}/maps`, 'latin1'), '').includes(library))

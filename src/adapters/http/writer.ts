@@ -142,7 +142,7 @@ export class LedgerServer {
 
   /** Starts the server without a request. Many servers migrate their data then, and one that cannot must fail its trial. */
   async prove(): Promise<void> {
-    await this.#beginTimes()
+    await this.#times.beginUncharged(this.isOnTrial)
     const server = this.#server ?? (await this.#start())
     if (typeof server === 'string') failLedger(server)
   }
@@ -164,7 +164,7 @@ export class LedgerServer {
   }
 
   async endIdleLedger(): Promise<void> {
-    await this.#beginTimes()
+    await this.#times.beginUncharged(this.isOnTrial)
     this.#times.saveFirst()
     if (this.#server === null) this.#mirror.buildAhead()
     else this.#local.remove()
@@ -278,14 +278,8 @@ export class LedgerServer {
 
   /** Further calls in a ledger do nothing. */
   async #beginLedger(): Promise<void> {
-    await this.#beginTimes()
+    await this.#times.beginUncharged(this.isOnTrial)
     await this.#wake()
-  }
-
-  /** The first call lists the whole state, which no request should be charged for. */
-  #beginTimes(): Promise<void> {
-    const begin = () => this.#times.beginLedger(this.isOnTrial)
-    return this.#times.isLoaded ? begin() : asStart(begin)
   }
 
   /** A server that has stayed was paused since the last ledger. This lets its due timers run. */

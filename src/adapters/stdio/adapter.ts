@@ -79,7 +79,7 @@ export class StdioAdapter {
     const refusal = this.#budget?.admit(user) ?? null
     if (refusal !== null) throw new Refusal(refusal)
     const line = this.#parse(request.bytes)
-    if (!readOnly) await this.#beginTimes()
+    if (!readOnly) await this.#times.beginUncharged(this.#isOnTrial)
     if (followsRun) await despiteModes(this.#stateDir, () => findDatabases(this.#stateDir).logged.forEach(checkpoint))
     const number = String(this.#budget?.requests ?? 0)
     const mirror = this.#openMirror(readOnly)
@@ -132,7 +132,7 @@ export class StdioAdapter {
   async endLedger(): Promise<void> {
     const missing = this.#isOnTrial ? findMissing(this.#words, this.#stateDir) : null
     if (missing !== null) failLedger(`${missing} is not installed, or cannot be started`)
-    await this.#beginTimes()
+    await this.#times.beginUncharged(this.#isOnTrial)
     const isDeploy = this.#isOnTrial
     this.#isOnTrial = false
     if (this.#budget === null) {
@@ -156,12 +156,6 @@ export class StdioAdapter {
     for (const socket of findBelow(this.#stateDir, (entry) => entry.isSocket())) rmSync(socket)
     const mirror = this.#openMirror(false)
     saveProfile(this.#stateDir, { beside: mirror.survey(), sharesPackages: mirror.sharesPackages })
-  }
-
-  /** The first call lists the whole state, which no request should be charged for. */
-  #beginTimes(): Promise<void> {
-    const begin = () => this.#times.beginLedger(this.#isOnTrial)
-    return this.#times.isLoaded ? begin() : asStart(begin)
   }
 
   /** Gives the coming run's writes a time of their own. Returns the real time from which they count, if times are kept. */
