@@ -2,60 +2,43 @@
  * The limits that protect a node from its users, with their defaults: on connections and on reads.
  */
 
-/**
- * What users may ask of one node. Every number is whole, from 1 to 2^31 - 1 (`totalBufferedBytes`: to 2^53 - 1). The
- * comments become docs/reference/user-limits.md.
- */
-export interface UserLimits {
+/** What users may ask of one node. Every number is whole, from 1 to 2^31 - 1 (`totalBufferedBytes`: to 2^53 - 1). */
+export const DEFAULT_USER_LIMITS = {
   /** Bytes of one message. */
-  messageBytes: number
+  messageBytes: 1024 * 1024,
   /**
    * Inputs of one user in a minute, over all connections. They may come in one burst. Beyond the limit, the node takes
    * the input, and pauses reading until the rate is kept again.
    */
-  messagesPerMinute: number
+  messagesPerMinute: 600,
   /** Connections in all, those in their handshake included. */
-  connections: number
+  connections: 10_000,
   /** Connections from one IPv4 address or one IPv6 /64 network. */
-  connectionsPerAddress: number
+  connectionsPerAddress: 2_048,
   /** New connections in a second. A burst may reach the limit on connections, so that all users can reconnect together. */
-  connectionsPerSecond: number
+  connectionsPerSecond: 250,
   /** New connections in a second from one address. A burst may reach the limit on its connections. */
-  addressConnectionsPerSecond: number
+  addressConnectionsPerSecond: 50,
   /** Connections with one user's key. */
-  connectionsPerUser: number
+  connectionsPerUser: 64,
   /** Connections that have not answered the challenge. A further connection evicts the oldest. */
-  pendingHandshakes: number
+  pendingHandshakes: 1_024,
   /** Milliseconds to answer the challenge, and also for the HTTP upgrade and for the TLS handshake. */
-  handshakeMs: number
+  handshakeMs: 15_000,
   /** Bytes that may wait for a slow reader. One larger message still goes out when nothing else waits. */
-  bufferedBytes: number
+  bufferedBytes: 32 * 1024 * 1024,
   /**
    * Unsent bytes and incomplete messages of all connections. Beyond the limit, the node closes the largest holders at
    * the address that holds most.
    */
-  totalBufferedBytes: number
-  /** Milliseconds between two pings. A connection that is silent for two of them is dead. */
-  pingMs: number
-  /** Milliseconds for the closing handshake. The node then cuts the connection, and the client sees the code 1006. */
-  closeMs: number
-}
-
-export const DEFAULT_USER_LIMITS: Readonly<UserLimits> = {
-  messageBytes: 1024 * 1024,
-  messagesPerMinute: 600,
-  connections: 10_000,
-  connectionsPerAddress: 2_048,
-  connectionsPerSecond: 250,
-  addressConnectionsPerSecond: 50,
-  connectionsPerUser: 64,
-  pendingHandshakes: 1_024,
-  handshakeMs: 15_000,
-  bufferedBytes: 32 * 1024 * 1024,
   totalBufferedBytes: 256 * 1024 * 1024,
+  /** Milliseconds between two pings. A connection that is silent for two of them is dead. */
   pingMs: 15_000,
+  /** Milliseconds for the closing handshake. The node then cuts the connection, and the client sees the code 1006. */
   closeMs: 2_000
 }
+
+export type UserLimits = typeof DEFAULT_USER_LIMITS
 
 /** `pubmaxsize` of a new hp.cfg. A photo fits, and leaves room for others in a ledger of the default size. */
 export const NEW_MESSAGE_BYTES = 6 * 1024 * 1024
