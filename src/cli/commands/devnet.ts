@@ -118,14 +118,12 @@ async function playSample(cluster: Cluster, options: DevnetOptions): Promise<voi
   session.conclude()
 }
 
-async function talk(cluster: Cluster, output: ContractOutput): Promise<void> {
+async function talk(cluster: Cluster): Promise<void> {
   const client = await connect(cluster, true)
   printNote('Type a line to send it to the contract; Ctrl-C or Ctrl-D stops the network.')
   const { prompt } = openInteractiveSession(client, lineEndOf(cluster))
-  output.show = prompt.show
   cluster.show = prompt.show
   await Promise.race([prompt.ended, cluster.waitForInterrupt()])
-  output.show = printNote
   cluster.show = printNote
   prompt.close()
   if (!cluster.signal.aborted) cluster.interrupt()
@@ -151,7 +149,7 @@ function hasPipedInput(): boolean {
   return info !== null && (info.isFIFO() || info.isFile() || info.isSocket())
 }
 
-async function serve(cluster: Cluster, output: ContractOutput, options: DevnetOptions): Promise<void> {
+async function serve(cluster: Cluster, options: DevnetOptions): Promise<void> {
   if (options.once) return playSample(cluster, options)
   if (options.json) printValue(describeNetwork(cluster))
   if (options.json) return cluster.waitForInterrupt()
@@ -159,7 +157,7 @@ async function serve(cluster: Cluster, output: ContractOutput, options: DevnetOp
   const { network } = cluster
   const hasPage = hasInstalledPage(network.nodeDirs[0] as string)
   for (const line of describeHttp(network, hasPage, await settingsOf(network))) printLine(line)
-  return process.stdin.isTTY === true ? talk(cluster, output) : cluster.waitForInterrupt()
+  return process.stdin.isTTY === true ? talk(cluster) : cluster.waitForInterrupt()
 }
 
 function parseLogs(text: string): Logs {
@@ -185,7 +183,7 @@ function runDevnet(options: DevnetOptions): Promise<void> {
 }
 
 async function runIn(dir: string, options: DevnetOptions): Promise<void> {
-  const { nodes, contract, basePort } = options
+  const { contract } = options
   if (contract === undefined && (options.adapter ?? options.binargs) !== undefined)
     throw usageError('--adapter and --binargs need --contract with the program')
   if (contract === undefined && options.adapterOption !== undefined)
@@ -193,15 +191,7 @@ async function runIn(dir: string, options: DevnetOptions): Promise<void> {
   if (options.interface === 'hotpocket' && isAdapter(options.adapter))
     throw usageError('an adapter has the interface fdlist: leave out --interface')
   const network = await untilSignal(async (signal) => {
-    const opened = await openNetwork({
-      dir,
-      nodes,
-      contract,
-      basePort,
-      flags: options,
-      interface: options.interface,
-      signal
-    })
+    const opened = await openNetwork({ ...options, dir, flags: options, signal })
     signal.throwIfAborted()
     return opened
   })
@@ -212,9 +202,9 @@ async function runIn(dir: string, options: DevnetOptions): Promise<void> {
   if (!options.json) printLine(`${what}${kept}\ncontract ${network.contract}${about}`)
   if (network.note !== null) printNote(network.note)
   const adapter = adapterOf(await settingsOf(network))
-  const output = new ContractOutput(chooseLogs(network, options, adapter !== undefined), printNote)
+  const output = new ContractOutput(chooseLogs(network, options, adapter !== undefined), (line) => cluster.show(line))
   const cluster = new Cluster(network)
-  await runCluster(cluster, options, () => serve(cluster, output, options)).finally(() => output.stop())
+  await runCluster(cluster, options, () => serve(cluster, options)).finally(() => output.stop())
 }
 
 export function addDevnetCommand(program: Command): void {

@@ -85,8 +85,7 @@ class FollowedLog {
 
 /** Shows what contracts print from now on, in ledgers and in reads. Each line names its node, and is safe for a terminal. */
 export class ContractOutput {
-  /** A prompt replaces this, so that lines appear above it. */
-  show: (line: string) => void
+  readonly #show: (line: string) => void
   readonly #nodeDirs: readonly string[]
   readonly #logs = new Map<string, FollowedLog>()
   readonly #timer: NodeJS.Timeout
@@ -94,7 +93,7 @@ export class ContractOutput {
 
   constructor(nodeDirs: readonly string[], show: (line: string) => void) {
     this.#nodeDirs = nodeDirs
-    this.show = show
+    this.#show = show
     this.#poll(true)
     this.#timer = setInterval(() => this.#poll(false), POLL_MS).unref()
   }
@@ -119,7 +118,7 @@ export class ContractOutput {
     const show = (line: string): void => {
       if (this.#shownWarnings.has(line)) return
       if (STANDING_WARNING.test(line)) this.#shownWarnings.add(line)
-      this.show(`${label} | ${printable(line.replace(COLOURS, ''))}`)
+      this.#show(`${label} | ${printable(line.replace(COLOURS, ''))}`)
     }
     for (const path of LOGS.map((name) => join(folder, name))) {
       try {

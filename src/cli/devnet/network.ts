@@ -54,14 +54,14 @@ export type ContractInterface = 'fdlist' | 'hotpocket'
 
 export interface NetworkOptions {
   dir: string
-  nodes: number | undefined
-  contract: string | undefined
+  nodes?: number
+  contract?: string
   flags?: AdapterFlags & ConfirmOptions
   /**
    * Replaces `contract` for a new network. An existing network keeps its program, and only gets this one's permissions.
    */
   prepared?: Contract
-  basePort: number | undefined
+  basePort?: number
   /**
    * Makes the last of several new nodes a "cold" node, which restarts a resident program for each ledger. A program
    * that relies on its memory then gives other results there. The other nodes check their reads (`checkreads`).

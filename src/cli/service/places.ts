@@ -15,17 +15,10 @@ const HIDDEN = ['/home', '/root', '/run/user', '/tmp', '/var/tmp']
 
 export const isHidden = (path: string): boolean => HIDDEN.some((folder) => isWithin(path, folder))
 
-export interface Service {
-  name: string
-  dir: string
-  backups: string
-  unit: string
-  backupUnit: string
-  timer: string
-}
+export type Service = ReturnType<typeof serviceOf>
 
 /** A service has the name of its node's directory. That name needs no escaping in a unit, a Caddyfile or a shell. */
-export function serviceOf(dir: string): Service {
+export function serviceOf(dir: string) {
   const name = basename(resolve(dir))
   if (!/^[a-z0-9][\w.-]{0,63}$/i.test(name))
     throw usageError(

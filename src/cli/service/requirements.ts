@@ -7,7 +7,7 @@ import { findInPath } from '../../base/util/executable.js'
 import { ifThere } from '../../base/util/files.js'
 import { isWithin } from '../../base/util/is-within.js'
 import { shellWord } from '../../base/util/shell-word.js'
-import { contractPaths, type NodeConfig, readNotedVariables } from '../../config/index.js'
+import { contractPaths, listPorts, type NodeConfig, readNotedVariables } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { isHidden, NODES, type Service } from './places.js'
 import { runTool } from './tools.js'
@@ -57,11 +57,9 @@ export async function requireVisiblePaths(dir: string, settings: Record<string, 
   }
 }
 
-export async function requireUnprivilegedPorts({ network, users, admin }: NodeConfig): Promise<void> {
+export async function requireUnprivilegedPorts(config: NodeConfig): Promise<void> {
   const first = Number((await ifThere(readFile('/proc/sys/net/ipv4/ip_unprivileged_port_start', 'utf8'))) ?? 1024)
-  const low = [network.wsPort, network.tcpPort, users.port, users.hpPort, admin?.port].find(
-    (port) => port && port < first
-  )
+  const low = listPorts(config).find(({ port }) => port < first)?.port
   if (low)
     throw new CliError(`a service may not open port ${low}: choose one from ${first} on in hp.cfg; --domain serves 443`)
 }

@@ -42,7 +42,7 @@ export function countSteps(subject: Subject, rounds = ROUNDS): number {
 export async function checkContract(
   subject: Subject,
   inputs: readonly Uint8Array[],
-  { isHotPocket, ...run }: CheckRun & { isHotPocket: boolean }
+  { isHotPocket, ...run }: CheckRun & { isHotPocket?: boolean }
 ): Promise<CheckReport> {
   const { rounds = ROUNDS, workDir, signal, progress } = run
   const labOf = (round: number) => new Lab(subject, workDir, round, signal, progress)

@@ -5,56 +5,40 @@
 import type { Cause } from '../../../storage/compare/index.js'
 
 /** Everything around a contract that may differ between two nodes. */
-export interface World {
+export const FIRST_WORLD = {
   /** Decides all random bytes that the kernel hands out. */
-  seed: number
-  /** How far the wall clock is from the ledger's time. */
-  clockOffsetMs: number
-  /** The wall clock stands still for this long in each execution, so that a run can be repeated exactly. */
-  frozenMs: number
-  movesAddresses: boolean
-  /** Process ids that are used up before the contract starts. */
-  sparePids: number
-  /** The number in the host name. */
-  host: number
-  /** Chooses one of two sets of inode numbers and times for new files. */
-  fileVariant: 0 | 1
-  reversesEntries: boolean
-  shiftsDescriptors: boolean
-  /** Null leaves the node's usual environment. */
-  locale: string | null
-  timeZone: string | null
-  processors: number
-  /** The name of the node directory. */
-  folder: string
-  /** Which validator runs the contract. */
-  node: 0 | 1
-  /** A node that has copied its state from peers lacks the files that the contract left beside it. */
-  losesPrivateFiles: boolean
-  /** A resident program restarts for each ledger. */
-  isCold: boolean
-  /** Nothing is simulated. Only then does the runner shut an adapter down gracefully. */
-  isPlain?: boolean
-}
-
-export const FIRST_WORLD: World = {
   seed: 0,
+  /** How far the wall clock is from the ledger's time. */
   clockOffsetMs: 137,
+  /** The wall clock stands still for this long in each execution, so that a run can be repeated exactly. */
   frozenMs: 0,
   movesAddresses: false,
+  /** Process ids that are used up before the contract starts. */
   sparePids: 0,
+  /** The number in the host name. */
   host: 1,
-  fileVariant: 0,
+  /** Chooses one of two sets of inode numbers and times for new files. */
+  fileVariant: 0 as 0 | 1,
   reversesEntries: false,
   shiftsDescriptors: false,
-  locale: null,
-  timeZone: null,
+  /** Null leaves the node's usual environment. */
+  locale: null as string | null,
+  timeZone: null as string | null,
   // Go has a random generator for each thread, and rarely changes threads on one processor.
   processors: 1,
+  /** The name of the node directory. */
   folder: 'one',
-  node: 0,
+  /** Which validator runs the contract. */
+  node: 0 as 0 | 1,
+  /** A node that has copied its state from peers lacks the files that the contract left beside it. */
   losesPrivateFiles: false,
+  /** A resident program restarts for each ledger. */
   isCold: false
+}
+
+export type World = typeof FIRST_WORLD & {
+  /** Nothing is simulated. Only then does the runner shut an adapter down gracefully. */
+  isPlain?: boolean
 }
 
 /** Nearly every field of a date differs across this span, from the year to the millisecond. */

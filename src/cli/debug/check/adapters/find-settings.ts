@@ -122,7 +122,7 @@ export class SettingsSearch {
     for (;;) {
       // Further rounds would show nothing new of a program that cannot keep its data.
       const rounds = this.#unmet.length > 0 ? 1 : this.run.rounds
-      const report = await checkContract(this.subject, this.inputs, { ...this.run, rounds, isHotPocket: false })
+      const report = await checkContract(this.subject, this.inputs, { ...this.run, rounds })
       if (showsLoss(report) && (await this.#takeBack())) {
         profiled = await this.#settle()
         continue
@@ -149,7 +149,7 @@ export class SettingsSearch {
       if (typeof subject === 'string') continue
       const candidate = candidateOf(needs, subject)
       const tried = { ...candidate.subject, kept: [...this.#kept, ...this.#databaseLogs, entry] }
-      if (!isWhole(await checkContract(tried, this.inputs, { ...this.run, rounds: 1, isHotPocket: false }))) continue
+      if (!isWhole(await checkContract(tried, this.inputs, { ...this.run, rounds: 1 }))) continue
       this.#kept.push(entry)
       this.#notes.add(`${entry} is named like a log or a cache, but later answers depend on it, so it must be kept`)
       this.#accept(candidate)
@@ -269,10 +269,7 @@ export class SettingsSearch {
     const options = Object.assign({}, ...speedUps.map(({ options }) => options))
     // Only `shutdown` changes how ledgers run, and so whether nodes agree.
     if (options.shutdown === undefined) return speedUps
-    const report = await checkContract(withOptions(this.subject, options), this.inputs, {
-      ...this.run,
-      isHotPocket: false
-    })
+    const report = await checkContract(withOptions(this.subject, options), this.inputs, this.run)
     if (report.ok) return speedUps
     this.#notes.add(`${JSON.stringify(options)} is not proposed, because the check fails with it`)
     return []

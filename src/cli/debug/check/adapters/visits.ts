@@ -219,26 +219,22 @@ export class Visits {
     return { at, call, expected, found, missing, isNumeric }
   }
 
-  /** Makes one visit to a new node, and returns the answer to each call. */
-  async play(way: Way): Promise<Answer[]> {
-    return await this.#play(way, false)
-  }
-
   /**
    * Makes the visit that comes before all other experiments. Reads see the real time, so their visit cannot take its times
    * from another. Returns null as soon as the server fails, which the comparison of two machines then reports.
    */
   async playFirst(way: Way): Promise<Answer[] | null> {
-    const answers = await this.#play(way, true)
+    const answers = await this.play(way, true)
     return answers.length === this.calls.length ? answers : null
   }
 
-  #play(way: Way, isFirst: boolean): Promise<Answer[]> {
+  /** Makes one visit to a new node, and returns the answer to each call. */
+  async play(way: Way, isFirst = false): Promise<Answer[]> {
     const { restartsAt = [], options = {}, discards, variant = 0, lastAt = this.calls.length - 1 } = way
     const lab = this.lab.for(withOptions(this.lab.subject, options))
     lab.progress.begin(way.about, lastAt + 1)
     const clock = variant > 0 ? variedClock(variant) : way.hasReader && !isFirst ? realClock() : this.timeOf.bind(this)
-    return lab.withNode({ ...FIRST_WORLD, isPlain: way.endsWithStop === true }, async (bench) => {
+    return await lab.withNode({ ...FIRST_WORLD, isPlain: way.endsWithStop === true }, async (bench) => {
       const reader = way.hasReader && this.calls.some(({ isRead }) => isRead) ? new VisitReader(bench, lab) : null
       const answers: Answer[] = []
       let visitor = new Visitor()
