@@ -50,7 +50,9 @@ it.each([
   await run('peers', 'ban', node.dir, banned)
   cleanUp(node, OPEN_FILES, harm)
   expect(await count(node)).toBe(4)
-  await awaitCondition(node, 'file-rescued', new RegExp(`ledgers.genesis was ${kind}`))
+  // The stores are rescued in turn, and the ban is in the peer store.
+  for (const file of ['ledgers.genesis', 'peers/CURRENT'])
+    await awaitCondition(node, 'file-rescued', new RegExp(`${file} was ${kind}`))
   await node.kill()
   cleanUp(node, LOGS, fs.rmSync)
   await cluster.startAll()
