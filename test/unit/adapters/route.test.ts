@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 import { parseRequest } from '../../../src/adapters/http/message.js'
@@ -6,6 +7,7 @@ import { decodeRequestBatch, encodeRequestBatch } from '../../../src/base/codec/
 import { createKeyPair, Signer, toHex } from '../../../src/base/crypto/index.js'
 import { HttpCalls } from '../../../src/users/http/api/calls.js'
 import { encodeSignedRead } from '../../../src/users/http/api/credentials.js'
+import { idempotentSignerOf, parseRetryKey } from '../../../src/users/http/api/one-time.js'
 import type { ApiNode } from '../../../src/users/http/api/types.js'
 import type { Exchange } from '../../../src/users/http/exchange.js'
 import { vouchFor } from '../../../src/users/http/service/adapters/stand-ins.js'
@@ -158,6 +160,14 @@ describe('the route to the http adapter', () => {
     const own = await ask('/a', { body: 'x', headers: { 'Idempotency-Key': 'own' } })
     expect([own.headers['idempotency-key'], own.text]).toEqual([undefined, expect.stringContaining('only if')])
     expect((await ask('/a', { body: 'x' })).headers).toHaveProperty('idempotency-key')
+  })
+
+  it('derives no signing key from a UUID, which the server gets and every validator therefore sees', async () => {
+    const { node, ask } = await startAdapted()
+    const key = randomUUID()
+    await ask('/a', { body: 'x', headers: { 'Idempotency-Key': key } })
+    expect(Buffer.from(node.submitted[0]?.content ?? []).toString()).toContain(`idempotency-key: ${key}`)
+    expect(node.submitted[0]?.user).not.toBe(idempotentSignerOf(parseRetryKey(key)).publicKey)
   })
 
   it('frames a response itself, and lets no program speak for the node or to its proxy', async () => {

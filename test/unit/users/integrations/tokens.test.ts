@@ -48,6 +48,17 @@ describe('a token', () => {
     expect(reached()).toEqual(Array(2).fill({ user, input: expect.not.stringMatching(/hpt_|authorization/i) }))
   })
 
+  it('runs a request with a UUID once on an adapted server, which gets that key too', async () => {
+    const { ask, headers, chain, reached } = await startAdapted()
+    let runs = 0
+    chain.contract = async () => ({ kind: 'text', payload: Buffer.from(`HTTP 200\n\n${++runs}`) })
+    const key = randomUUID()
+    const post = (body: string) => ask('/a', { body, headers: { ...headers, 'Idempotency-Key': key } })
+    expect([(await post('b')).text, (await post('b')).text]).toEqual(['1', '1'])
+    expect(faultOf(await post('c'))).toBe('422 key_reused refused')
+    expect(reached()[0]?.input).toContain(`idempotency-key: ${key}`)
+  })
+
   it.each<[string, (token: string) => string[]]>([
     ['unknown', () => [`Authorization: Bearer hpt_${'0'.repeat(64)}`]],
     ['cut off', (token) => [`Authorization: Bearer ${token.slice(0, 30)}`]],

@@ -68,8 +68,9 @@ export const unpacks = ({ options, credentials }: Call): boolean => options.verb
 export const bodyOf = (call: Call): Promise<Buffer> => call.exchange.body({ isVerbatim: !unpacks(call) })
 
 /** What the adapter would drop stays out of the ledger, such as the caller's address that a proxy has added. */
-export function toRequest(call: Call, method: string, body: Buffer, without = ''): HttpRequest {
+export function toRequest(call: Call, method: string, body: Buffer): HttpRequest {
   const { exchange, options } = call
+  const without = findRetryKey(exchange)?.expiryMs && 'idempotency-key'
   const headers = pairUp(exchange.request.rawHeaders)
     .filter((header) => isFromCallers(header, options.verbatim) && header[0] !== without)
     .filter(([name]) => name !== 'authorization' || exchange.integration === undefined)
@@ -85,11 +86,11 @@ export function toMessage(request: HttpRequest, own: Header[]): Buffer {
 }
 
 /**
- * Returns the Idempotency-Key if it has the node's dated format. Any other key belongs to the application, including a
- * UUID, which applications commonly ask for.
+ * Returns the Idempotency-Key if the node honours it. Only a dated key is kept from the server, which may need a UUID.
+ * That UUID is then in the proposal, where a validator could sign as its one-time user. So it counts only with a token.
  */
 export function findRetryKey(exchange: Exchange): RetryKey | undefined {
   const text = exchange.header('idempotency-key')
   const key = text === undefined ? undefined : orElse(() => parseRetryKey(text), undefined)
-  return key?.expiryMs === null ? undefined : key
+  return key?.expiryMs === null && exchange.integration === undefined ? undefined : key
 }

@@ -11,7 +11,7 @@ import { type AdapterParts, type Call, findRetryKey, readMessage, targetOf, toMe
 import { fingerprintOfRequest } from './request-fingerprint.js'
 
 const OWN_KEY_REMEDY =
-  'the node does not know the format of your Idempotency-Key, so repeat the request only if the application itself honours that key'
+  'the node leaves an Idempotency-Key of this format to the application, so repeat the request only if it honours that key'
 
 export async function request(
   { calls }: AdapterParts,
@@ -21,12 +21,10 @@ export async function request(
 ): Promise<RequestAnswer | null> {
   const { exchange, route } = call
   const key = findRetryKey(exchange)
-  const given = toRequest(call, exchange.method, body, key && 'idempotency-key')
-  const message = toMessage(given, route)
-  // The node's key would take the place of the application's, and so make another request.
-  if (key === undefined && exchange.header('idempotency-key') !== undefined)
-    return (await calls.request(exchange, message, { remedy: OWN_KEY_REMEDY, ...options })).answers[0] ?? null
+  const message = toMessage(toRequest(call, exchange.method, body), route)
   const { answers } = await calls.request(exchange, message, {
+    // The node's key would take the place of the application's, and so make another request.
+    ...(key === undefined && exchange.header('idempotency-key') !== undefined && { remedy: OWN_KEY_REMEDY }),
     ...options,
     ...(key && { key }),
     fingerprint: fingerprintOfRequest(readMessage(message))

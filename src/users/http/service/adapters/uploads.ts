@@ -93,7 +93,7 @@ class BodyUpload {
 
   async run({ size, pieces }: FileBody): Promise<void> {
     const { exchange, route } = this.call
-    const given = toRequest(this.call, exchange.method, NOTHING, this.#callersKey && 'idempotency-key')
+    const given = toRequest(this.call, exchange.method, NOTHING)
     const head = toMessage(given, route)
     const sender = new UploadSender({
       ending: exchange.ending,
