@@ -404,6 +404,12 @@ describe.each(since(8).filter(isInDepth))('the integrations that release 0.%s ha
     expect([gotAt('/closed'), gotAt('/rates')]).toEqual([[], []])
 
     if (paySecrets !== undefined) {
+      if (isRestored) {
+        // The lost node may have made the waiting call after its backup.
+        await awaitWebhook(node, 'pay', { state: 'failing' })
+        expect(gotAt('/pay/charges')).toEqual([])
+        await callJson(['integration', 'resume', node, 'pay'])
+      }
       await awaitWebhook(node, 'pay', { delivered: 1 })
       expect(gotAt('/pay/charges')).toMatchObject([{ method: 'POST', body: 'amount=1999' }])
       expectSigned(gotAt('/pay/charges')[0] as Delivery, ...paySecrets)

@@ -3,6 +3,8 @@ import type { PublicKey } from './index.js'
 
 /** The ledger store's value that says how far each webhook has come. Backups carry it. */
 export const WEBHOOKS_META = 'webhooks'
+/** When the node first started after its last restore. `restore` stores 0. */
+export const RESTORED_MS_META = 'restored-ms'
 
 /** A webhook lags, and its operator is warned, once an event has waited for this long. */
 export const WEBHOOK_LAG_MS = 60_000

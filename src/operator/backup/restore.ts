@@ -13,6 +13,7 @@ import * as v from 'valibot'
 import { CodecError, decodeApprovals, hasWork, networkIdOf } from '../../base/codec/index.js'
 import * as pb from '../../base/codec/pb/consensus.js'
 import type { ConfigApproval, Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
+import { RESTORED_MS_META } from '../../base/model/webhook.js'
 import { inDraftFolder } from '../../base/system/drafts.js'
 import { syncFolder, syncUpwards } from '../../base/util/durable-file.js'
 import { makeDirs, removeAll, statOrNull } from '../../base/util/files.js'
@@ -34,7 +35,8 @@ import {
   PENDING,
   RECENT_LEDGERS,
   RESTORED_META,
-  verifyChain
+  verifyChain,
+  writeStored
 } from '../../storage/ledger/index.js'
 import { StateError } from '../../storage/state/index.js'
 import { describeAwaited } from '../admin-api/history-words.js'
@@ -272,7 +274,8 @@ class Restore {
       else if (skippedFrom) notes.push(`the ledgers before ${first} are left out: \`history\` no longer covers them`)
       const approvals = await this.#restoreMetas(store, notes)
       if (skippedFrom) await requireRefetchable(store, history)
-      await store.putMeta(RESTORED_META, Buffer.from(JSON.stringify(manifest.observers)))
+      await writeStored(store, RESTORED_META, manifest.observers)
+      await writeStored(store, RESTORED_MS_META, 0)
       const unl = (await store.configAt(store.tip().seq + 1))?.unl ?? []
       const { networkId, stateRoot } = manifest
       await markNetwork(this.#dir, networkId)

@@ -32,6 +32,8 @@ const CONFLICTS_MAX = 9
 
 /** Every integration with the topic gets such an event, so each would make the call. */
 const NOT_ADDRESSED = "the event is not addressed to this integration: use emitTo with the integration's public key"
+const IN_DOUBT =
+  'the node was restored, and may have made this call before: skip each call that the service has got, and then resume'
 
 /** A contract may take 0 or a 4xx for "nothing has happened", so a skipped call always has a 5xx. */
 export const SKIPPED = {
@@ -71,7 +73,7 @@ export class Delivery {
     private readonly receiver: Receiver,
     private readonly replier: Replier | null,
     /** `owed` must be this event's. */
-    private readonly before: Pick<Progress, 'givenUpMs' | 'owed'> = {}
+    private readonly before: Pick<Progress, 'givenUpMs' | 'owed'> & { isInDoubt?: boolean } = {}
   ) {
     this.#kept = before.owed && { ...before.owed, body: Buffer.from(before.owed.base64, 'base64') }
     if (before.owed?.status && before.owed.error !== SKIPPED.error) this.seen = { status: before.owed.status }
@@ -102,6 +104,7 @@ export class Delivery {
     if (this.webhook.api && !this.event.isAddressed) return { status: 0, body: Buffer.alloc(0), error: NOT_ADDRESSED }
     try {
       const message = encodeDelivery(this.webhook, this.event, Date.now())
+      if (this.before.isInDoubt) throw new DeliveryError('restored', IN_DOUBT)
       const response = await this.receiver.call(message, signal)
       const { status, body } = response
       this.seen = { status, ...(!isSuccess(status) && { excerpt: excerptOf(this.webhook, body) }) }

@@ -59,6 +59,8 @@ export interface SenderOptions {
   /** The ledgers' time, by which an event's age counts. Receivers know nothing of it, so signatures use the machine's. */
   clock?: { now(): number } | undefined
   backOff?: typeof BACK_OFF
+  /** When the node first started after its last restore, or 0. */
+  restoredMs: number
 }
 
 const routeOf = ({ method, url, api }: Webhook): string => `${method} ${url} ${api}`
@@ -108,6 +110,16 @@ export class Sender {
     const sinceMs = this.pending?.event.timeMs ?? (this.stop && this.cursor.timeMs)
     if (typeof sinceMs === 'number') return Math.max(0, (this.options.clock ?? Date).now() - sinceMs)
     return performance.now() - this.#lastDelivery.atMs < LINGER_MS ? this.#lastDelivery.lagMs : 0
+  }
+
+  /**
+   * True if the pending call may have been made before a restore, and the operator has not resumed since. Only a reply
+   * would show it in the ledgers.
+   */
+  get isInDoubt(): boolean {
+    const { api, reply } = this.integration.webhook
+    const knownMs = Math.max(this.pending?.event.timeMs ?? Infinity, this.progress.movedMs ?? 0)
+    return api === true && !reply && knownMs < this.options.restoredMs
   }
 
   get #notFoundCount(): number {
@@ -197,7 +209,14 @@ export class Sender {
         this.pending = { ...message, failures: 0 }
         if (webhook.api) this.#noteReaders(message.event, message.isPublic)
         const isAddressed = !message.isPublic || message.event.timeMs < (this.progress.addressedSinceMs ?? 0)
-        if (!(await this.#deliver(this.pending, isAddressed, receiver, replier, signal))) return
+        const { givenUpMs, owed } = this.progress
+        const before = {
+          givenUpMs,
+          isInDoubt: this.isInDoubt,
+          owed: owed?.cursor === message.cursor ? owed : undefined
+        }
+        const delivery = new Delivery(webhook, { ...message.event, isAddressed }, receiver, replier, before)
+        if (!(await this.#deliver(this.pending, delivery, signal))) return
         this.#lastDelivery = { lagMs: this.lagMs, atMs: performance.now() }
         this.pending = null
       }
@@ -209,20 +228,12 @@ export class Sender {
   }
 
   /** Returns false if the sender was halted or has stopped. */
-  async #deliver(
-    pending: NonNullable<Sender['pending']>,
-    isAddressed: boolean,
-    receiver: Receiver,
-    replier: Replier | null,
-    signal: AbortSignal
-  ): Promise<boolean> {
+  async #deliver(pending: NonNullable<Sender['pending']>, delivery: Delivery, signal: AbortSignal): Promise<boolean> {
     const { event } = pending
     const { webhook, name } = this.integration
     const backOff = this.options.backOff ?? BACK_OFF
     const startMs = Date.now()
-    const { givenUpMs, owed } = this.progress
-    const before = { givenUpMs, owed: owed?.cursor === pending.cursor ? owed : undefined }
-    const delivery = new Delivery(webhook, { ...event, isAddressed }, receiver, replier, before)
+    const { owed } = this.progress
     while (!signal.aborted) {
       if (this.#isHalting || !this.options.mayCall(this)) {
         await pause(TURN_MS, signal)

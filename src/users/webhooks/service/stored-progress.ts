@@ -2,12 +2,19 @@
 import * as v from 'valibot'
 import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { PublicKey } from '../../../base/model/index.js'
-import { WEBHOOKS_META, type WebhookStart } from '../../../base/model/webhook.js'
-import { type MetaStore, readStored, type SharedLedgers } from '../../../storage/ledger/index.js'
+import { RESTORED_MS_META, WEBHOOKS_META, type WebhookStart } from '../../../base/model/webhook.js'
+import { type MetaStore, readStored, type SharedLedgers, writeStored } from '../../../storage/ledger/index.js'
 import { isLeftOver } from './first-ledger.js'
 import { PROGRESS } from './partners.js'
 
 export const readProgress = (store: MetaStore) => readStored(store, WEBHOOKS_META, v.record(v.string(), PROGRESS))
+
+/** Returns 0 for a node that was never restored. Its original may have run until the first start, so that time counts. */
+export async function settleRestoredMs(store: MetaStore, nowMs: number): Promise<number> {
+  const stored = await readStored(store, RESTORED_MS_META, v.number())
+  if (stored === 0) await writeStored(store, RESTORED_MS_META, nowMs)
+  return stored === 0 ? nowMs : (stored ?? 0)
+}
 
 /** Returns the last ledger whose events a stopped node has delivered for this integration, if that is stored. */
 export async function readDeliveredSeq(

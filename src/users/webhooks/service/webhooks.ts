@@ -42,7 +42,7 @@ import {
 } from './first-ledger.js'
 import { Replies, type RepliesOptions } from './replies.js'
 import { Sharing, type SharingOptions } from './sharing.js'
-import { readProgress } from './stored-progress.js'
+import { readProgress, settleRestoredMs } from './stored-progress.js'
 
 export const HOLD = { mostMs: 7 * DAY_MS, freeBytes: 2 ** 30 }
 const SAVE_MS = 100
@@ -85,7 +85,7 @@ export class Webhooks {
   #isRunning = false
   #unsubscribe = (): void => {}
 
-  private constructor(private readonly options: WebhooksOptions) {
+  private constructor(private readonly options: WebhooksOptions & Pick<SenderOptions, 'restoredMs'>) {
     this.#sharing = new Sharing(options, this.#senders, () =>
       this.#later(async () => {
         if (await this.#sharing.review()) this.#saveSoon()
@@ -96,7 +96,8 @@ export class Webhooks {
 
   /** Must be called before the first ledger is pruned. */
   static async open(options: WebhooksOptions): Promise<Webhooks> {
-    const webhooks = new Webhooks(options)
+    const restoredMs = await settleRestoredMs(options.ledgers, (options.clock ?? Date).now())
+    const webhooks = new Webhooks({ ...options, restoredMs })
     const stored = await readProgress(options.ledgers)
     for (const each of options.integrations.list().filter(hasWebhook)) {
       const progress = stored?.[each.publicKey]
@@ -225,7 +226,8 @@ export class Webhooks {
       if (from === undefined) this.#requireActive(sender)
       const movedMs = Math.max(Date.now(), (sender.progress.movedMs ?? 0) + 1)
       const place = from ?? sender.status().seq + 1
-      await this.#restart(sender, from === undefined ? {} : { cursor: String(from - 1), movedMs, sinceMs: undefined })
+      const move = from === undefined ? {} : { cursor: String(from - 1), movedMs, sinceMs: undefined }
+      await this.#restart(sender, sender.isInDoubt ? { ...move, movedMs } : move)
       log.info(`the operator has resumed the webhook of ${name} at ledger ${place}`)
       return { from: place }
     })
@@ -287,13 +289,9 @@ export class Webhooks {
   }
 
   #add(integration: WebhookIntegration, stored?: Progress): Sender {
-    const { events, backOff, log } = this.options
     const progress = stored ?? firstProgress(this.options, integration)
     const sender: Sender = new Sender(integration, progress, {
-      events,
-      log,
-      clock: this.options.clock,
-      ...(backOff && { backOff }),
+      ...this.options,
       createReplier: ({ seed }) => new Replies(seed, this.options),
       mayCall: (each) => {
         const { api, reply } = each.integration.webhook

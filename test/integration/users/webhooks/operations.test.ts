@@ -50,7 +50,7 @@ async function prepare(firstNew = 1) {
           tipLink: () => ({ header: { timeMs: 0 } }),
           holdFrom() {}
         },
-        getMeta: async () => disk.meta,
+        getMeta: async (name: string) => (name === 'webhooks' ? disk.meta : null),
         putMeta: async (_: string, value: Uint8Array) => (disk.meta = value)
       },
       network: { publicKey: key, request, handle: (...given: unknown[]) => handlers.set(key, given[3] as Handler) },

@@ -26,6 +26,7 @@ async function prepare(archive = new MemoryArchive(), addedAtMs = 0) {
   const integrations = await IntegrationStore.open(dir)
   const { integration } = await integrations.add('erp', { url: receiver.url, topics: ['a/*'] }, 0)
   const disk = { meta: null as Uint8Array | null, heldFrom: Number.NaN, freeBytes: 1e12 }
+  const metas = new Map<string, Uint8Array>()
   const clock = { now: () => Date.now(), offsetMs: addedAtMs - Number(integration.webhook?.addedMs) }
   const start = async (more: Partial<WebhooksOptions> = {}) => {
     // Strangers hold every subscription that this node allows.
@@ -43,8 +44,11 @@ async function prepare(archive = new MemoryArchive(), addedAtMs = 0) {
       firstSince: async (timeMs: number) =>
         Math.min(archive.ledgers.length, Math.max(archive.firstSeq, Math.ceil(timeMs / 1000))),
       holdFrom: (seq: number) => (disk.heldFrom = seq),
-      getMeta: async () => disk.meta,
-      putMeta: async (_name: string, value: Uint8Array) => (disk.meta = value)
+      getMeta: async (name: string) => (name === 'webhooks' ? disk.meta : metas.get(name)),
+      putMeta: async (name: string, value: Uint8Array) => {
+        if (name === 'webhooks') disk.meta = value
+        else metas.set(name, value)
+      }
     }
     const webhooks = await Webhooks.open({
       dir: 'my node',
@@ -75,7 +79,11 @@ async function prepare(archive = new MemoryArchive(), addedAtMs = 0) {
     }
     return { ...node, close, address, fetch, webhooks, status, reaches }
   }
-  return { archive, receiver, integrations, user: integration.publicKey, disk, clock, start }
+  const restore = (backup: Uint8Array | null) => {
+    disk.meta = backup
+    metas.set('restored-ms', Buffer.from('0'))
+  }
+  return { archive, receiver, integrations, user: integration.publicKey, disk, clock, start, restore }
 }
 
 it('delivers its topics and private events in order, and repeats each until it succeeds', async () => {
@@ -323,6 +331,63 @@ async function prepareApi(settings: object = {}) {
 }
 
 const calls = (...statuses: number[]) => statuses.map((status) => `a/x {"json":${status}}\n`).join('')
+
+/** Makes three calls, and restores a backup from before them. The node then starts at the time of ledger 3.5. */
+async function restoreAfterCalls(settings: object) {
+  const { receiver, disk, clock, start, restore } = await prepareApi(settings)
+  const first = await start()
+  first.address(calls(201))
+  await first.reaches({ seq: 1 })
+  await first.webhooks.stop()
+  const backup = disk.meta
+  const second = await start()
+  second.address(calls(202, 203))
+  second.address(calls(204))
+  await second.reaches({ seq: 3 })
+  await second.webhooks.stop()
+  restore(backup)
+  clock.now = () => 3500
+  return { start, clock, made: () => receiver.got.map(({ body }) => Number(body)) }
+}
+
+it('without replies, repeats a call from before a restore only when the operator says so', async () => {
+  const { start, clock, made } = await restoreAfterCalls({ reply: false })
+  const held = (event: string) => ({ state: 'failing', event, lastError: { code: 'restored' } })
+  const first = await start()
+  await first.reaches(held('evt_2_2000_0'))
+  await first.webhooks.stop()
+  clock.now = Date.now
+  const { webhooks, reaches, address } = await start()
+  await reaches(held('evt_2_2000_0'))
+  await webhooks.skip('erp')
+  await reaches(held('evt_2_2000_1'))
+  expect(made()).toEqual([201, 202, 203, 204])
+  await webhooks.resume('erp')
+  address(calls(205))
+  await reaches({ seq: 4 })
+  expect(made().slice(4)).toEqual([203, 204, 205])
+})
+
+it('makes the calls of events after the first start of a restored node, also after a restart', async () => {
+  const { start, clock, made } = await restoreAfterCalls({ reply: false })
+  const first = await start()
+  first.address(calls(205))
+  await first.webhooks.stop()
+  clock.now = Date.now
+  const { webhooks, reaches } = await start()
+  for (const event of ['evt_2_2000_0', 'evt_2_2000_1', 'evt_3_3000_0']) {
+    await reaches({ state: 'failing', event })
+    await webhooks.skip('erp')
+  }
+  await reaches({ seq: 4 })
+  expect(made().slice(4)).toEqual([205])
+})
+
+it('with replies, goes on after a restore by itself', async () => {
+  const { start, made } = await restoreAfterCalls({})
+  await (await start()).reaches({ seq: 3, state: 'ok' })
+  expect(made()).toEqual([201, 202, 203, 204])
+})
 
 it('tells the contract that an event which is not addressed has made no call', async () => {
   const { receiver, network, start } = await prepareApi()
