@@ -132,7 +132,7 @@ async function createWithProgram(
         ...programs[0]?.keys,
         ...extra,
         ...(settings && { binsettings: settings }),
-        ...decideOnNeeds(settings, options)
+        ...decideOnNeeds(program.manifest, options)
       }
       await createContractDir(dir, { ...options, binary, binargs, extra: keys })
       await fillNew(dir, async () => {
@@ -182,7 +182,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
         )
       )
   } else {
-    const keys = { ...extra, ...decideOnNeeds([], options) }
+    const keys = { ...extra, ...decideOnNeeds({ binary: '', args: [] }, options) }
     if (options.hotpocket === undefined) await createContractDir(dir, { ...options, ...contract, extra: keys })
     else await withReadableFolder(options.hotpocket, (folder) => createForHotPocket(dir, folder, options, keys))
   }

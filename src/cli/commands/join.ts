@@ -184,7 +184,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
       onUnreachable: (words) => printNote(`still waiting: ${printable(words)}`)
     },
     config: chosen,
-    decide: (settings) => decideOnNeeds(settings, options),
+    decide: (program) => decideOnNeeds(program, options),
     willStart: options.start,
     log: createLogger(options.loglevel ?? 'error', process.stderr),
     signal: aborting.signal,

@@ -55,7 +55,7 @@ async function joinByAny(ways: Way[], dir: string, key: NodeKey, options: Source
         history: options.history ?? 'full',
         takesPeersHistory: options.history === undefined,
         config: {},
-        decide: (settings) => decideOnNeeds(settings, options),
+        decide: (program) => decideOnNeeds(program, options),
         log: createLogger('error', process.stderr),
         signal: new AbortController().signal,
         onStep: (step) => printNote(printable(step))

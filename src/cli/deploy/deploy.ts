@@ -46,6 +46,7 @@ import { isAdapter } from '../project/adapters/choice.js'
 import { addDeployOptions } from '../project/adapters/deploy-options.js'
 import { withoutSpentData } from '../project/adapters/strip-seed-data.js'
 import type { Network } from '../project/adapters/times-rule.js'
+import { refuseHiddenBinary } from '../project/adapters/wrap.js'
 import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
 import { type PrepareOptions, type Program, prepareProgram } from '../project/prepare.js'
 import type { CommandOptions } from '../project/start-command.js'
@@ -208,10 +209,10 @@ async function show({ hash, program }: Target, inForce: Hash, current: ProgramVi
  * Throws if the program asks for a permission that the operator has neither granted nor denied. A node reads its grants
  * from hp.cfg only at startup. A dry run only prints a note.
  */
-async function requireDecision(dir: string, { settings }: ProgramView, options: DeployOptions): Promise<void> {
+async function requireDecision(dir: string, program: ProgramView, options: DeployOptions): Promise<void> {
   const { grants } = await adminRequest(dir, '/v1/programs')
-  const open = findUndecided(settings, grants, options)
-  if (open.length === 0) return
+  const open = findUndecided(program.settings, grants, options)
+  if (open.length === 0) return refuseHiddenBinary(program, grants)
   const words = `the program asks for ${open.join(', ')}, which ${dir} does not grant: set ${formatNeeds(open, grants)} in its cfg/hp.cfg and restart the node, or approve the program without that by \`${formatDenial(open)}\`${describeGrantCost(open)}`
   if (!options.dryRun) throw new CliError(words)
   printNote(printable(words))

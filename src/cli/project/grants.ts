@@ -16,9 +16,11 @@ import {
   NETWORK_ENDS_READS,
   parseSettings
 } from '../../config/index.js'
+import type { ProgramCommand } from '../../governance/programs/manifest.js'
 import { CliError } from '../errors.js'
 import { collect } from '../options.js'
 import { printable, printNote } from '../terminal/output.js'
+import { refuseHiddenBinary } from './adapters/wrap.js'
 
 export interface GrantOptions {
   grant?: string[]
@@ -77,8 +79,8 @@ export function formatDenial(needs: string[]): string {
  *
  * @throws CliError while a need is undecided
  */
-export function decideOnNeeds(settings: string[] | undefined, options: GrantOptions): Record<string, unknown> {
-  const open = findUndecided(settings, DEFAULT_GRANTS, options)
+export function decideOnNeeds(program: ProgramCommand, options: GrantOptions): Record<string, unknown> {
+  const open = findUndecided(program.settings, DEFAULT_GRANTS, options)
   if (open.length > 0) {
     const grant = open.map((need) => `--grant ${shellWord(need)}`).join(' ')
     throw new CliError(
@@ -88,7 +90,9 @@ export function decideOnNeeds(settings: string[] | undefined, options: GrantOpti
   const granted = parseSettings(options.grant ?? [])
   const both = options.deny?.find((key) => key in granted)
   if (both !== undefined) throw new CliError(`${both} is both granted and denied: leave out one`)
-  const denied = findUnmetNeeds(settings, { ...DEFAULT_GRANTS, ...granted } as Grants)
+  const grants = { ...DEFAULT_GRANTS, ...granted } as Grants
+  refuseHiddenBinary(program, grants)
+  const denied = findUnmetNeeds(program.settings, grants)
   if (denied.length > 0) printNote(printable(`note: the program runs without ${denied.join(', ')}, and may fail here`))
   if (granted.sandboxnetwork === 'host') printNote(`note: ${NETWORK_ENDS_READS}`)
   return granted

@@ -103,8 +103,8 @@ export interface JoinOptions {
   isFromGenesis?: boolean
   /** Further keys of hp.cfg. */
   config: Record<string, unknown>
-  /** Is called with the program's settings before any file is fetched. Returns further keys of hp.cfg, or throws. */
-  decide?: (settings: string[]) => Record<string, unknown>
+  /** Is called with the program's command before any file is fetched. Returns further keys of hp.cfg, or throws. */
+  decide?: (program: ContractManifest) => Record<string, unknown>
   /** True if the node starts right afterwards, so that its ports must be free. */
   willStart?: boolean
   log: Logger
@@ -274,7 +274,7 @@ async function fetchAll(
   // Nothing proves the manifest, so it must come from the peer that the operator named. Its hashes prove the files.
   const contract = await new FileFetch({ ...options, network, sources: () => [peer] }).manifest()
   const contractHash = manifestHash(contract)
-  const granted = options.decide?.(await askForSettings(network, peer, options.signal))
+  const granted = options.decide?.({ ...contract, settings: await askForSettings(network, peer, options.signal) })
   // The agreed keys name the program of a `hotpocket` network, and replace this command.
   const { command, warnings } =
     genesis.config.interface === 'hotpocket'

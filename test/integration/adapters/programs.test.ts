@@ -2,9 +2,11 @@ import { existsSync } from 'node:fs'
 import { chmod, mkdir, realpath, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { adaptedOf } from '../../../src/adapters/arguments.js'
 import { relocate } from '../../../src/adapters/program.js'
 import { splitWords } from '../../../src/cli/project/adapters/choice.js'
 import { parseContractJson } from '../../../src/cli/project/contract-json.js'
+import { decideOnNeeds } from '../../../src/cli/project/grants.js'
 import { type PrepareOptions, prepareProgram } from '../../../src/cli/project/prepare.js'
 import { loadConfig } from '../../../src/config/index.js'
 import { callCli } from '../../helpers/call-cli.js'
@@ -63,6 +65,41 @@ describe('a program with an adapter', () => {
     expect(args.at(-1)).toBe('linked')
     expect(settings).toEqual(expect.arrayContaining([`sandboxpaths=${prefix}/bin/tool`, `sandboxpaths=${prefix}/lib`]))
     expect((await prepareFor('node')).settings).toEqual(['adapter=stdio', 'resident=true'])
+  })
+
+  it('is refused if the operator denies the path of its binary, in whose place another would run', async () => {
+    const prefix = await folderOf({ 'bin/cat': '#!/bin/sh\n' })
+    await chmod(join(prefix, 'bin/cat'), 0o755)
+    await mkdir(SYSTEM, { recursive: true })
+    onTestFinished(() => rm(SYSTEM, { recursive: true }))
+    await symlink(join(prefix, 'bin/cat'), join(SYSTEM, 'cat'))
+    const create = async (json: object, ...flags: string[]) => {
+      const project = await folderOf({ 'contract.json': JSON.stringify({ adapter: 'stdio', ...json }), 'bin/file': '' })
+      const { code, stderr } = await callCli(['new', `${project}-node`, '--binary', project, ...flags])
+      return { code, stderr, isMade: existsSync(`${project}-node`) }
+    }
+    const refused = {
+      code: 1,
+      stderr: expect.stringContaining(`grant the sandboxpaths ${prefix}/bin/cat`),
+      isMade: false
+    }
+    for (const binary of ['cat', join(prefix, 'bin/cat')]) {
+      expect(await create({ binary }, '--deny', 'sandboxpaths')).toEqual(refused)
+      expect(await create({ binary }, '--grant', 'sandboxpaths=/opt/other')).toEqual(refused)
+      expect(
+        await create({ binary }, '--grant', `sandboxpaths=${prefix}`, '--grant', `sandboxpaths=${SYSTEM}`)
+      ).toMatchObject({ code: 0 })
+    }
+    // The second is installed elsewhere on this machine.
+    for (const binary of ['sh', '/opt/absent/bin/sh']) {
+      const program = {
+        binary: 'node',
+        args: [ADAPTER, 'stdio', '--', binary],
+        settings: ['adapter=stdio', 'sandboxpaths=/opt/absent']
+      }
+      expect(adaptedOf(program)?.words).toEqual([binary])
+      expect(decideOnNeeds(program, { deny: ['sandboxpaths'] })).toEqual({})
+    }
   })
 
   it('keeps its adapter and options in a deploy of a file, until that says none', async () => {

@@ -92,7 +92,7 @@ describe('new', () => {
     const command = ['--binary', 'venv/bin/python', '--binargs', '-u prefix.py']
     expect(await runNew('node', ...command)).toMatchObject({ code: 0, err: '' })
     expect(await startContract(join(base, 'node'))).toBe(`${join(base, 'venv')}\n`)
-    await runNew('adapted', ...command, '--adapter', 'stdio', '--deny', 'sandboxpaths')
+    await runNew('adapted', ...command, '--adapter', 'stdio', '--grant', `sandboxpaths=${join(base, 'venv')}`)
     const { args } = (await loadConfig(join(base, 'adapted'))).contract
     expect(args.slice(-3)).toEqual([join(base, 'venv/bin/python'), '-u', 'bin/prefix.py'])
   })

@@ -10,8 +10,9 @@ import { adaptedOf, toArguments } from '../../../adapters/arguments.js'
 import { ADAPTER_FILE, type AdaptedCommand } from '../../../adapters/options.js'
 import { findInPath } from '../../../base/util/executable.js'
 import { isReachable } from '../../../base/util/files.js'
+import { isWithin } from '../../../base/util/is-within.js'
 import { PACKAGE_DIR } from '../../../base/util/package.js'
-import { parseSettings, toSettings } from '../../../config/index.js'
+import { findUnmetNeeds, type Grants, parseSettings, toSettings } from '../../../config/index.js'
 import { CONTRACT_PATH } from '../../../contract/process/command.js'
 import { realPathOrNull } from '../../../contract/sandbox/host-files.js'
 import { findPrograms } from '../../../contract/sandbox/programs.js'
@@ -56,7 +57,7 @@ export async function findInstalled(binary: string): Promise<string> {
  */
 async function findPaths(binary: string, args: string[], { sources }: Listing): Promise<string[]> {
   const own = sources.get(binary.replace(/^\.\//, ''))
-  // A name may be a link out of the system. If the sandbox hid its target, the next program of that name would run.
+  // A name may be a link out of the system.
   const start = own ?? (isAbsolute(binary) ? binary : findInPath(binary, CONTRACT_PATH))
   if (start === null || realPathOrNull(start) === process.execPath) return []
   const programs = findPrograms(start, NO_DIR, CONTRACT_PATH, args).filter(
@@ -72,7 +73,19 @@ async function findPaths(binary: string, args: string[], { sources }: Listing): 
   return paths
 }
 
-/** Returns the program with the adapter around its command. */
+/** If the sandbox hides an adapted program's binary, the adapter runs the next program of that name. */
+export function refuseHiddenBinary(program: ProgramCommand, grants: Grants): void {
+  const found = findInPath(adaptedOf(program)?.words[0] ?? '', CONTRACT_PATH)
+  if (found === null || realPathOrNull(found) === process.execPath) return
+  const places = [found, realPathOrNull(found) ?? found].filter((place) => !isInSystem(place))
+  const denied = (parseSettings(findUnmetNeeds(program.settings, grants)).sandboxpaths ?? []) as string[]
+  if (denied.some((path) => places.some((place) => isWithin(place, path))))
+    throw new CliError(
+      `the sandbox would hide ${found}, and another program of that name might run: grant the sandboxpaths ${denied.join(', ')}, or name another binary by its full path`
+    )
+}
+
+/** Returns the program with the adapter around its command, or as it is without one. */
 export async function wrap(
   adapter: Adapter,
   command: ProgramCommand,
