@@ -9,12 +9,9 @@ const FLUSH = { tries: 100, pauseMs: 50 }
 
 /** Subscribes to all events that the contract emits, and prints them in `hp-p2p dev`. */
 export class ShownEvents {
-  readonly #events: Subscription
   #isOver = false
 
-  private constructor(events: Subscription) {
-    this.#events = events
-  }
+  private constructor(private readonly events: Subscription) {}
 
   static async open(client: HotPocketClient, show: (answer: Answer) => void): Promise<ShownEvents> {
     const note = (text: string): void => show({ kind: 'notice', text, bytes: 0 })
@@ -36,10 +33,10 @@ export class ShownEvents {
   /** Waits for the events up to a ledger, which come a moment after its answers. */
   async flush(lastSeq: number): Promise<void> {
     for (let tries = 0; tries < FLUSH.tries && !this.#isOver; tries++) {
-      const { seq = 0, count = null } = parseCursor(this.#events.cursor ?? '') ?? {}
+      const { seq = 0, count = null } = parseCursor(this.events.cursor ?? '') ?? {}
       if (seq > lastSeq || (seq === lastSeq && count === null)) return
       // A node sends its current position to a new subscription immediately, even if there is no event.
-      if (tries % 10 === 0) this.#events.reopen()
+      if (tries % 10 === 0) this.events.reopen()
       await delay(FLUSH.pauseMs)
     }
   }

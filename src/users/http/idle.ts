@@ -9,7 +9,6 @@ export const IDLE_MS = { direct: 130_000, behindProxy: 960_000 }
 
 /** The idle keep-alive connections, oldest first. `HttpFront` closes one whenever a connection limit is reached. */
 export class IdleSockets {
-  /** Oldest first. */
   readonly #addressOf = new Map<Socket, string>()
   readonly #socketsOf = new SetMap<string, Socket>()
 

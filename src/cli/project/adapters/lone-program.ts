@@ -22,14 +22,11 @@ export const RUNNERS: Record<string, string[]> = {
   '.sh': ['sh']
 }
 
-export interface LoneProgram {
-  command: ProgramCommand
-  /** The user's own files, which go into bin/. */
-  files: string[]
-}
-
 /** The program may be installed, or be the user's own file. An argument that names a file here brings that file along. */
-export async function findLoneProgram(named: string, binargs = ''): Promise<LoneProgram> {
+export async function findLoneProgram(
+  named: string,
+  binargs = ''
+): Promise<{ command: ProgramCommand; files: string[] }> {
   const files = new OwnFiles()
   const words = await findStart(named, files)
   for (const word of splitWords(binargs)) {
