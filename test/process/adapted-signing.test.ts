@@ -1,4 +1,4 @@
-/** An adapted program trusts the user that its adapter names, so no node may be able to forge one. */
+/** A program trusts the user that it is told of, so no node may be able to forge one. */
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { prepareProgram } from '../../src/cli/project/prepare.js'
@@ -11,6 +11,7 @@ import { findSandboxKeys } from '../helpers/sandbox-lack.js'
 import { writeTree } from '../helpers/trees.js'
 
 const ADAPTED = { adapter: 'stdio', binary: '/bin/sh', binargs: ['bin/run'] }
+const PLAIN = { adapter: undefined }
 const ONE_TIME_USERS = 'onetimeusers=true'
 
 const projectOf = async (json: object) =>
@@ -29,7 +30,11 @@ it.each<[object, string[], boolean, boolean]>([
   [{ unsignedinputs: 'off' }, [], true, false],
   [{ unsignedinputs: 'on' }, [], false, false],
   [{}, ['--unsignedinputs', 'off'], true, false],
-  [{}, ['--unsignedinputs', 'on'], false, false]
+  [{}, ['--unsignedinputs', 'on'], false, false],
+  [PLAIN, [], true, true],
+  [{ ...PLAIN, unsignedinputs: 'off' }, [], true, false],
+  [{ ...PLAIN, unsignedinputs: 'on' }, [], false, false],
+  [PLAIN, ['--unsignedinputs', 'on'], false, false]
 ])('`new` with %j and %j: signed only %s, one-time users %s', async (json, flags, ...facts) => {
   expect((await create(await projectOf(json), ...flags)).facts).toEqual(facts)
 })
@@ -42,8 +47,22 @@ it("an adapted command needs no project for that, and a bare binary keeps the pr
 it.each([true, false])('a deploy keeps one-time users as they are: %s', async (hasThem) => {
   const replaces = { binary: 'node', args: [], settings: hasThem ? [ONE_TIME_USERS] : [] }
   const options = { workDir: await makeTempDir(), replaces, target: { network: null, recoveries: [] } }
-  const { manifest } = await prepareProgram(await projectOf({}), options)
-  expect(manifest.settings?.includes(ONE_TIME_USERS)).toBe(hasThem)
+  for (const named of [await projectOf({}), await projectOf(PLAIN), 'examples/counter/bin/counter.sh']) {
+    const { settings = [] } = (await prepareProgram(named, options)).manifest
+    expect(settings.includes(ONE_TIME_USERS), named).toBe(hasThem)
+  }
+})
+
+it('a project in the protocol of the prototype serves curl and the client too', async () => {
+  const { dir } = await create('examples/counter')
+  const node = await onFreePorts(dir, { upnp: 'off', ...(await findSandboxKeys()) })
+  onTestFinished(async () => void (await node.kill()))
+  await node.start()
+  await node.waitFor('its start', ({ sync }) => sync === 'synced')
+  const url = `${node.userUrl.replace('ws', 'http')}/v1`
+  expect(await (await fetch(`${url}/info`)).json()).toMatchObject({ signedOnly: true })
+  expect(await (await fetch(`${url}/request`, { method: 'POST', body: 'add 5' })).text()).toContain('5')
+  expect((await runCli(['client', node.userUrl, '--send', 'add 2'])).stdout).toContain('7')
 })
 
 it('such a network serves curl and the client, also after a deploy', async () => {

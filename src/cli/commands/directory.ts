@@ -287,7 +287,7 @@ export function addDirectoryCommands(program: Command): void {
     .addOption(
       new Option(
         '--unsignedinputs <mode>',
-        'whether users may send unsigned inputs, which a dishonest node can forge; fixed at the first start (default: as in contract.json; off with an adapter)'
+        'whether users may send unsigned inputs, which a dishonest node can forge; fixed at the first start (default: as in contract.json, or off; on for a bare binary)'
       ).choices(['on', 'off'])
     )
     .addOption(execTimeoutOption())

@@ -61,7 +61,7 @@ export interface ContractJson extends Record<string, unknown> {
   description: string
   /** An example that `devnet`, `check` and `new` use instead if the build's tool is not installed. */
   fallback?: string
-  /** With `off`, which is the default with an adapter, `new` starts a network that takes only signed inputs. A later deploy does not change that. */
+  /** Unless it is `on`, `new` starts a network that takes only signed inputs. A later deploy does not change that. */
   unsignedinputs?: 'auto' | 'on' | 'off'
   /**
    * The topics whose events anybody may get from a closed network, as in `["prices/*"]`. A `*` at either end stands for

@@ -11,6 +11,7 @@ import { unwrap } from './adapters/wrap.js'
 import { readContractJson } from './contract-json.js'
 import type { Program } from './prepare.js'
 
+/** A node could forge the user of an unsigned input. */
 const SIGNED_ONLY = { unsignedinputs: 'off' }
 const HOOKS = ['onLedger', 'on_ledger', 'OnLedger']
 const SOURCE = /\.([cm]?[jt]sx?|py|go)$/
@@ -30,12 +31,9 @@ export async function foundingKeysOf(project: string | null, { manifest, sourceO
   if (project === null) return { roundtime: QUIET_ROUNDTIME_MS, ...SIGNED_ONLY }
   // Each founder may have the project in a folder of another name.
   const { name, build, unsignedinputs } = await readContractJson(project, DEFAULT_CONTRACT_ID)
-  const isAdapted = unwrap(manifest).adapter !== null
-  // one-time-users.ts has the reason for an adapted program's default.
-  const signing = (unsignedinputs === 'off' || (isAdapted && unsignedinputs !== 'on')) && SIGNED_ONLY
-  const keys = { contractid: name, roundtime: QUIET_ROUNDTIME_MS, ...signing }
+  const keys = { contractid: name, roundtime: QUIET_ROUNDTIME_MS, ...(unsignedinputs !== 'on' && SIGNED_ONLY) }
   // An adapter runs nothing in a ledger without requests.
-  if (isAdapted) return keys
+  if (unwrap(manifest).adapter !== null) return keys
   const files = manifest.files.filter(({ link }) => link === undefined).map(({ path }) => sourceOf(path))
   const brisk = (reason: string) => {
     notes.push(

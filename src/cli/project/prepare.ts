@@ -29,6 +29,7 @@ import {
   type ProgramCommand
 } from '../../governance/programs/manifest.js'
 import { CliError } from '../errors.js'
+import { ONE_TIME_USERS } from '../operator/signed-only.js'
 import { printNote } from '../terminal/output.js'
 import { adviseOnSpeed } from './adapters/advice.js'
 import { withBytecode } from './adapters/bytecode.js'
@@ -53,7 +54,6 @@ import { type InitialState, listInitialState, placeOf, writeInitialState } from 
 import { findInitialStateFaults, holdsStoreLibrary } from './initial-state-faults.js'
 import { withListFiles } from './list-files.js'
 import { listStrayConfigs, refuseArchives, refuseSecretKeys } from './node-keys.js'
-import { withOneTimeUsers } from './one-time-users.js'
 import { adviseOnOldPage, withPage } from './public-folder.js'
 import {
   applyOptions,
@@ -128,7 +128,7 @@ export async function prepareProgram(named: string, options: PrepareOptions): Pr
   const places = [...new Set(code), ...data]
   await refuseSecretKeys(places, options.secretKeys)
   await refuseArchives(places)
-  return { ...program, manifest: await withOneTimeUsers(manifest, program.root, options) }
+  return { ...program, manifest }
 }
 
 async function prepareNamed(named: string, options: PrepareOptions): Promise<Program> {
@@ -153,7 +153,7 @@ async function prepareNamed(named: string, options: PrepareOptions): Promise<Pro
       `the program in force has adapter options of a later release (${listSome(kept.adapter.unknown)}): upgrade hp-p2p, or deploy a project`
     )
   const adapter = isAdapter(name) ? { name, options: kept.adapter?.options ?? {} } : null
-  return { ...describeFile(path, adapter), ...assemble(...(await adapt(adapter, command, listing)), null, []) }
+  return { ...describeFile(path, adapter), ...assemble(...(await wrap(adapter, command, listing)), null, []) }
 }
 
 const describeFile = (path: string, adapter: Adapter | null) => ({
@@ -162,15 +162,19 @@ const describeFile = (path: string, adapter: Adapter | null) => ({
   sample: [adapter?.name === 'http' ? 'GET /' : 'hello']
 })
 
-async function adapt(adapter: Adapter | null, ...program: [ProgramCommand, Listing]): Promise<typeof program> {
-  return adapter === null ? program : await wrap(adapter, ...program)
+/** By default, a network takes only signed inputs, and browsers and curl call it as one-time users. */
+function settingsOf(json: Partial<ContractJson>, { target, replaces, unsignedinputs }: PrepareOptions): string[] {
+  const isDefault = target !== undefined && (json.unsignedinputs ?? 'auto') === 'auto'
+  // A deploy must not open a network to unsigned callers that has refused them so far.
+  const isWanted = replaces ? replaces.settings?.includes(ONE_TIME_USERS) : unsignedinputs === undefined
+  return toSettings({ onetimeusers: isDefault && isWanted === true, ...json })
 }
 
 async function prepareLone(named: string, name: AdapterName, options: PrepareOptions): Promise<Program> {
   const { binargs, signal, changes = {} } = options
   const adapter = { name, options: { ...changes.adapteroptions, ...(changes.data && { data: changes.data }) } }
   const { command: plain, files } = await findLoneProgram(named, binargs)
-  const command = { ...plain, settings: toSettings(changes) }
+  const command = { ...plain, settings: settingsOf(changes, options) }
   const listings = await Promise.all(files.map(async (file) => list(file, [await realpath(file)], signal)))
   const listing = mergeListings(...listings)
   checkCommand(command, listing, 'name each file by its path here', true)
@@ -247,7 +251,11 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   const included = await findIncluded(output, json.include ?? [])
   const own = await list(join(output, 'bin'), [output, root, folder], options.signal, included)
   const listing = await withListFiles(own, { included, publicEvents: json.publicevents }, options.workDir)
-  const written = { binary: json.binary, args: json.binargs, settings: toSettings({ ...json, adapter: 'none' }) }
+  const written = {
+    binary: json.binary,
+    args: json.binargs,
+    settings: settingsOf({ ...json, adapter: 'none' }, options)
+  }
   const command = await applyOptions(written, { ...options, adapter: choice ?? 'none' }, folder, listing)
   await checkStaysInProgram(command, root)
   checkCommand(
@@ -290,21 +298,9 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   const whole = await withPage(await withBytecode(listing, adapter, command, options), output, (page) =>
     list(page, [output, root, folder], options.signal)
   )
-  const program = assemble(
-    ...(await adapt(
-      adapter,
-      command,
-      await withEmptyFolders(
-        whole,
-        [...data, ...local.filter((path) => path.startsWith('bin/'))],
-        output,
-        options.workDir,
-        included
-      )
-    )),
-    initialState,
-    notes
-  )
+  const writable = [...data, ...local.filter((path) => path.startsWith('bin/'))]
+  const complete = await withEmptyFolders(whole, writable, output, options.workDir, included)
+  const program = assemble(...(await wrap(adapter, command, complete)), initialState, notes)
   return { name, description, sample, root, wantsSignedOnly: json.unsignedinputs === 'off', ...program }
 }
 

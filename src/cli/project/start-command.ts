@@ -10,6 +10,7 @@ import { isIncludable, isLeftOut, isPipScriptFolder } from '../../governance/pro
 import type { Listing } from '../../governance/programs/listing.js'
 import type { ContractFile, ProgramCommand } from '../../governance/programs/manifest.js'
 import { CliError } from '../errors.js'
+import { ONE_TIME_USERS } from '../operator/signed-only.js'
 import { type AdapterChoice, isAdapter, splitWords } from './adapters/choice.js'
 
 /** The options that change a program's command. */
@@ -28,7 +29,8 @@ export async function commandForFile(path: string, current: ProgramCommand): Pro
   const name = `bin/${basename(path)}`
   if ([current.binary, ...current.args].map(normalize).includes(name)) return current
   const script = isInBin(current.binary) ? -1 : current.args.findIndex(isInBin)
-  if (script < 0 || ((await stat(path)).mode & 0o111) !== 0) return { binary: name, args: [] }
+  const kept = current.settings?.includes(ONE_TIME_USERS) && { settings: [ONE_TIME_USERS] }
+  if (script < 0 || ((await stat(path)).mode & 0o111) !== 0) return { binary: name, args: [], ...kept }
   return { ...current, args: current.args.with(script, name) }
 }
 

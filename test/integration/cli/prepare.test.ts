@@ -96,8 +96,9 @@ describe('what belongs to a program', () => {
   it('is the same for `new`, for the nodes that join, and for `deploy`', async () => {
     const project = await projectOf({ ...pnpmTree('bin/node_modules'), 'bin/.env': '', 'bin/a~': '' })
     const { dir } = await runNew(project)
-    const deployed = await prepareProgram(project, { workDir: dir, replaces: { binary: '', args: [] } })
-    expect(await readManifest(await loadConfig(dir))).toEqual(deployed.manifest)
+    const replaces = await readManifest(await loadConfig(dir))
+    const target = { network: null, recoveries: [] }
+    expect((await prepareProgram(project, { workDir: dir, replaces, target })).manifest).toEqual(replaces)
   })
 
   it("keeps an interpreter's bare name for the nodes that join", async () => {
@@ -232,6 +233,11 @@ describe('what a program asks for', () => {
     expect(stderr).toContain('runs without sandboxpaths=/opt/feed')
     const { sandbox, limits, settings } = (await loadConfig(dir)).contract
     expect([sandbox.network, sandbox.paths, limits.processes > 1]).toEqual(['host', [], true])
-    expect(settings).toEqual(['contractprocesses=1', 'sandboxnetwork=host', 'sandboxpaths=/opt/feed'])
+    expect(settings).toEqual([
+      'contractprocesses=1',
+      'onetimeusers=true',
+      'sandboxnetwork=host',
+      'sandboxpaths=/opt/feed'
+    ])
   })
 })

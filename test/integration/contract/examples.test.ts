@@ -54,13 +54,11 @@ describe.each(MODES)('examples with the sandbox %s', { timeout: 60_000 }, (mode)
     }
   })
 
-  it('take only signed inputs, unless they treat all users alike', () => {
-    const takesUnsigned = (name: string) => {
-      const { adapter, unsignedinputs } = JSON.parse(readFileSync(example(`${name}/contract.json`), 'utf8'))
-      return adapter === undefined && unsignedinputs !== 'off'
-    }
+  it('take only signed inputs', () => {
+    const takesUnsigned = (name: string) =>
+      JSON.parse(readFileSync(example(`${name}/contract.json`), 'utf8')).unsignedinputs === 'on'
     const names = readdirSync(example('')).filter((name) => name !== 'gallery')
-    expect(names.filter(takesUnsigned).sort()).toEqual(['counter', 'echo', 'echo-node', 'multisig'])
+    expect(names.filter(takesUnsigned)).toEqual([])
   })
 
   it('echo and echo-node answer the same', NEEDS_CC, async () => {

@@ -87,10 +87,11 @@ export function refuseHiddenBinary(program: ProgramCommand, grants: Grants): voi
 
 /** Returns the program with the adapter around its command, or as it is without one. */
 export async function wrap(
-  adapter: Adapter,
+  adapter: Adapter | null,
   command: ProgramCommand,
   listing: Listing
 ): Promise<[ProgramCommand, Listing]> {
+  if (adapter === null) return [command, listing]
   if (adapter.name === 'stdio' && adapter.options.subcommands !== undefined && adapter.options.input !== 'arguments')
     throw new CliError('"subcommands" restricts nothing without "input": "arguments": add that to "adapteroptions"')
   const binary = await findInstalled(command.binary)
