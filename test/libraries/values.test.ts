@@ -56,7 +56,7 @@ for (const library of LIBRARIES) {
         integers: 'true',
         bytes: language === 'python' ? FAILED : 'true',
         keys: language === 'python' ? FAILED : 'true',
-        ...(language === 'go' && { mixed: FAILED }),
+        ...(language === 'go' && { mixed: FAILED, embedded: FAILED, latin: '! a text is not UTF-8' }),
         hidden: FAILED,
         huge: FAILED,
         broken: language === 'go' ? '! a text is not UTF-8' : FAILED
@@ -64,6 +64,16 @@ for (const library of LIBRARIES) {
       const answers = await say(await start(), ...Object.keys(expected).map((name) => `["own","${name}"]`))
       expect(answers).toEqual(Object.values(expected))
     })
+
+    if (language === 'go')
+      it('reads only a finite number into a float with the option `string`', async () => {
+        const prices = ['NaN', 'nan', '-Inf', '+Infinity', '\\u004eaN', '1.5'].map((amount) =>
+          JSON.stringify(['price', `[{"Amount":"${amount}"}]`])
+        )
+        const named = JSON.stringify(['price', '[{"Amount":"2","Name":"Nan"}]'])
+        const refused = Array(5).fill('! the message has a value of the wrong type')
+        expect(await say(await start(), ...prices, named)).toEqual([...refused, '[{1.5 }]', '[{2 Nan}]'])
+      })
 
     it('takes JSON with a byte order mark, and refuses other encodings', async () => {
       const set = '["set","a","Café"]'

@@ -24,8 +24,7 @@ func toJSON(value any) []byte {
 	data := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 	// The walk doubles the cost, so it runs only if the text shows that something may have been lost.
 	// Go 1.27 writes the replacement character itself, and earlier versions its escape.
-	isReplaced := bytes.Contains(data, []byte("\ufffd")) || bytes.Contains(data, []byte(`\ufffd`))
-	if isReplaced || bytes.Contains(data, []byte("{}")) || repeatsName(data) {
+	if containsAny(data, "\ufffd", `\ufffd`, "{}") || inspectJSON(data).repeatsName {
 		refuseLossy(reflect.ValueOf(value))
 	}
 	if !utf8.Valid(data) {
@@ -36,31 +35,6 @@ func toJSON(value any) []byte {
 
 // Such text mostly stems from a message in another encoding, so the user is told.
 const textNotUTF8 = Refusal("a text is not UTF-8")
-
-// repeatsName tells whether an object has one name twice in a row, as a map's colliding keys have once they are sorted.
-func repeatsName(data []byte) bool {
-	lastNames := make([][]byte, 0, 8)
-	for at, start, quoted := 0, 0, false; at < len(data); at++ {
-		switch character := data[at]; {
-		case character == '\\':
-			at++
-		case character == '"':
-			if quoted = !quoted; quoted {
-				start = at
-			}
-		case !quoted && character == '{':
-			lastNames = append(lastNames, nil)
-		case !quoted && character == '}':
-			lastNames = lastNames[:len(lastNames)-1]
-		case !quoted && character == ':':
-			if bytes.Equal(lastNames[len(lastNames)-1], data[start:at]) {
-				return true
-			}
-			lastNames[len(lastNames)-1] = data[start:at]
-		}
-	}
-	return false
-}
 
 // refuseLossy panics at what JSON would silently change: a struct of which it keeps nothing, a string whose bytes it
 // replaces, and a map whose keys collide.
@@ -88,9 +62,8 @@ func refuseLossy(value reflect.Value) {
 			refuseLossy(value.Index(index))
 		}
 	case reflect.Map:
-		// Before Go 1.27, encoding/json refused such keys itself.
-		if key := value.Type().Key().Kind(); key == reflect.Interface || key == reflect.Pointer {
-			if data, _ := json.Marshal(value.Interface()); repeatsName(data) {
+		if key := value.Type().Key().Kind(); key == reflect.Interface || key == reflect.Pointer || key == reflect.Struct {
+			if data, _ := json.Marshal(value.Interface()); inspectJSON(data).repeatsName {
 				panic(fmt.Sprintf(`JSON cannot hold a %v in which two keys have one text, such as 1 and "1"`, value.Type()))
 			}
 		}
@@ -99,27 +72,26 @@ func refuseLossy(value reflect.Value) {
 			refuseLossy(entry.Value())
 		}
 	case reflect.Struct:
-		isHidden := value.NumField() > 0
-		for index := 0; index < value.NumField(); index++ {
-			field := value.Type().Field(index)
-			isHidden = isHidden && !field.IsExported() && !field.Anonymous
-			if field.Tag.Get("json") == "-" {
-				continue
-			} else if inner := reflect.Indirect(value.Field(index)); !field.Anonymous || inner.Kind() != reflect.Struct {
-				refuseLossy(value.Field(index))
-			} else {
-				// An embedded struct, such as a mutex, may well have nothing to show.
-				for at := 0; at < inner.NumField(); at++ {
-					if inner.Type().Field(at).Tag.Get("json") != "-" {
-						refuseLossy(inner.Field(at))
-					}
-				}
-			}
-		}
-		if isHidden {
+		if !refuseLossyFields(value) {
 			panic(fmt.Sprintf("JSON cannot hold a %v: begin the names of its fields with capitals", value.Type()))
 		}
 	}
+}
+
+// refuseLossyFields returns false if all fields are unexported, which is no fault in an embedded struct, such as a mutex.
+func refuseLossyFields(value reflect.Value) (isShown bool) {
+	for index := 0; index < value.NumField(); index++ {
+		field := value.Type().Field(index)
+		isShown = isShown || field.IsExported() || field.Anonymous
+		if field.Tag.Get("json") == "-" {
+			continue
+		} else if inner := reflect.Indirect(value.Field(index)); field.Anonymous && inner.Kind() == reflect.Struct {
+			refuseLossyFields(inner)
+		} else {
+			refuseLossy(value.Field(index))
+		}
+	}
+	return isShown || value.NumField() == 0
 }
 
 // The longest integer that every library reads. Python refuses longer ones.
@@ -129,6 +101,14 @@ var (
 	errHugeNumber    = errors.New("a number that is too large")
 	errLoneSurrogate = errors.New("half of a surrogate pair, which a Go string cannot hold")
 )
+
+func isHuge(number string) bool {
+	if !strings.ContainsAny(number, ".eE") {
+		return len(number) > maxDigits
+	}
+	_, err := strconv.ParseFloat(number, 64)
+	return err != nil
+}
 
 // losesDigits is true for an integer that a float64 would write with other digits.
 func losesDigits(number string) bool {
@@ -140,56 +120,81 @@ func losesDigits(number string) bool {
 	return float >= 1e21 || strconv.FormatFloat(float, 'f', -1, 64) != digits
 }
 
-// inspectJSON looks through valid JSON for what json.Unmarshal would change without an error.
-func inspectJSON(data []byte) (hasLongInteger bool, err error) {
+type findings struct {
+	repeatsName    bool // An object has one name twice in a row, as a map's colliding keys have once they are sorted.
+	hasLongInteger bool
+	err            error
+}
+
+// inspectJSON looks through valid JSON for what encoding/json changes without an error.
+func inspectJSON(data []byte) (found findings) {
 	surrogateAt := func(at int) rune {
 		if !bytes.HasPrefix(data[at:], []byte(`\u`)) {
 			return 0
 		}
 		return rune(must(strconv.ParseUint(string(data[at+2:at+6]), 16, 16))) & 0xfc00
 	}
-	for at, quoted := 0, false; at < len(data); at++ {
+	lastNames := make([][]byte, 0, 8)
+	for at, start, quoted := 0, 0, false; at < len(data); at++ {
 		switch character := data[at]; {
 		case character == '\\':
 			if half := surrogateAt(at); half == 0xd800 && surrogateAt(at+6) == 0xdc00 {
 				at += 6
-			} else if half == 0xd800 || half == 0xdc00 {
-				err = errLoneSurrogate
+			} else if found.err == nil && (half == 0xd800 || half == 0xdc00) {
+				found.err = errLoneSurrogate
 			}
 			at++
 		case character == '"':
-			quoted = !quoted
-		case !quoted && character >= '0' && character <= '9':
-			number := data[at : len(data)-len(bytes.TrimLeft(data[at:], "0123456789.eE+-"))]
-			if at += len(number) - 1; bytes.ContainsAny(number, ".eE") {
-				if _, fault := strconv.ParseFloat(string(number), 64); fault != nil {
-					return false, errHugeNumber
-				}
-			} else if len(number) > maxDigits {
-				return false, errHugeNumber
-			} else if len(number) > 15 {
-				hasLongInteger = hasLongInteger || losesDigits(string(number))
+			if quoted = !quoted; quoted {
+				start = at
 			}
+		case quoted:
+		case character == '{':
+			lastNames = append(lastNames, nil)
+		case character == '}':
+			lastNames = lastNames[:len(lastNames)-1]
+		case character == ':':
+			found.repeatsName = found.repeatsName || bytes.Equal(lastNames[len(lastNames)-1], data[start:at])
+			lastNames[len(lastNames)-1] = data[start:at]
+		case character >= '0' && character <= '9':
+			number := string(data[at : len(data)-len(bytes.TrimLeft(data[at:], "0123456789.eE+-"))])
+			at += len(number) - 1
+			if isHuge(number) {
+				found.err = errHugeNumber
+			}
+			found.hasLongInteger = found.hasLongInteger || losesDigits(number)
 		}
 	}
-	return hasLongInteger, err
+	return found
 }
 
 // fromJSON is json.Unmarshal for valid JSON, except that it changes no text, and no integer that goes into an `any`.
-func fromJSON(data []byte, target any) error {
-	hasLongInteger, err := inspectJSON(data)
-	if _, isRaw := target.(*json.RawMessage); err != nil && !(isRaw && err == errLoneSurrogate) {
-		return err
-	} else if !hasLongInteger {
-		return json.Unmarshal(data, target)
+func fromJSON(data []byte, target any) (err error) {
+	found := inspectJSON(data)
+	if _, isRaw := target.(*json.RawMessage); found.err != nil && !(isRaw && found.err == errLoneSurrogate) {
+		return found.err
+	} else if !found.hasLongInteger {
+		err = json.Unmarshal(data, target)
+	} else {
+		decoder := json.NewDecoder(bytes.NewReader(data))
+		decoder.UseNumber()
+		err = decoder.Decode(target)
+		restoreFloats(reflect.ValueOf(target), map[uintptr]bool{})
 	}
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.UseNumber()
-	if err := decoder.Decode(target); err != nil {
-		return err
+	// A float with the option `string` takes "NaN" and "-Inf", also with escaped letters. Marshal refuses them.
+	if err == nil && containsAny(bytes.ToLower(data), `"nan"`, `inf"`, `infinity"`, `\u004`, `\u005`, `\u006`, `\u007`) {
+		_, err = json.Marshal(target)
 	}
-	restoreFloats(reflect.ValueOf(target), map[uintptr]bool{})
-	return nil
+	return err
+}
+
+func containsAny(data []byte, parts ...string) bool {
+	for _, part := range parts {
+		if bytes.Contains(data, []byte(part)) {
+			return true
+		}
+	}
+	return false
 }
 
 // restoreFloats turns each json.Number in an `any` into the usual float64, unless that would lose digits.

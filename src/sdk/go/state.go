@@ -53,7 +53,7 @@ func (s *State) Get(key string, target any) bool {
 // UTF-8, so keep bytes in a []byte.
 func (s *State) Set(key string, value any) {
 	data := toJSON(value)
-	if _, err := inspectJSON(data); err == errHugeNumber {
+	if err := inspectJSON(data).err; err == errHugeNumber {
 		panic("JSON cannot hold " + err.Error())
 	}
 	s.change("State.Set", key, string(data))
