@@ -199,7 +199,7 @@ export interface State {
   get<Value = unknown>(key: string): Value | undefined
   /** With a `fallback`, returns that in place of undefined. */
   get<Value>(key: string, fallback: Value): Value
-  /** Stores a value. A bigint or a Buffer in it comes back as such. Throws if JSON cannot hold it, as with a `Map` or NaN. */
+  /** Stores a value. A bigint or a Buffer in it comes back as such. Throws for a `Date`, a `Map`, another instance, NaN or undefined. */
   set(key: string, value: unknown): void
   /** Removes a key, if it exists. */
   delete(key: string): void

@@ -21,6 +21,8 @@ const INTEGER = /^-?\d+$/
 type Fields = Record<string, unknown>
 
 const isObject = (value: unknown): value is Fields => typeof value === 'object' && value !== null
+const isInstance = (value: object): boolean =>
+  !Array.isArray(value) && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) !== null
 const isBuffer = (value: unknown): value is Uint8Array => value instanceof Uint8Array && 'toJSON' in value
 
 /** True for a Boolean, Number or String object and the result of JSON.rawJSON, which JSON writes without braces. */
@@ -28,10 +30,8 @@ const isWrapped = (value: object): boolean =>
   [Boolean, Number, String].some((kind) => value instanceof kind) || Object(JSON).isRawJSON?.(value) === true
 
 /** An error, an iterator, or an instance that has only private fields. */
-function hidesContent(value: object): boolean {
-  const isPlain = Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null
-  return !isPlain && !Array.isArray(value) && !isWrapped(value) && Object.keys(value).length === 0
-}
+const hidesContent = (value: object): boolean =>
+  isInstance(value) && !isWrapped(value) && Object.keys(value).length === 0
 
 /** @param part what is left of `holder[key]` after its `toJSON` */
 function refuseLossy(holder: Fields, key: string, part: unknown): void {
@@ -88,8 +88,23 @@ function formatWithCare(value: unknown, mark: string): string {
 /** Writes a bigint with all its digits. Throws for a value of which JSON would lose a part. */
 export const toJson = (value: unknown): string => formatQuickly(value) ?? formatWithCare(value, '')
 
-/** The same for the state, from which `parseStored` gives a bigint or a Buffer back as such. */
-export const toStored = (value: unknown): string => formatQuickly(value) ?? formatWithCare(value, MARK)
+function refuseOtherTypes(value: unknown): void {
+  if (value === undefined) throw new TypeError('the state cannot hold undefined: store null instead')
+  if (!isObject(value) || isBuffer(value)) return
+  if (isInstance(value) || typeof value.toJSON === 'function')
+    throw new TypeError(
+      `the state cannot hold a ${value.constructor?.name}: make a plain object, a number or text of it`
+    )
+  if (Array.isArray(value)) for (const item of value) refuseOtherTypes(item)
+  else for (const member of Object.values(value)) refuseOtherTypes(member ?? null)
+}
+
+/** The same for the state. It also throws for a part that `parseStored` would give back as another type, such as a Date. */
+export function toStored(value: unknown): string {
+  const json = formatQuickly(value) ?? formatWithCare(value, MARK)
+  refuseOtherTypes(value)
+  return json
+}
 
 /** Writes a bigint too, and refuses nothing. */
 export const toJsonLine = (value: unknown): string => formatQuickly(value) ?? format('', value, '') ?? 'null'

@@ -65,6 +65,26 @@ it('gives bigints, numbers and Buffers back from the state with their types', ()
   }
 })
 
+class Money {
+  cents = 5
+}
+
+it.each([
+  ['a Date', new Date(5)],
+  ['a URL', new URL('https://example.org')],
+  ['an instance', new Money()],
+  ['an object with toJSON', { toJSON: () => 'a' }],
+  ['a String object', Object('a')]
+])('the state refuses %s, which would come back as another type, but an answer may hold it', (_, part) => {
+  for (const value of [part, [1n, part], { a: { part } }]) expect(() => toStored(value)).toThrow('cannot hold')
+  expect(toJson([part])).toBe(JSON.stringify([part]))
+})
+
+it('the state refuses undefined where it would come back as null', () => {
+  for (const value of [undefined, { list: [undefined] }, Array(1)]) expect(() => toStored(value)).toThrow('cannot hold')
+  expect(toStored({ missing: undefined, row: Object.create(null) })).toBe('{"row":{}}')
+})
+
 it('gives a contract the very integer of a message, also where a number only prints alike', () => {
   const random = new Random(3)
   const idOf = (json: string) => requestOf('ann', `{"id":${json}}`, false)[0].json<{ id: number | bigint }>().id
