@@ -19,6 +19,8 @@ const BATCH = 100
 type Wallet = { account: string; sequence: number; signers: Signers[] }
 /** `list` is the index of its signers, and `boundIn` a ledger's hash. */
 type Order = { asked: string; tx: Transaction; date: string; list: number; boundIn: string; signatures?: Signatures }
+/** The XRP Ledger decides whether a rotation takes effect. The treasurer reports that as its `result`. */
+type Rotation = { signers: Signers; result?: string }
 type Fields = Omit<Payment, 'Account'> | Omit<SignerListSet, 'Account'>
 
 const walletOf = ({ state }: Ledger) => state.get('wallet') as Wallet
@@ -72,6 +74,10 @@ const watchSigners = (ledger: Ledger) =>
 /** Gives the order the next sequence number, for good. */
 function bind(id: string, asked: string, fields: Fields, ledger: Ledger): void {
   const { state } = ledger
+  const rotating = state.get<string>('rotating')
+  // Signatures of the wrong list would block this number, and all later ones.
+  if (rotating !== undefined)
+    throw new Refusal(`the rotation ${rotating} is not confirmed: submit it, and send confirm`)
   const wallet = walletOf(ledger)
   const tx = { ...fields, Account: wallet.account, Sequence: wallet.sequence, Fee: FEE, SigningPubKey: '' }
   const date = new Date(1000 * ledger.time).toISOString()
@@ -81,6 +87,20 @@ function bind(id: string, asked: string, fields: Fields, ledger: Ledger): void {
   state.set(`waiting/${number}`, id)
   state.set('wallet', { ...wallet, sequence: wallet.sequence + 1 })
   ledger.schedule('sign', { at: ledger.time })
+}
+
+/** A failed rotation uses up its number too, and leaves the old signers in charge. */
+function confirm(id: string, result: string, ledger: Ledger): void {
+  const { state } = ledger
+  const rotation = state.get<Rotation>(`rotation/${id}`)
+  if (rotation === undefined || orderOf(id, ledger).signatures === undefined)
+    throw new Refusal(`no rotation ${id} has been signed`)
+  if (rotation.result === result) return
+  if (rotation.result !== undefined) throw new Refusal(`the rotation ${id} was confirmed with ${rotation.result}`)
+  state.set(`rotation/${id}`, { ...rotation, result })
+  state.delete('rotating')
+  const wallet = walletOf(ledger)
+  if (result === 'tesSUCCESS') state.set('wallet', { ...wallet, signers: [...wallet.signers, rotation.signers] })
 }
 
 /** If `collect` refuses, the job is undone, and runs again within seconds. */
@@ -132,6 +152,10 @@ serve(
     }
     if (wallet === undefined) throw new Refusal('the treasury is not open yet')
 
+    if (ask.do === 'confirm') {
+      confirm(ask.id, ask.result, ledger)
+      return 'confirmed'
+    }
     if (ask.do === 'sign-again') {
       // This request may sign, because only a transaction of an earlier ledger can have signatures.
       if (known?.signatures === undefined) throw new Refusal(`no order ${ask.id} has been signed`)
@@ -154,9 +178,9 @@ serve(
     } else {
       await checkNewSigners(ask.signers, wallet.account, ledger)
       const SignerEntries = Object.values(ask.signers).map((Account) => ({ SignerEntry: { Account, SignerWeight: 1 } }))
-      // The old signers sign this and all earlier numbers, and the new ones all later numbers.
       bind(ask.id, asked, { TransactionType: 'SignerListSet', SignerQuorum: QUORUM, SignerEntries }, ledger)
-      state.set('wallet', { ...walletOf(ledger), signers: [...wallet.signers, ask.signers] })
+      state.set(`rotation/${ask.id}`, { signers: ask.signers })
+      state.set('rotating', ask.id)
     }
     return describe(ask.id, orderOf(ask.id, ledger))
   },

@@ -15,6 +15,8 @@ const Address = v.pipe(
 const Uint32 = v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(2 ** 32 - 1))
 const Drops = v.pipe(v.string(), v.regex(/^[1-9]\d{0,16}$/, 'needs a whole number of drops, as a string'))
 const Day = v.pipe(v.string(), v.isoDate('needs a date such as 2030-01-31'))
+// Only these results are in a validated ledger.
+const Result = v.pipe(v.string(), v.regex(/^(tesSUCCESS|tec[A-Z_]+)$/, 'needs tesSUCCESS or a tec code'))
 const Signers = v.record(v.string(), Address)
 
 const Message = v.variant('do', [
@@ -29,6 +31,7 @@ const Message = v.variant('do', [
   }),
   v.strictObject({ do: v.literal('pay'), id: Id, to: Address, drops: Drops, tag: v.optional(Uint32) }),
   v.strictObject({ do: v.literal('rotate'), id: Id, signers: Signers }),
+  v.strictObject({ do: v.literal('confirm'), id: Id, result: Result }),
   v.strictObject({ do: v.literal('sign-again'), id: Id, without: v.optional(Address) })
 ])
 

@@ -177,17 +177,46 @@ test('a signature that xrpl takes and the XRP Ledger does not is left out', asyn
   check(signed()[0] as Signed, wallets.toSpliced(1, 1))
 })
 
-test('the old signers sign a rotation, and the new ones what follows', async () => {
+async function startRotating() {
   const [old, fresh] = [makeWallets(), makeWallets()]
-  const { network, treasurer, open, pay, signed } = await start(old.map((each, at) => [each, fresh[at] as Wallet]))
-  const rotate = (wallets: Wallet[]) =>
-    treasurer.request({ do: 'rotate', id: 'r', signers: signersOf(network, wallets) })
-  await open(old)
+  const started = await start(old.map((each, at) => [each, fresh[at] as Wallet]))
+  const { network, treasurer } = started
+  await started.open(old)
+  const rotate = (wallets: Wallet[], id = 'r') =>
+    treasurer.request({ do: 'rotate', id, signers: signersOf(network, wallets) })
+  const confirm = (result: string, id = 'r') => treasurer.request({ do: 'confirm', id, result })
+  return { ...started, old, fresh, rotate, confirm }
+}
+
+test('nothing is bound until a rotation is confirmed, and the old signers stay if it has failed', async () => {
+  const { network, pay, signed, old, fresh, rotate, confirm } = await startRotating()
+  await pay('before')
+  await rotate(fresh)
+  await assert.rejects(pay('after'), /rotation r is not confirmed/)
+  await assert.rejects(rotate(fresh, 'second'), /rotation r is not confirmed/)
+  assert.equal((await pay('before')).sequence, 7)
+  await assert.rejects(confirm('tesSUCCESS', 'before'), /no rotation before has been signed/)
+  await assert.rejects(confirm('terQUEUED'), /^Error: result: /)
+  await confirm('tecINSUFFICIENT_RESERVE')
+  await assert.rejects(confirm('tesSUCCESS'), /was confirmed with tecINSUFFICIENT_RESERVE/)
+  await pay('after')
+  await network.advance()
+  assert.equal(check(signed()[2] as Signed, old).Sequence, 9)
+  // A late retry must not confirm the next rotation.
+  await rotate(fresh, 'second')
+  await confirm('tecINSUFFICIENT_RESERVE')
+  await assert.rejects(pay('last'), /rotation second is not confirmed/)
+})
+
+test('the old signers sign a rotation, and the new ones what follows', async () => {
+  const { network, pay, signed, old, fresh, rotate, confirm } = await startRotating()
   await assert.rejects(rotate(fresh.with(2, Wallet.generate())), /no validator has shown the key/)
   await assert.rejects(rotate(fresh.with(2, fresh[1] as Wallet)), /4 different signers/)
-  await Promise.all([pay('before'), rotate(fresh), rotate(fresh), pay('after')])
+  const early = () => assert.rejects(confirm('tesSUCCESS'), /no rotation r has been signed/)
+  await Promise.all([pay('before'), rotate(fresh), rotate(fresh), early()])
   await network.advance()
-  await network.advanceToJob('sign')
+  await Promise.all([confirm('tesSUCCESS'), confirm('tesSUCCESS'), pay('after')])
+  await network.advance()
   const txs = signed().map((each, at) => check(each, at < 2 ? old : fresh))
   assert.deepEqual(
     txs.map(({ TransactionType }) => TransactionType),

@@ -35,7 +35,7 @@ it('the example treasury has the right types, and passes its own tests', SLOW, a
   const env = { ...process.env, NODE_EXTRA_CA_CERTS: process.env.HP_REGISTRY_CA_CERTS }
   const running = promisify(execFile)('npm', ['test'], { cwd, env })
   const { stdout } = await running.catch((error) => expect.fail(error.message + error.stdout))
-  expect(stdout).toMatch(/ pass 15\n. fail 0\n/)
+  expect(stdout).toMatch(/ pass 16\n. fail 0\n/)
 })
 
 it('every node warns once the treasury has lost a signer, until its key is back', SLOW, async () => {
