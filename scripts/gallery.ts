@@ -16,6 +16,7 @@
  * - Every response has the status and the media type that the bare program gave. No write is sent twice, except
  *   after a new login at a program with sessions in memory. A read may be repeated while its server starts.
  * - Every node shows the same records as the bare program, and the upload's bytes.
+ * - A visitor without the password can neither read nor write (test/gallery/stranger.ts).
  * - All nodes end with one state. From step 4 on, no result differs and no node copies the state.
  *
  * The exit code is 1 if an acknowledged write is lost, if a program fails that `check` has passed, or if a project lacks

@@ -19,8 +19,8 @@ const ENVIRONMENT = {
   PATH: process.env.PATH,
   GIT_CONFIG_NOSYSTEM: '1',
   GIT_TERMINAL_PROMPT: '0',
-  AWS_ACCESS_KEY_ID: 'S3RVER',
-  AWS_SECRET_ACCESS_KEY: 'S3RVER',
+  AWS_ACCESS_KEY_ID: PASSWORD,
+  AWS_SECRET_ACCESS_KEY: PASSWORD,
   AWS_DEFAULT_REGION: 'us-east-1',
   AWS_EC2_METADATA_DISABLED: 'true'
 }
@@ -103,6 +103,7 @@ export const s3rver: ClientVisit = {
     // aws sends this one in parts of 8 MiB.
     writeNoise(dir, 'large', 20 * MIB)
     await sync(3, 'work', 's3://files')
+    deepStrictEqual((await fetch(`${site.originOf(3)}/files/file-0`)).status, 403, 'a stranger can read a file')
     await site.killNode(3)
     await site.settle()
     await sync(1, 's3://files', 'early')

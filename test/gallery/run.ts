@@ -5,6 +5,7 @@ import { withBareProgram } from './bare.js'
 import { Browser } from './browser.js'
 import { GalleryNetwork, type Unrest } from './network.js'
 import type { Site } from './site.js'
+import { findOpenings } from './stranger.js'
 import { type Timing, timePage } from './timing.js'
 import { compareTours, type Plan, type Tour, takeTour } from './tour.js'
 import type { Visit } from './visit.js'
@@ -31,6 +32,8 @@ export function visitBare<T>(visit: Visit, place: Place, use: (tour: Tour, site:
     const failed = tour.steps.find(({ error }) => error !== null)
     if (failed !== undefined) throw new Error(`the bare program fails: ${failed.name}: ${failed.error}`)
     if (tour.lost?.length !== 0) throw new Error(`the bare program does not show ${tour.lost?.join(', ')}`)
+    const openings = await findOpenings(visit, site.originOf(0))
+    if (openings.length > 0) throw new Error(`at the bare program, ${openings.join(', and ')}`)
     return await use(tour, site)
   })
 }
@@ -56,6 +59,7 @@ export function visitBoth(visit: Visit, place: Place, nodes: number, pairs = 0):
     GalleryNetwork.with({ ...place, dir: join(place.dir, 'net'), nodes }, async (network) => {
       const tour = await takeTour(visit, network, place)
       const outcome = await judge(bare, tour, network)
+      outcome.faults.push(...(await findOpenings(visit, network.originOf(0))))
       if (outcome.faults.length > 0 || pairs === 0) return outcome
       const atBare = new Browser(site.originOf(0), bare.session)
       try {

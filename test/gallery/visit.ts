@@ -23,6 +23,8 @@ export interface Visit {
   write(browser: Browser, note: string): Promise<unknown>
   /** Returns a text that names every stored note. Its time is measured. */
   list(browser: Browser): Promise<string>
+  /** What else must fail without the password, besides `write` and `list`. */
+  forbidden?: Record<string, (browser: Browser) => Promise<unknown>>
   file?: {
     upload(browser: Browser, bytes: Buffer<ArrayBuffer>): Promise<unknown>
     download(browser: Browser): Promise<Buffer>

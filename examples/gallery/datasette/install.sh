@@ -1,8 +1,8 @@
 #!/bin/sh
-# Datasette from PyPI, with an empty table and a query that writes to it.
+# Datasette from PyPI, with an empty table and a query that writes to it. Its user is ada, with the password gallery-secret.
 set -eu
 [ -e .installed ] && exit
-mkdir -p bin state
+mkdir -p bin/plugins state
 
 # Compiled modules must fit the system's Python, which the node starts, and not that of pyenv or a virtual environment.
 python=$(PATH=/usr/local/bin:/usr/bin:$PATH command -v python3)
@@ -15,5 +15,27 @@ python3 -m pip --python "$python" install --quiet --no-compile --no-deps --targe
 
 python3 -c 'import sqlite3; sqlite3.connect("state/data.db").execute("create table note(text)")'
 echo '{"databases": {"data": {"queries": {"add": {"sql": "insert into note values (:text)", "write": true}}}}}' >bin/metadata.json
+
+# Datasette has no accounts, and leaves them to plugins.
+cat >bin/plugins/login.py <<'END'
+from base64 import b64encode
+
+from datasette import Response, hookimpl
+
+
+@hookimpl
+def asgi_wrapper():
+    def wrap(app):
+        async def guard(scope, receive, send):
+            login = (b"authorization", b"Basic " + b64encode(b"ada:gallery-secret"))
+            if scope["type"] == "lifespan" or login in map(tuple, scope["headers"]):
+                await app(scope, receive, send)
+            else:
+                await Response.text("Unauthorized", 401, {"www-authenticate": 'Basic realm="data"'}).asgi_send(send)
+
+        return guard
+
+    return wrap
+END
 
 touch .installed

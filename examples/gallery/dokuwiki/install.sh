@@ -1,6 +1,5 @@
 #!/bin/sh
 # DokuWiki from Debian 12. It needs only that system's php-cli. The admin is ada, with the password gallery-secret.
-# PHP's own server hands out every file of bin/, the wiki's data included, so keep nothing private in this one.
 set -eu
 [ -e .installed ] && exit
 mkdir -p bin state
@@ -28,8 +27,16 @@ cat >bin/conf/local.php <<'END'
 $conf['savedir'] = './data';
 $conf['useacl'] = 1;
 $conf['superuser'] = '@admin';
+$conf['disableactions'] = 'register';
 END
 printf '* @ALL 0\n* @user 8\n' >bin/conf/acl.auth.php
 echo "ada:$(php -n -r 'echo password_hash("gallery-secret", PASSWORD_BCRYPT);'):Ada:ada@example.org:admin,user" >bin/conf/users.auth.php
+
+# PHP's own server ignores .htaccess, and would hand out the wiki's data.
+cat >bin/router.php <<'END'
+<?php
+if (preg_match('#^/(lib/|(index|doku|feed)\.php$)#', $_SERVER['SCRIPT_NAME'])) return false;
+http_response_code(404);
+END
 
 touch .installed

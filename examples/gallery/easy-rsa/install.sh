@@ -16,4 +16,13 @@ rm -r debian ./*.deb
   ../bin/easyrsa --batch --use-algo=ec --req-cn='Gallery CA' build-ca nopass
 ) >/dev/null
 
+# A node serves anybody, so each command line must end with the password.
+cat >bin/guard <<'END'
+#!/bin/bash
+[ "${!#}" = gallery-secret ] && exec "${@:1:$#-1}"
+echo 'the last argument is not the password' >&2
+exit 1
+END
+chmod +x bin/guard
+
 touch .installed

@@ -19,6 +19,9 @@ SSH_CREATE_AUTHORIZED_KEYS_FILE = false
 DB_TYPE = sqlite3
 [security]
 INSTALL_LOCK = true
+[service]
+DISABLE_REGISTRATION = true
+REQUIRE_SIGNIN_VIEW = true
 [oauth2]
 ENABLED = false
 # The first start would add three applications in the order of a Go map, which can differ between nodes.

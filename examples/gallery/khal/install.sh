@@ -24,4 +24,13 @@ datetimeformat = %Y-%m-%d %H:%M
 longdatetimeformat = %Y-%m-%d %H:%M
 END
 
+# A node serves anybody, so each command line must end with the password.
+cat >bin/guard <<'END'
+#!/bin/bash
+[ "${!#}" = gallery-secret ] && exec "${@:1:$#-1}"
+echo 'the last argument is not the password' >&2
+exit 1
+END
+chmod +x bin/guard
+
 touch .installed

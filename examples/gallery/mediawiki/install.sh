@@ -1,6 +1,5 @@
 #!/bin/sh
 # MediaWiki from Debian 12, on SQLite. It needs only that system's php-cli. The admin is Ada, with the password gallery-secret.
-# PHP's own server hands out every file of bin/, the wiki's data included, so keep nothing private in this one.
 set -eu
 [ -e .installed ] && exit
 mkdir -p bin state
@@ -29,6 +28,14 @@ LD_LIBRARY_PATH=../bin/php php -n -c ../bin/php/php.ini ../bin/maintenance/insta
 cd ..
 # The installer has written this machine's path and one fixed address. Each node has its own.
 echo '$wgServer = WebRequest::detectServer();' >>bin/LocalSettings.php
+for right in read edit createaccount; do echo "\$wgGroupPermissions['*']['$right'] = false;"; done >>bin/LocalSettings.php
 sed -i "s|^\$wgSQLiteDataDir = .*|\$wgSQLiteDataDir = __DIR__ . '/data';|" bin/LocalSettings.php
+
+# PHP's own server ignores .htaccess, and would hand out the wiki's data.
+cat >bin/router.php <<'END'
+<?php
+if (preg_match('#^/(resources/|skins/|(index|api|load|rest|thumb|opensearch_desc)\.php$)#', $_SERVER['SCRIPT_NAME'])) return false;
+http_response_code(404);
+END
 
 touch .installed

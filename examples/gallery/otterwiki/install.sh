@@ -1,5 +1,5 @@
 #!/bin/sh
-# An Otter Wiki from PyPI, under gunicorn. It needs git. The first user who signs up is the admin.
+# An Otter Wiki from PyPI, under gunicorn. It needs git. The admin is ada@example.org, with the password gallery-secret.
 set -eu
 [ -e .installed ] && exit
 mkdir -p bin state
@@ -14,15 +14,30 @@ python3 -m pip --python "$python" install --quiet --no-compile --no-deps --targe
   lxml==6.1.1 mistune==3.3.3 pillow==13.0.0 pluggy==1.5.0 python-dateutil==4.0.0 regex==2026.2.28 smmap==5.0.3 \
   soupsieve==2.10 typing_extensions==4.16.0 tzdata==2026.6 unidiff==0.7.5
 
-# These are the three settings that it requires. Flask looks for this file from bin/otterwiki, and the server works in the state.
+# It requires the first three settings. Flask looks for this file from bin/otterwiki, and the server works in the state.
 cat >bin/settings.cfg <<'END'
 import os, subprocess
 REPOSITORY = os.path.abspath('repository')
 SQLALCHEMY_DATABASE_URI = 'sqlite:///' + os.path.abspath('db.sqlite')
 SECRET_KEY = 'gallery-secret-gallery-secret'
+READ_ACCESS = WRITE_ACCESS = ATTACHMENT_ACCESS = 'APPROVED'
+DISABLE_REGISTRATION = True
 # A first state leaves out every .git, so the first start makes the repository.
 if not os.path.isdir(REPOSITORY):
     subprocess.run(['git', 'init', '--quiet', '--initial-branch', 'main', REPOSITORY], check=True)
 END
+
+cd state
+PYTHONPATH=../bin OTTERWIKI_SETTINGS=../settings.cfg "$python" -B - <<'END'
+from otterwiki.server import app, db
+from otterwiki.auth import SimpleAuth, generate_password_hash
+
+with app.app_context():
+    app.test_cli_runner().invoke(args='user create ada@example.org Ada -f email_confirmed,approved -p admin')
+    SimpleAuth.User.query.one().password_hash = generate_password_hash('gallery-secret')
+    db.session.commit()
+END
+rm -rf repository
+cd ..
 
 touch .installed

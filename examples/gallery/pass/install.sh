@@ -24,4 +24,13 @@ rm -f "$GNUPGHOME"/S.*
 mv "$GNUPGHOME" state/keys
 echo team@example.org >state/.password-store/.gpg-id
 
+# A node serves anybody, so each command line must end with the password.
+cat >bin/guard <<'END'
+#!/bin/bash
+[ "${!#}" = gallery-secret ] && exec "${@:1:$#-1}"
+echo 'the last argument is not the password' >&2
+exit 1
+END
+chmod +x bin/guard
+
 touch .installed

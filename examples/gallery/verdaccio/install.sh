@@ -1,5 +1,5 @@
 #!/bin/sh
-# Verdaccio from npm, as a registry without an uplink. Anybody may sign up, and then publish.
+# Verdaccio from npm, as a registry without an uplink. Its user is ada, with the password gallery-secret.
 set -eu
 [ -e .installed ] && exit
 mkdir -p bin state
@@ -13,11 +13,13 @@ storage: ./storage
 auth:
   htpasswd:
     file: ./htpasswd
+    max_users: -1
 packages:
   '**':
     access: $authenticated
     publish: $authenticated
 log: { type: stdout, format: pretty, level: warn }
 END
+echo "ada:$(cd bin && node -p 'require("bcryptjs").hashSync("gallery-secret", 8)')" >state/htpasswd
 
 touch .installed

@@ -1,5 +1,6 @@
 #!/bin/sh
-# WireMock from Maven Central. It needs Java 11 or later.
+# WireMock from Maven Central. It needs Java 11 or later. The admin is ada, with the password gallery-secret.
+# Anybody may call the stubs and fetch the files that she has stored.
 set -eu
 [ -e .installed ] && exit
 mkdir -p bin state

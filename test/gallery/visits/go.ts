@@ -62,6 +62,7 @@ export const gitea: Visit = {
     browser.session.headers.authorization = `token ${answer.find(/"sha1":"(\w+)"/)}`
     await browser.send('POST', '/api/v1/user/repos', 201, { json: { name: 'plans' } })
   },
+  forbidden: { 'sign up': async (browser) => (await browser.get('/user/sign_up')).find(/name="(retype)"/) },
   write: (browser, title) => browser.send('POST', ISSUES, 201, { json: { title } }),
   async list(browser) {
     const pages: string[] = []

@@ -6,6 +6,10 @@ export const jsonServer: Visit = {
   name: 'json-server',
   runtime: 'Node.js',
   tools: ['npm'],
+  async begin(browser) {
+    browser.session.headers.authorization = BASIC
+  },
+  forbidden: { 'read the database': (browser) => browser.get('/db') },
   write: (browser, title) => browser.send('POST', '/posts', 201, { json: { title } }),
   list: async (browser) => (await browser.get('/posts')).text
 }
@@ -57,8 +61,15 @@ export const verdaccio: Visit = {
   departure: "no uplink to npm's registry",
   async begin(browser) {
     const json = { name: USER, password: PASSWORD }
-    const answer = await browser.send('PUT', `/-/user/org.couchdb.user:${USER}`, 201, { json })
+    const answer = await browser.send('PUT', `/-/user/org.couchdb.user:${USER}`, 201, {
+      json,
+      headers: { authorization: BASIC }
+    })
     browser.session.headers.authorization = `Bearer ${answer.find(/"token": ?"([^"]+)"/)}`
+  },
+  forbidden: {
+    'sign up': (browser) =>
+      browser.send('PUT', '/-/user/org.couchdb.user:eve', 201, { json: { name: 'eve', password: 'a-long-word' } })
   },
   write: (browser, note) => publish(browser, note, Buffer.from(note)),
   list: async (browser) => (await browser.get('/-/v1/search?text=note&size=250')).text,

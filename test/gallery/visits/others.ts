@@ -9,6 +9,11 @@ export const dokuwiki: Visit = {
     await browser.get('/doku.php?id=start&do=login')
     await browser.send('POST', '/doku.php', 302, { form: { id: 'start', do: 'login', u: USER, p: PASSWORD } })
   },
+  forbidden: {
+    "read a page's file": (browser) => browser.get(`/data/pages/${noteOf(1)}.txt`),
+    'read it by another path': (browser) => browser.get(`/lib/..%2fdata/pages/${noteOf(1)}.txt`),
+    'sign up': async (browser) => (await browser.get('/doku.php?do=register')).find(/(dw__register)/)
+  },
   async write(browser, id) {
     const page = await browser.get(`/doku.php?id=${id}&do=edit`)
     const hidden = { sectok: fieldOf(page, 'sectok'), changecheck: fieldOf(page, 'changecheck') }
@@ -43,6 +48,15 @@ export const mediawiki: Visit = {
     const form = { wpName: 'Ada', wpPassword: PASSWORD, wploginattempt: '1', authAction: 'login', wpLoginToken }
     await browser.send('POST', path, 302, { form })
     browser.session.known.set('token', await askMediaWiki(browser, 'csrf'))
+  },
+  forbidden: {
+    'download the database': (browser) => browser.get('/data/my_wiki.sqlite'),
+    'sign up': async (browser) =>
+      fieldOf(await browser.get('/index.php?title=Special:CreateAccount'), 'wpCreateaccountToken'),
+    async 'edit as a guest'(browser) {
+      const form = { action: 'edit', format: 'json', title: 'Guest', text: 'hi', token: '+\\' }
+      return (await browser.send('POST', '/api.php', 200, { form })).find(/"result":"(Success)"/)
+    }
   },
   async write(browser, title) {
     const token = browser.session.known.get('token') ?? ''
@@ -95,6 +109,9 @@ export const wiremock: Visit = {
   name: 'wiremock',
   runtime: 'Java',
   tools: ['java', 'mvn'],
+  async begin(browser) {
+    browser.session.headers.authorization = BASIC
+  },
   write: (browser, note) =>
     browser.send('POST', '/__admin/mappings', 201, {
       json: { persistent: true, request: { url: `/${note}` }, response: { body: note } }

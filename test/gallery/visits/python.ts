@@ -7,6 +7,9 @@ export const datasette: Visit = {
   tools: ['python3'],
   // It draws a key at its start, and signs the tokens of its forms with it.
   loggedOutStatus: 403,
+  async begin(browser) {
+    browser.session.headers.authorization = BASIC
+  },
   async write(browser, text) {
     const csrftoken = (await browser.get('/data/add')).find(/name="csrftoken" value="([^"]+)"/)
     await browser.send('POST', '/data/add', 302, { form: { text, csrftoken } })
@@ -79,12 +82,11 @@ export const otterwiki: Visit = {
   runtime: 'Python',
   tools: ['python3', 'git'],
   async begin(browser) {
-    browser.session.known.set('token', fieldOf(await browser.get('/-/register'), 'csrf_token'))
-    const account = { ...tokenOf(browser), email: `${USER}@example.org` }
-    const passwords = { password1: PASSWORD, password2: PASSWORD }
-    await browser.send('POST', '/-/register', 302, { form: { ...account, ...passwords, name: USER } })
-    await browser.send('POST', '/-/login', 302, { form: { ...account, password: PASSWORD } })
+    browser.session.known.set('token', fieldOf(await browser.get('/-/login'), 'csrf_token'))
+    const form = { ...tokenOf(browser), email: `${USER}@example.org`, password: PASSWORD }
+    await browser.send('POST', '/-/login', 302, { form })
   },
+  forbidden: { 'sign up': (browser) => browser.get('/-/register') },
   write: (browser, note) =>
     browser.send('POST', `/${note}/save`, 302, { form: { ...tokenOf(browser), content: note, commit: 'add' } }),
   // The page also shows a message about each save, which comes from a cookie and proves nothing.

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { install, setRequestTimeout } from '../../gallery/install.js'
 import { GalleryNetwork } from '../../gallery/network.js'
+import { PASSWORD } from '../../gallery/visit.js'
 import { openAdapted } from '../../helpers/adapted.js'
 import { runCli } from '../../helpers/cli.js'
 import { makeTempDir } from '../../helpers/cluster.js'
@@ -32,8 +33,8 @@ describe('on four validators of two releases, with reads and a kill', TRACED, ()
       const previous = buildRelease(PREVIOUS_RELEASE.commit, await makeTempDir())
       const layout = { project, dir: join(await makeTempDir(), 'net'), nodes: 4, timeout: 60 }
       await GalleryNetwork.with(layout, async (network) => {
-        const ask = async (node: number, route: string, line: string, user: string) => {
-          const body = line.replaceAll('@', user)
+        const ask = async (node: number, route: string, line: string, user: string, password = PASSWORD) => {
+          const body = line.replaceAll('@', user).replace(/$/m, ` ${password}`)
           const response = await fetch(`${network.originOf(node)}/v1/${route}`, { method: 'POST', body })
           return `${response.status} ${await response.text()}`
         }
@@ -51,6 +52,9 @@ describe('on four validators of two releases, with reads and a kill', TRACED, ()
         for (const node of [0, 1, 2, 3])
           expect(await ask(node, 'read', read, 'bob')).toContain(shown.replace('@', 'bob'))
         expect(await ask(0, 'read', read, 'eve')).not.toContain(shown.replace('@', 'eve'))
+        for (const line of [read, write])
+          for (const password of ['', 'wrong'])
+            expect(await ask(0, 'request', line, 'bob', password)).toContain('the program exited with 1')
         expect(network.countUnrest().differences).toBe(0)
       })
     })
