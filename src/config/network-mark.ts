@@ -13,10 +13,11 @@ import { exists, listIfThere } from '../base/util/files.js'
 import { NodeError } from '../base/util/node-error.js'
 import { contractPaths } from './paths.js'
 
-/** Returns null without a mark, and '' for a damaged or unreadable one, which still shows that the directory has had a network. */
+/** Returns null if the directory has had no network, and '' if it is unknown which one it had. */
 async function readMark(dir: string): Promise<string | null> {
-  const { networkMark } = contractPaths(dir)
-  if (!(await exists(networkMark))) return null
+  const { networkMark, log } = contractPaths(dir)
+  // Release 0.12 wrote no mark. But the first execution, which needs a genesis, creates this log even without output.
+  if (!(await exists(networkMark))) return (await exists(`${log}/contract.stdout.log`)) ? '' : null
   // Configuration management may have given the file to root.
   const text = await readFile(networkMark, 'utf8').catch(() => '')
   return /^[0-9a-f]{64}$/.exec(text.trim())?.[0] ?? ''

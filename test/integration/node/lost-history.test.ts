@@ -97,6 +97,17 @@ it('protects a directory of an earlier release from its next start on', async ()
   await expect(start(dir)).rejects.toThrow(REFUSAL)
 })
 
+it('protects a directory of 0.12 that has run its contract, even before its next start', async () => {
+  const { dir, hist, log, networkMark, networkId } = await found()
+  fs.rmSync(networkMark)
+  fs.writeFileSync(join(log, 'contract.stdout.log'), '')
+  const mount = unmount(hist)
+  expect(await callCli(['doctor', dir])).toMatchObject({ code: 1, stdout: expect.stringContaining('[ledgers-lost]') })
+  await expect(start(dir)).rejects.toThrow(REFUSAL)
+  mount()
+  expect(await start(dir)).toBe(networkId)
+})
+
 it('protects a restored directory before its first start, and saves no private file for that', async () => {
   const { dir } = await found()
   expect(await backupDirectory(dir, `${dir}.hpb`)).not.toHaveProperty('privateEntries')
