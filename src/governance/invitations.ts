@@ -29,13 +29,16 @@ export const INVITATIONS_MAX = 256
 /** A holder counts as ready for this long after it has said so. */
 const READY_MS = 3000
 const CLAIM_RATE = { perSecond: 2, burst: 10 }
+const CLOSED = 'is used up or revoked, or a validator was removed since its approval'
 
-/** A closed invitation is spent or revoked. It is kept until it expires, so that nothing opens it again. */
+/** A closed invitation is spent, exposed or revoked. It is kept until it expires, so that nothing opens it again. */
 const ENTRY = v.object({
   key: v.string(),
   expiresMs: v.number(),
   holder: v.nullable(v.string()),
   isClosed: v.boolean(),
+  /** `ConfigDates.lastRemoval` at the time of the approval. Release 0.12 stored none. */
+  lastRemoval: v.optional(v.number()),
   /** Only the validator that has made an invitation lets its holder into a closed network. */
   admits: v.optional(v.picklist(['validator', 'observer']))
 })
@@ -51,7 +54,7 @@ interface Host {
 export interface InvitationsOptions {
   networkId: Hash
   ledgers: MetaStore
-  chain: Pick<AgreedChain, 'isValidator'> & { dates: Pick<AgreedChain['dates'], 'removedAt'> }
+  chain: Pick<AgreedChain, 'isValidator'> & { dates: Pick<AgreedChain['dates'], 'removedAt' | 'lastRemoval'> }
   network: Pick<Network, 'handle'>
 }
 
@@ -61,6 +64,7 @@ export class InvitationRefused extends Error {}
 /** The invitations that this operator has approved. Each is this validator's approval for one node, while that node is ready. */
 export class Invitations implements LedgerListener, ApprovalSource {
   host: Host | null = null
+  readonly networkId: Hash
   readonly #options: InvitationsOptions
   #entries: Entry[]
   /** Until when each holder counts as ready, by performance.now(). */
@@ -69,6 +73,7 @@ export class Invitations implements LedgerListener, ApprovalSource {
   readonly #visitors = new WeakMap<Entry, { key: PublicKey; isIntroduced: boolean }>()
 
   private constructor(options: InvitationsOptions, entries: Entry[]) {
+    this.networkId = options.networkId
     this.#options = options
     this.#entries = entries
   }
@@ -76,21 +81,16 @@ export class Invitations implements LedgerListener, ApprovalSource {
   /** Loads the invitations, and serves their holders. */
   static async open(options: InvitationsOptions): Promise<Invitations> {
     const invitations = new Invitations(options, (await readStored(options.ledgers, META, v.array(ENTRY))) ?? [])
-    await invitations.#closeSpent()
     const limits = { maxRequestBytes: CLAIM_BYTES, rateLimit: CLAIM_RATE }
     await options.network.handle(JOIN_SERVICES.claim, 1, limits, (request, from) => invitations.#onClaim(request, from))
     return invitations
-  }
-
-  get networkId(): Hash {
-    return this.#options.networkId
   }
 
   /** Stores an invitation unless it is known. Returns the node that has taken it, or null. */
   async approve({ key, expiresMs, admits }: InvitationRequest): Promise<PublicKey | null> {
     const known = this.#current().find((entry) => entry.key === key)
     if (known?.isClosed && !this.#isSpent(known))
-      throw new InvitationRefused('this invitation is used up or revoked: `hp-p2p invite` makes a new one')
+      throw new InvitationRefused(`this invitation ${CLOSED}: \`hp-p2p invite\` makes a new one`)
     if (known !== undefined) return known.holder
     if (this.#entries.length >= INVITATIONS_MAX) {
       const closed = this.#entries.findIndex(({ isClosed }) => isClosed)
@@ -98,29 +98,33 @@ export class Invitations implements LedgerListener, ApprovalSource {
         throw new InvitationRefused(`${INVITATIONS_MAX} invitations are open: \`hp-p2p invite --revoke\` revokes them`)
       this.#entries.splice(closed, 1)
     }
-    this.#entries.push({ key, expiresMs, holder: null, isClosed: false, ...(admits && { admits }) })
+    const { lastRemoval } = this.#options.chain.dates
+    this.#entries.push({ key, expiresMs, holder: null, isClosed: false, lastRemoval, ...(admits && { admits }) })
     await this.#save()
     return null
   }
 
   /** Closes all open invitations, or those by which one node has entered, and returns their number. */
   async revoke(holder?: PublicKey): Promise<number> {
-    const count = await this.#close(
+    const entries = this.#open().filter(
       (entry) => holder === undefined || (entry.holder ?? this.#visitors.get(entry)?.key) === holder
     )
-    if (count > 0) await this.host?.announce()
-    return count
+    if (entries.length === 0) return 0
+    for (const entry of entries) entry.isClosed = true
+    await this.#save()
+    await this.host?.announce()
+    return entries.length
   }
 
   /** The nodes that wait to become validators by an invitation that this node has made or approved. */
   candidates(): PublicKey[] {
-    return this.#current().flatMap(({ holder, isClosed }) => (holder === null || isClosed ? [] : holder))
+    return this.#open().flatMap(({ holder }) => holder ?? [])
   }
 
   /** The nodes that wait to become validators by an invitation that this node has made. */
   holders(): Guest[] {
-    return this.#current().flatMap(({ holder, isClosed, admits, expiresMs }) =>
-      holder === null || isClosed || admits === undefined ? [] : { key: holder, untilMs: expiresMs }
+    return this.#open().flatMap(({ holder, admits, expiresMs }) =>
+      holder === null || admits === undefined ? [] : { key: holder, untilMs: expiresMs }
     )
   }
 
@@ -147,9 +151,7 @@ export class Invitations implements LedgerListener, ApprovalSource {
   }
 
   #unused(): Entry[] {
-    return this.#current().filter(
-      ({ holder, isClosed, admits }) => holder === null && !isClosed && admits !== undefined
-    )
+    return this.#open().filter(({ holder, admits }) => holder === null && admits !== undefined)
   }
 
   /**
@@ -158,7 +160,7 @@ export class Invitations implements LedgerListener, ApprovalSource {
    */
   enter(request: Uint8Array, from: PublicKey, isIntroduced = false): string | null {
     try {
-      const entry = this.#find(openClaim(request, this.#options.networkId, from).key, from)
+      const entry = this.#find(openClaim(request, this.networkId, from).key, from)
       if (entry.admits === undefined) return 'this validator has not made it for a closed network'
       this.#visitors.set(entry, { key: from, isIntroduced })
       return null
@@ -169,19 +171,17 @@ export class Invitations implements LedgerListener, ApprovalSource {
   }
 
   async ledgerClosed({ config }: Pick<Ledger, 'config'>): Promise<void> {
-    if (config !== null) await this.#closeSpent()
+    if (config !== null && this.#current().length > 0) await this.#save()
   }
 
   approvals(): ConfigApproval[] {
-    return this.#current().flatMap((entry) => {
-      const { holder, isClosed } = entry
-      if (isClosed || holder === null || performance.now() > (this.#readyUntil.get(entry) ?? -1)) return []
-      return [{ kind: 'add-validator', key: holder }]
-    })
+    return this.#open()
+      .filter((entry) => performance.now() <= (this.#readyUntil.get(entry) ?? -1))
+      .flatMap(({ holder }) => (holder === null ? [] : { kind: 'add-validator', key: holder }))
   }
 
   async #onClaim(request: Uint8Array, from: PublicKey): Promise<Uint8Array> {
-    const { key, stage } = openClaim(request, this.#options.networkId, from)
+    const { key, stage } = openClaim(request, this.networkId, from)
     // A claim that got no answer is repeated, and an observer's invitation is closed by then.
     const isTaken = (each: Entry) => each.key === key && each.admits === 'observer' && each.holder === from
     if (stage === 'take' && this.#current().some(isTaken)) return new Uint8Array()
@@ -200,14 +200,14 @@ export class Invitations implements LedgerListener, ApprovalSource {
     const entry = this.#current().find((each) => each.key === key)
     if (entry === undefined) throw new RequestError('refused', 'it has expired, or this validator has not approved it')
     if (entry.holder !== null && entry.holder !== from) throw new RequestError('refused', 'another node has used it')
-    if (entry.isClosed) throw new RequestError('refused', 'it is used up or revoked')
+    if (entry.isClosed) throw new RequestError('refused', `it ${CLOSED}`)
     return entry
   }
 
   async #bind(entry: Entry, holder: PublicKey): Promise<void> {
     const isObserver = entry.admits === 'observer'
     entry.holder = holder
-    entry.isClosed = isObserver || this.#isSpent(entry)
+    entry.isClosed = isObserver
     // The observer stops being a visitor here, so it must become a guest in the same tick or it would be disconnected.
     await Promise.all([this.#save(), isObserver && this.host?.setObserver(holder, true)])
     if (entry.admits === 'validator') await this.host?.announce()
@@ -220,21 +220,19 @@ export class Invitations implements LedgerListener, ApprovalSource {
     return holder !== null && (chain.isValidator(holder) || chain.dates.removedAt(holder) > 0)
   }
 
-  /** A validator that is removed later must not come back with its old invitation. */
-  #closeSpent(): Promise<number> {
-    return this.#close((entry) => this.#isSpent(entry))
+  /** A removed validator may know the secret, and may already be the holder under another key. An observer's is not shared. */
+  #isExposed({ admits, lastRemoval = 0 }: Entry): boolean {
+    return admits !== 'observer' && this.#options.chain.dates.lastRemoval > lastRemoval
   }
 
-  async #close(isMeant: (entry: Entry) => boolean): Promise<number> {
-    const entries = this.#current().filter((entry) => !entry.isClosed && isMeant(entry))
-    for (const entry of entries) entry.isClosed = true
-    if (entries.length > 0) await this.#save()
-    return entries.length
+  #open(): Entry[] {
+    return this.#current().filter(({ isClosed }) => !isClosed)
   }
 
-  /** Drops the expired invitations, and returns the others. */
+  /** Drops the expired invitations, closes those that the chain has ended, and returns all that are left. */
   #current(): Entry[] {
     this.#entries = this.#entries.filter(({ expiresMs }) => expiresMs > Date.now())
+    for (const entry of this.#entries) entry.isClosed ||= this.#isSpent(entry) || this.#isExposed(entry)
     return this.#entries
   }
 

@@ -12,7 +12,6 @@ import type { ConfigApproval, PublicKey } from '../base/model/index.js'
 import { isQuiet } from '../base/model/pace.js'
 import { isFulfilled } from '../consensus/approvals.js'
 import { quorumOf } from '../consensus/quorum.js'
-import type { PendingChange } from '../governance/approvals.js'
 import { InvitationRefused } from '../governance/invitations.js'
 import { OBSERVERS_MAX } from '../governance/join/guest-lists.js'
 import {
@@ -40,14 +39,13 @@ function roleOf(node: NodeView): 'validator' | 'observer' {
   return node.engine.status.isValidator ? 'validator' : 'observer'
 }
 
-function viewChange(node: NodeView, change: PendingChange): PendingChangeView {
-  const missing = node.chain.agreed.unl.filter((key) => !change.supporters.includes(key))
-  return { ...change, missing, needed: quorumNeeded(node) }
-}
-
 /** Lists the pending changes with their supporters. */
 export function pendingChanges(node: NodeView): PendingChangeView[] {
-  return node.approvals.pending(node.chain.agreed, node.publicKey).map((change) => viewChange(node, change))
+  const { agreed } = node.chain
+  return node.approvals.pending(agreed, node.publicKey).map((change) => {
+    const missing = agreed.unl.filter((key) => !change.supporters.includes(key))
+    return { ...change, missing, needed: quorumNeeded(node) }
+  })
 }
 
 export function viewConfig(node: NodeView): ConfigView {
@@ -63,15 +61,11 @@ export function viewConfig(node: NodeView): ConfigView {
 }
 
 export function viewUnl(node: NodeView): UnlView {
-  const { publicKey } = node
   const { agreed } = node.chain
   const pending = pendingChanges(node).filter(({ wish: approval }) => 'key' in approval)
-  const connected = node.network.connected().filter((key) => !agreed.unl.includes(key))
-  const approved = pending
-    .map(({ wish: approval }) => targetOfApproval(approval))
-    .filter((key) => !agreed.unl.includes(key))
-  const self = agreed.unl.includes(publicKey) ? [] : [publicKey]
-  const observers = [...new Set([...self, ...connected, ...approved])].sort()
+  const approved = pending.map(({ wish: approval }) => targetOfApproval(approval))
+  const known = new Set([node.publicKey, ...node.network.connected(), ...approved])
+  const observers = [...known].filter((key) => !agreed.unl.includes(key)).sort()
   return {
     role: roleOf(node),
     threshold: agreed.threshold,
@@ -87,6 +81,7 @@ function viewMember(node: NodeView, key: PublicKey, pending: PendingChangeView[]
   const peer = node.network.peer(key)
   const seq = self ? node.ledgers.tip().seq : peer.seq
   const change = pending.find(({ wish: approval }) => targetOfApproval(approval) === key)
+  const direction = change?.wish.kind === 'add-validator' ? 'add' : 'remove'
   return {
     publicKey: key,
     role: node.chain.agreed.unl.includes(key) ? 'validator' : 'observer',
@@ -94,12 +89,8 @@ function viewMember(node: NodeView, key: PublicKey, pending: PendingChangeView[]
     connected: self || peer.connected,
     synced: self ? !node.engine.status.isCatchingUp && node.engine.status.diverged === null : isSynced(node, key),
     seq,
-    change: change === undefined ? null : directionOf(change)
+    change: change === undefined ? null : direction
   }
-}
-
-function directionOf({ wish: approval }: PendingChangeView): 'add' | 'remove' {
-  return approval.kind === 'add-validator' ? 'add' : 'remove'
 }
 
 function isSynced(node: NodeView, key: PublicKey): boolean | null {

@@ -26,10 +26,13 @@ export class ConfigDates {
   validatorChanges = 0
   /** How often the config has changed since the genesis. */
   changes = 0
+  /** The last ledger that removed a validator, or 0. */
+  lastRemoval = 0
   /** The last ledger that changed the program. */
   lastDeploy: { seq: number; timeMs: number } | null = null
+  /** The last ledger that changed who can close a ledger, or 0. */
+  validatorsSince = 0
   #config: ConsensusConfig
-  #validatorsSince = 0
   readonly #removedAt = new Map<PublicKey, number>()
 
   /** @param first the config of the genesis */
@@ -50,7 +53,7 @@ export class ConfigDates {
       // makes the full network id no weaker than the true date would.
       if (!(error instanceof LedgerStoreError)) throw error
       dates.#config = agreed
-      dates.#validatorsSince = ledgers.tip().seq
+      dates.validatorsSince = ledgers.tip().seq
     }
     return dates
   }
@@ -60,16 +63,14 @@ export class ConfigDates {
     this.changes += 1
     if (config.program !== this.#config.program) this.lastDeploy = { seq, timeMs }
     if (quorumRuleOf(config) !== quorumRuleOf(this.#config)) {
-      this.#validatorsSince = seq
+      this.validatorsSince = seq
       this.validatorChanges = config.recoveredAt === this.#config.recoveredAt ? this.validatorChanges + 1 : 1
     }
-    for (const key of this.#config.unl) if (!config.unl.includes(key)) this.#removedAt.set(key, seq)
+    for (const key of this.#config.unl.filter((each) => !config.unl.includes(each))) {
+      this.#removedAt.set(key, seq)
+      this.lastRemoval = seq
+    }
     this.#config = config
-  }
-
-  /** The last ledger that changed who can close a ledger, or 0. */
-  get validatorsSince(): number {
-    return this.#validatorsSince
   }
 
   /** The last ledger that removed this validator, or 0. */
@@ -81,7 +82,7 @@ export class ConfigDates {
   fullIdOf(networkId: Hash): string {
     const { unl, threshold } = this.#config
     const needed = safeFaults(unl.length, quorumOf(unl.length, threshold)) + 1
-    return formatNetworkId(networkId, { since: this.#validatorsSince, needed, prefixes: unl.map(prefixOf) })
+    return formatNetworkId(networkId, { since: this.validatorsSince, needed, prefixes: unl.map(prefixOf) })
   }
 }
 

@@ -5,6 +5,7 @@ import { Invitations, type InvitationsOptions } from '../../../src/governance/in
 import { type ClaimStage, createClaim, encodeClaim, openClaim, saveClaim } from '../../../src/governance/join/claims.js'
 import { seekAdmission } from '../../../src/operator/candidacy.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
+import { ConfigDates } from '../../../src/storage/ledger/config-dates.js'
 import { GENESIS } from '../storage/ledger/chain.js'
 
 const newKey = () => createKeyPair().publicKey
@@ -20,11 +21,16 @@ afterEach(() => void vi.useRealTimers())
 async function createRig() {
   const metas = new Map<string, Uint8Array>()
   const agreed = { ...GENESIS.config, unl: [self] }
+  const dates = new ConfigDates({ ...agreed })
+  const setValidators = (...unl: string[]) => {
+    agreed.unl = unl
+    dates.note({ seq: dates.changes + 1, timeMs: 0 }, { ...agreed })
+  }
   let handler: (request: Uint8Array, from: string) => Promise<unknown>
   const options = {
     networkId,
     ledgers: { getMeta: metas.get.bind(metas), putMeta: metas.set.bind(metas) },
-    chain: { agreed, dates: { removedAt: () => 0 }, isValidator: (key: string) => agreed.unl.includes(key) },
+    chain: { agreed, dates, isValidator: (key: string) => agreed.unl.includes(key) },
     network: {
       handle: (_name: string, _version: number, _limits: object, given: typeof handler) => (handler = given)
     }
@@ -34,7 +40,7 @@ async function createRig() {
   await invitations.approve(request)
   const claim = (from: string, stage: ClaimStage, madeFor = from) =>
     handler(encodeClaim(createClaim(secret, networkId, madeFor), stage), from)
-  return { invitations, agreed, claim, restart }
+  return { invitations, agreed, claim, restart, setValidators, metas }
 }
 
 it('approves the holder only while it says that it is ready', async () => {
@@ -69,6 +75,39 @@ it('serves one node, across restarts, and not again after its removal', async ()
   agreed.unl = [self]
   await expect((await restart()).approve(request)).rejects.toThrow(/used up/)
   await expect(claim(ann, 'ready')).rejects.toThrow(/used up/)
+})
+
+it.each(['check', 'ready'] as const)('ends with the removal of a validator, who may know it: %s', async (stage) => {
+  const { invitations, claim, restart, setValidators } = await createRig()
+  setValidators(self, bob)
+  await claim(ann, stage)
+  setValidators(self)
+  expect([invitations.approvals(), invitations.candidates()]).toEqual([[], []])
+  await expect(claim(ann, 'ready')).rejects.toThrow('a validator was removed')
+  // As after a crash, or after skipped ledgers.
+  await expect((await restart()).approve(request)).rejects.toThrow('a validator was removed')
+  await expect(claim(ann, 'ready')).rejects.toThrow('a validator was removed')
+})
+
+it("outlasts an earlier removal, and any removal if it is an observer's, which no other validator knows", async () => {
+  const { invitations, restart, setValidators } = await createRig()
+  const [ofObserver, early, late] = [newKey(), newKey(), newKey()]
+  setValidators(self, bob)
+  await invitations.approve({ ...request, key: ofObserver, admits: 'observer' })
+  await invitations.approve({ ...request, key: early, admits: 'validator' })
+  setValidators(self)
+  await invitations.approve({ ...request, key: late, admits: 'validator' })
+  expect((await restart()).unusedKeys()).toEqual([ofObserver, late])
+})
+
+it('that 0.12 has stored ends with a removal too', async () => {
+  const { claim, restart, setValidators, metas } = await createRig()
+  metas.set('invitations', Buffer.from(JSON.stringify([{ ...request, holder: null, isClosed: false }])))
+  await restart()
+  setValidators(self, bob)
+  await claim(ann, 'check')
+  setValidators(self)
+  await expect(claim(ann, 'check')).rejects.toThrow('a validator was removed')
 })
 
 it.each(['expired', 'revoked'])('ends when it is %s', async (how) => {
