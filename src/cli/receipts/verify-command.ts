@@ -187,11 +187,7 @@ export function addVerifyCommand(program: Command): void {
       'the validators that you know, separated by commas; enough of them must have signed',
       collectKeys
     )
-    .option(
-      '--recovery <hash>',
-      'accept this recovery; as SEQ:HASH, also refuse receipts from the ledgers that it abandoned; repeatable',
-      collectNumberedRecovery
-    )
+    .option('--recovery <hash>', 'accept this recovery, given as SEQ:HASH; repeatable', collectNumberedRecovery)
     .addOption(new Option('--fail-on-refusal', 'the default').hideHelp())
     .option('--evidence', "check a file of a node's hist/evidence instead: that a key signed conflicting messages")
     .option('--page', 'print a web page that does the same check in a browser, offline')

@@ -5,7 +5,7 @@
  * - `other_network`: it belongs to another network.
  * - `altered`: the validators did not agree on this user, request and answer.
  * - `unsigned`: a ledger in it lacks the valid signatures of a quorum.
- * - `recovery`: it depends on a recovery that `recoveries` does not name.
+ * - `recovery`: it depends on a recovery that `recoveries` does not name in full.
  * - `abandoned`: its ledger was abandoned by a recovery that you named.
  * - `other_validators`: too few of the validators that the id or `validators` names have signed it.
  * - `other_request`: it is not the receipt of the expected request.

@@ -25,8 +25,8 @@ export interface VerifyOptions {
    */
   network: string
   /**
-   * The recoveries that the network's operators have confirmed, each as `HASH` or `SEQ:HASH`. With `SEQ`, receipts from
-   * the ledgers that the recovery abandoned are refused.
+   * The recoveries that the network's operators have confirmed, each as `SEQ:HASH`. `HASH` alone proves only the
+   * receipts that rest on that recovery.
    */
   recoveries?: readonly string[] | undefined
   /**
@@ -89,6 +89,10 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
   const proven = checkReceipt(receipt, options)
   if (parseNetworkId(options.network)?.named === null && options.validators === undefined)
     throw new ReceiptError('other_validators', BARE_ID_PROVES_NOTHING)
+  for (const { seq, hash } of options.recoveries?.map(recoveryOption) ?? []) {
+    if (seq > 0 || hash === proven.recovery?.hash) continue
+    throw new ReceiptError('recovery', `a recovery may have abandoned its ledger: name its number too, as SEQ:${hash}`)
+  }
   return proven
 }
 
@@ -182,7 +186,7 @@ function hexOption(value: unknown, name: string): string {
   throw new TypeError(`${name} must be 64 hex digits`)
 }
 
-/** A recovery without a number gets 0, which refuses nothing. */
+/** A recovery without a number gets 0. */
 export function recoveryOption(text: string): { seq: number; hash: Hash } {
   const [, seq = '0', hash] = /^(?:(\d{1,15}):)?(.*)$/.exec(text) ?? []
   return { seq: Number(seq), hash: hexOption(hash, 'the hash of a recovery') }

@@ -126,4 +126,20 @@ describe('hp-p2p verify', () => {
     ]
     expect([(await verify(after, flags)).code, (await verify(json, flags)).code]).toEqual([0, 3])
   })
+
+  it('believes no abandoned branch if a recovery is named without its number', async () => {
+    const [kept, lost] = [new PaperNetwork(), new PaperNetwork()]
+    const first = kept.recover(SIGNERS.slice(4)).hash
+    lost.recover(SIGNERS.slice(4))
+    const second = kept.recover(SIGNERS.slice(5))
+    const check = async (from: PaperNetwork, ...recoveries: string[]) => {
+      const flags = ['--network', kept.firstId, ...recoveries.flatMap((each) => ['--recovery', each])]
+      return await verify(JSON.stringify(await from.receiptOf(ALICE, 'pay')), flags)
+    }
+    const refusalOf = (hash: string) => ({ code: 3, stderr: expect.stringContaining(`SEQ:${hash}`) })
+    expect(await check(lost, first)).toMatchObject({ code: 0 })
+    expect(await check(lost, first, second.hash)).toMatchObject(refusalOf(second.hash))
+    expect(await check(new PaperNetwork(), first)).toMatchObject(refusalOf(first))
+    expect(await check(kept, `1:${first}`, second.hash)).toMatchObject({ code: 0 })
+  })
 })
