@@ -27,7 +27,7 @@ import { describeUnrenewed } from '../operator/approvals.js'
 import { noteIfCutOff } from '../operator/data-age.js'
 import { runLongTask, untilSignal } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
-import { loadBackup } from '../operator/node-api.js'
+import { loadBackup, readLedger } from '../operator/node-api.js'
 import { orderArchive } from '../operator/order-archive.js'
 import { type JsonOption, onlyOnce, requireContractDir, wholeNumber } from '../options.js'
 import { isServiceBackup, isServiceDir, serviceOf } from '../service/places.js'
@@ -79,17 +79,18 @@ async function writeAndCopy(dir: string, folder: string, options: BackupOptions)
   const { copyTo, keep } = options
   const write = () => writeTo(dir, folder, options)
   if (!isCopied(options) || keep === undefined) return await write()
+  const steps = { write, findLedger: (seq: number) => readLedger(dir, seq), untilSignal }
   if (copyTo === undefined) {
     const { backUpToRepository } = await import('../../operator/backup/snapshots.js')
     const { openRepository } = await import('../../operator/backup/restic.js')
-    return await backUpToRepository(dir, { folder, keep, open: openRepository }, { write, untilSignal })
+    return await backUpToRepository(dir, { folder, keep, open: openRepository }, steps)
   }
   const { backUpAndCopy } = await import('../../operator/backup/copies.js')
   const { openDestination } = await import('../../operator/backup/rclone.js')
   return await backUpAndCopy(
     dir,
     { folder, keep, open: (signal, note) => openDestination(copyTo, signal, note) },
-    { write, untilSignal }
+    steps
   )
 }
 

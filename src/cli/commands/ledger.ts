@@ -49,7 +49,6 @@ import {
   verifyFile
 } from './ledger-file.js'
 
-/** Verifying a long chain can take up to an hour. */
 /** A busy node may need hours for a history of some years. */
 const VERIFY_TIMEOUT_MS = 7 * 24 * 3_600_000
 const PROGRESS_POLL_MS = 1000

@@ -19,6 +19,7 @@ import { type NewBackup, rotateBackups } from '../../operator/backup/rotation.js
 import { findBackupKey } from '../../operator/backup/saved-settings.js'
 import { CliError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
+import { readLedger } from '../operator/node-api.js'
 import { showFolder, writeForCaller } from './operator-files.js'
 import { refuseForeignLinks } from './owners.js'
 
@@ -54,6 +55,7 @@ function inFolder(folder: string, work: (held: string) => Promise<BackupResult>)
 /** Call this as the node's owner. */
 export async function rotateAsRoot(nodeDir: string, { folder, keep, holdsKeys, write }: Order): Promise<BackupResult> {
   const owner = currentUser()
+  const findLedger = (seq: number) => asUser(owner, () => readLedger(nodeDir, seq))
   const publicKey = await findBackupKey(nodeDir)
   const latest = readBackupStatus(nodeDir).last?.path
   if (holdsKeys) await checkBackupFolder(nodeDir, folder)
@@ -73,7 +75,7 @@ export async function rotateAsRoot(nodeDir: string, { folder, keep, holdsKeys, w
         writeForCaller(path, { nodeDir, nodeOwner: owner }, (send) => fill(send, onContents))
       const backup: NewBackup = { write: save, holdsKeys, prunes: true, latest }
       return inFolder(folder, (held) =>
-        rotateBackups({ folder: held, nodeDir, keep, publicKey, uid: owner.uid, signal }, backup)
+        rotateBackups({ folder: held, nodeDir, keep, publicKey, findLedger, uid: owner.uid, signal }, backup)
       )
     })
   )

@@ -26,7 +26,8 @@ export async function backUp(parts: BackupParts, path: ArchiveTarget, order: Bac
     if (order.keys !== false) await checkBackupFolder(dir, path)
     const { publicKey } = (parts.running?.config ?? (await loadConfig(dir, { checkFiles: false, needsKey: false })))
       .keys
-    const rotation = { folder: resolve(path), nodeDir: dir, keep, only, publicKey, signal }
+    const findLedger = async (seq: number) => (await parts.ledgers.rangeOf(seq)).link(seq)
+    const rotation = { folder: resolve(path), nodeDir: dir, keep, only, publicKey, findLedger, signal }
     const ofDisk = await requireMounted(rotation.folder, dir).catch((error: unknown) => {
       throw toArchiveError(error, `backups cannot be kept in ${rotation.folder}`)
     })

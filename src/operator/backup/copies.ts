@@ -41,7 +41,7 @@ export interface CopyOrder {
   open(signal: AbortSignal, note: (text: string) => void): Destination
 }
 
-export interface CopySteps {
+export interface CopySteps extends Pick<Rotation, 'findLedger'> {
   /** Makes a backup in the folder, and deletes no older ones. */
   write(): Promise<BackupResult>
   /** Runs the work after that, and lets the operator interrupt it. */
@@ -74,7 +74,7 @@ export function backUpAndCopy(dir: string, order: CopyOrder, steps: CopySteps): 
 export async function withNewBackup(
   dir: string,
   { folder, keep }: Omit<CopyOrder, 'open'>,
-  { write, untilSignal }: CopySteps,
+  { write, findLedger, untilSignal }: CopySteps,
   send: (rotation: Rotation & { signal: AbortSignal }, made: BackupResult) => Promise<CopiedBackup>
 ): Promise<CopiedBackup> {
   const publicKey = await findBackupKey(dir)
@@ -82,7 +82,7 @@ export async function withNewBackup(
   const earlier = await readdir(folder).catch(() => [])
   const made = await write()
   const only = new Set([...earlier, basename(made.path)])
-  const rotation = { folder: resolve(folder), nodeDir: dir, keep, publicKey, only }
+  const rotation = { folder: resolve(folder), nodeDir: dir, keep, publicKey, findLedger, only }
   const ifBusy = `${made.path} is written, but another backup is still being copied, so the next run will copy this one`
   const copy = () => untilSignal((signal) => send({ ...rotation, signal }, made))
   return await withCopyLock(dir, () => whileBackingUp(dir, write, copy), ifBusy)
@@ -192,7 +192,8 @@ class Copying {
       return !inDoubt.has(name)
     })
     const successor = { ...made, name: this.#newest, holdsKeys: holdsKey(this.#newest) }
-    const spared = await findSpared(successor, newest.slice(1), outdated, { holdsKey, readLabel: labelOf, isGood })
+    const place = { findLedger: rotation.findLedger, holdsKey, readLabel: labelOf, isGood }
+    const spared = await findSpared(successor, newest.slice(1), outdated, place)
     made.notes.push(...describeSpared(spared, (name) => `${name} in ${destination.name}`))
     return outdated.filter((name) => there.has(name) && !spared.has(name) && !inDoubt.has(name)).reverse()
   }

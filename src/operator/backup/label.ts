@@ -1,11 +1,10 @@
 /**
  * A backup's label says which ledgers it has, as in `1to500`, or with a gap `1to20_340to500`. It stands unencrypted in
  * the file's first bytes, because a node cannot decrypt its backups, and operators' scripts rely on their names.
- * Then come the outline of the original program, as in `_bin0123456789abx4096`, and the hashes of secrets.ts:
- * those of the recipients after `_for`, and the others after `_has`. Release 0.12 ignores all that.
+ * Then come the last ledger's hash and number after `_end`, the outline of the original program after `_bin`, and the
+ * hashes of secrets.ts: those of the recipients after `_for`, and the others after `_has`. Release 0.12 ignores all that.
  */
 import type { KeptRange } from '../../storage/ledger/index.js'
-import type { Outline } from './original-outline.js'
 
 /** The label, and whether the keys follow, are within so many bytes. */
 export const HEAD_BYTES = 1024
@@ -23,11 +22,12 @@ export const formatLabel = (ranges: KeptRange[]): string =>
     .map(({ first, last }) => `${first}to${last}`)
     .join('_') || '0to0'
 
-export const formatOutline = ({ digest, bytes }: Outline): string => `_bin${digest}x${bytes}`
+export const formatPair = (part: 'end' | 'bin', digest: string, count: number): string =>
+  `_${part}${digest.slice(0, 16)}x${count}`
 
-export function parseOutline(label: string): Outline | null {
-  const [, digest, bytes] = /_bin([0-9a-f]+)x(\d{1,16})/.exec(label) ?? []
-  return digest === undefined ? null : { digest, bytes: Number(bytes) }
+export function parsePair(part: 'end' | 'bin', label: string): { digest: string; count: number } | null {
+  const [, digest, count] = new RegExp(`_${part}([0-9a-f]+)x(\\d{1,16})`).exec(label) ?? []
+  return digest === undefined ? null : { digest, count: Number(count) }
 }
 
 export const formatHashes = (list: 'for' | 'has', hashes: string[]): string =>

@@ -7,10 +7,7 @@ import { join } from 'node:path'
 import { blake3Hex } from '../../base/crypto/index.js'
 import { ifThere } from '../../base/util/files.js'
 import { findOriginalRoot } from '../../config/index.js'
-import type { BackupResult } from '../admin-api/index.js'
 import { toArchiveError } from './errors.js'
-
-export type Outline = NonNullable<BackupResult['originalProgram']>
 
 const DIGEST_LENGTH = 12
 
@@ -27,7 +24,7 @@ async function listFiles(root: string, folder: string, found: [path: string, byt
  * Hashes only names and sizes, so that a backup need not read a large program twice. Links do not count, because a
  * restore leaves some out.
  */
-export async function outlineOriginal(dir: string): Promise<Outline> {
+export async function outlineOriginal(dir: string): Promise<{ digest: string; bytes: number }> {
   const files = await listFiles(await findOriginalRoot(dir), 'bin').catch((error: unknown) => {
     throw toArchiveError(error, 'bin/ cannot be read')
   })

@@ -8,18 +8,15 @@
  *
  * Ledgers that the node has pruned on purpose are not lacking. Ledgers are compared by the backups' labels, and
  * a whole backup is read only if the decision rests on it, which on an ordinary night it does not.
- * A backup without a label cannot be compared, and always stays.
+ * A backup without a label cannot be compared, and always stays. So does one that ends outside the node's chain,
+ * because no peer will bring its ledgers back, and labels cannot show whether two such backups are of one chain.
  */
 import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../storage/ledger/index.js'
 import type { BackupResult } from '../admin-api/operations.js'
-import { formatLabel, parseHashes, parseLabel, parseOutline } from './label.js'
+import { formatLabel, parseHashes, parseLabel, parsePair } from './label.js'
 import { readMark } from './names.js'
-import type { Outline } from './original-outline.js'
 
 export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore' | 'lacksProgram' | 'originalProgram' | 'secrets'>
-
-/** Returns null for a backup without a label. */
-type RangesOf = (name: string) => KeptRange[] | null
 
 /** The backup to which others give way. */
 export interface Successor extends Contents {
@@ -28,6 +25,8 @@ export interface Successor extends Contents {
 }
 
 export interface Place {
+  /** Looks in the node's own chain. */
+  findLedger(seq: number): Promise<{ hash: string } | null>
   holdsKey(name: string): boolean | Promise<boolean>
   /** Returns '' if the backup has no label, and null if it cannot be read. */
   readLabel(name: string): Promise<string | null>
@@ -36,6 +35,8 @@ export interface Place {
 }
 
 const UNLABELLED = 'it has no label that says which ledgers it has: delete it by hand once you do not need it'
+const OFF_CHAIN =
+  'this node lacks its last ledger, so it may be of an abandoned chain: delete it by hand once you do not need it'
 const OTHER_PROGRAM =
   'files of the original program have changed or vanished since: if that is intended, delete it by hand'
 const LOST_SECRET =
@@ -72,21 +73,21 @@ export async function findSpared(
   }
   const all = [...newest, ...outdated]
   const ranges = new Map([[made.name, made.ledgers ? parseLabel(formatLabel(made.ledgers.ranges)) : null]])
-  const ofOtherProgram: (Outline & { name: string })[] = []
+  const ofOtherProgram: { name: string; bytes: number }[] = []
   const secrets = new Map<string, string[]>()
   for (const name of all) {
     const label = await place.readLabel(name)
     // An unencrypted backup opens for all former recipients.
     const recipients = made.secrets?.for.length ? parseHashes('for', label ?? '') : []
     secrets.set(name, [...recipients, ...parseHashes('has', label ?? '')])
-    const outline = parseOutline(label ?? '')
+    const outline = parsePair('bin', label ?? '')
     if (outline && made.originalProgram && outline.digest !== made.originalProgram.digest)
-      ofOtherProgram.push({ name, ...outline })
+      ofOtherProgram.push({ name, bytes: outline.count })
     if (label === null) spare(name, 'it could not be read, and may have ledgers that the newer backups lack')
     else if (parseLabel(label) === null) spare(name, UNLABELLED)
+    else if ((await endsOffChain(made, label, place)) && (await place.isGood(name))) spare(name, OFF_CHAIN)
     else ranges.set(name, parseLabel(label))
   }
-  const rangesOf: RangesOf = (name) => ranges.get(name) ?? null
   if (!made.holdsKeys) {
     const withKey = await findFirst(all, async (name) => (await place.holdsKey(name)) && place.isGood(name))
     spare(withKey, "it is the newest backup with the node's key")
@@ -103,20 +104,29 @@ export async function findSpared(
     for (const name of await findLastHolders([...made.secrets.for, ...made.secrets.has], secrets, outdated, pick))
       if (!spared.has(name)) spare(name, LOST_SECRET)
   const kept = [made.name]
-  const adds = (name: string) => findExtra(made, rangesOf, kept, name).answers.length > 0
+  const extraOf = (name: string) => findExtra(made, ranges, kept, name)
+  const adds = (name: string) => extraOf(name).answers.length > 0
   if (outdated.some(adds))
     for (const name of [...newest, ...spared.keys()]) if (adds(name) && (await place.isGood(name))) kept.push(name)
   const mark = readMark(made.name)
-  const hasAwaited = (name: string) =>
-    readMark(name) < mark && findExtra(made, rangesOf, kept, name).answers.some(({ first }) => first < mark)
+  const hasAwaited = (name: string) => readMark(name) < mark && extraOf(name).answers.some(({ first }) => first < mark)
   for (let left = outdated.filter(adds); left.length > 0; left = left.filter(hasAwaited)) {
-    const best = (await pick(rank(made, rangesOf, kept, left))) as string
-    const { ledgers } = findExtra(made, rangesOf, kept, best)
+    const best = (await pick(rank(left, extraOf))) as string
+    const { ledgers } = extraOf(best)
     const what = ledgers.length > 0 ? `has the ledgers ${describeRanges(ledgers)}` : 'may have old answers and events'
     spare(best, `it ${what}, which the newer backups lack`)
     kept.push(best)
   }
   return spared
+}
+
+/** True if the node has another ledger in place of a backup's last one, or has not come so far. */
+async function endsOffChain({ ledgers }: Successor, label: string, place: Place): Promise<boolean> {
+  const end = parsePair('end', label)
+  if (!end?.count) return false
+  const range = ledgers?.ranges.find(({ last }) => end.count <= last)
+  if (range === undefined) return true
+  return range.first <= end.count && !(await place.findLedger(end.count).catch(() => null))?.hash.startsWith(end.digest)
 }
 
 /**
@@ -157,20 +167,21 @@ const byMark = (a: string, b: string): number => readMark(a) - readMark(b)
  */
 function findExtra(
   { ledgers }: Successor,
-  rangesOf: RangesOf,
+  ranges: Map<string, KeptRange[] | null>,
   kept: string[],
   name: string
 ): Record<'ledgers' | 'answers', KeptRange[]> {
-  const wanted = subtractRanges(rangesOf(name) ?? [], [{ first: 0, last: (ledgers?.prunedBefore ?? 1) - 1 }])
-  const beyond = (others: string[]) => others.reduce((left, each) => subtractRanges(left, rangesOf(each) ?? []), wanted)
+  const wanted = subtractRanges(ranges.get(name) ?? [], [{ first: 0, last: (ledgers?.prunedBefore ?? 1) - 1 }])
+  const beyond = (others: string[]) =>
+    others.reduce((left, each) => subtractRanges(left, ranges.get(each) ?? []), wanted)
   const asFull = kept.filter((each) => !ledgers?.lacksOutputs || byMark(each, name) <= 0)
   return { ledgers: beyond(kept), answers: beyond(asFull) }
 }
 
 /** Puts the backup that adds most first. Equal ones keep their order. */
-function rank(made: Successor, rangesOf: RangesOf, kept: string[], names: string[]): string[] {
+function rank(names: string[], extraOf: (name: string) => ReturnType<typeof findExtra>): string[] {
   return names
-    .map((name) => ({ name, ...findExtra(made, rangesOf, kept, name) }))
+    .map((name) => ({ name, ...extraOf(name) }))
     .sort(
       (a, b) =>
         countLedgers(b.ledgers) - countLedgers(a.ledgers) ||

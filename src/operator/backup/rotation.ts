@@ -34,7 +34,7 @@ import {
 } from './names.js'
 import { askOnce, type Contents, describeSpared, findSpared, type Place, type Successor } from './retention.js'
 
-export interface Rotation {
+export interface Rotation extends Pick<Place, 'findLedger'> {
   folder: string
   nodeDir: string
   keep: number
@@ -140,22 +140,15 @@ export async function pruneBackups(
   // The room for the next backup is freed now, because until then the node needs it to grow.
   const goal = { most: keep - 1, least: 0, bytes: GROWTH * made.bytes - spareBytes(folder, nodeDir) }
   const { surplus, spared } = await findSurplus(successor, older, placeOf(rotation), goal)
-  const diskRatio = await measureDiskRatio(
-    rotation,
-    made,
-    surplus.map(({ path }) => path)
-  )
+  const outdated = surplus.map(({ path }) => path)
+  const diskRatio = await measureDiskRatio(rotation, made, outdated)
   await remove(surplus)
   const notes = [...made.notes, ...describeSpared(spared, (name) => join(folder, name))]
   const future = older.findLast(({ name }) => isInFuture(name))
   if (future !== undefined)
     notes.push(`${future.path} is dated in the future, so it counts as the oldest: check this machine's clock`)
-  return noteRoom(
-    rotation,
-    { ...made, notes, diskRatio },
-    older.length + 1 - surplus.length,
-    countBefore ?? older.length
-  )
+  const kept = older.length + 1 - surplus.length
+  return noteRoom(rotation, { ...made, notes, diskRatio }, kept, countBefore ?? older.length)
 }
 
 /**
@@ -197,7 +190,8 @@ async function makeRoom(rotation: Rotation, copies: Copy[], made: Successor, err
 
 const sizeOf = (copies: Copy[]): number => copies.reduce((sum, { bytes }) => sum + bytes, 0)
 
-const placeOf = ({ folder, signal }: Rotation): Place => ({
+const placeOf = ({ folder, signal, findLedger }: Rotation): Place => ({
+  findLedger,
   holdsKey: askOnce((name) => holdsKey(join(folder, name))),
   readLabel: askOnce((name) => readLabel(join(folder, name))),
   isGood: askOnce((name) => isWhole(join(folder, name), signal))
@@ -241,9 +235,8 @@ export async function isWhole(path: string, signal: AbortSignal | undefined): Pr
     await (await ArchiveReader.open(path, 'backup', signal, [], openBackup)).close()
     return true
   } catch (error) {
-    if (error instanceof ArchiveError && (error.code === 'damaged' || error.code === 'no-archive')) return false
-    // Somebody has encrypted the file, and left its name.
-    if (error instanceof ArchiveError && error.code === 'key') return false
+    // With `key`, somebody has encrypted the file, and left its name.
+    if (error instanceof ArchiveError && ['damaged', 'no-archive', 'key'].includes(error.code)) return false
     throw error
   }
 }

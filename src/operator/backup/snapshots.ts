@@ -102,7 +102,8 @@ class Sending {
       else if (await isGood(name)) kept.push(name)
     }
     const successor = { ...made, name: newest, holdsKeys: first.holdsKeys }
-    const spared = await findSpared(successor, kept, outdated, { holdsKey: hasKey, readLabel: labelOf, isGood })
+    const place = { findLedger: rotation.findLedger, holdsKey: hasKey, readLabel: labelOf, isGood }
+    const spared = await findSpared(successor, kept, outdated, place)
     made.notes.push(...describeSpared(spared, (name) => (good.get(name) ? `snapshot ${good.get(name)?.id}` : name)))
 
     const staying = new Set([...kept, ...spared.keys()].map((name) => good.get(name)))

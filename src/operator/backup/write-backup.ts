@@ -24,7 +24,7 @@ import type { BackupRequest, BackupResult } from '../admin-api/index.js'
 import { type ArchiveTarget, type ArchiveWriter, VERSIONS, writeArchive } from './archive.js'
 import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
-import { formatHashes, formatLabel, formatOutline } from './label.js'
+import { formatHashes, formatLabel, formatPair } from './label.js'
 import { findLastSound, type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
 import { OBSERVERS_MAX, savedMetas } from './metas.js'
 import { type ProgramCheck, requireProgram } from './needed-programs.js'
@@ -186,7 +186,8 @@ async function writePinned(
   const secrets = { for: hashRecipients(recipients), has: keys ? await hashSecrets(dir, privateFiles) : [] }
   contents.secrets = secrets
   const hashes = formatHashes('for', secrets.for) + formatHashes('has', secrets.has)
-  const label = formatLabel(ranges) + formatOutline(originalProgram) + hashes
+  const end = formatPair('end', (await ledgers.link(last))?.hash ?? '', last)
+  const label = formatLabel(ranges) + end + formatPair('bin', originalProgram.digest, originalProgram.bytes) + hashes
   const write = async (archive: ArchiveWriter): Promise<string[]> => {
     const observers = (options.observers ?? []).slice(0, OBSERVERS_MAX)
     const manifest: Manifest = {

@@ -128,7 +128,12 @@ describe('copies', () => {
     vi.setSystemTime(Date.now() + DAY_MS)
     const write = () => backUp(node, at('backups'), { keep, keys, recipients, prune: false })
     const order = { folder: at('backups'), keep, open: () => destination }
-    return backUpAndCopy(node.dir, order, { write, untilSignal: (work) => work(new AbortController().signal) })
+    const findLedger = (seq: number) => node.ledgers.link(seq)
+    return backUpAndCopy(node.dir, order, {
+      write,
+      findLedger,
+      untilSignal: (work) => work(new AbortController().signal)
+    })
   }
   const nameOf = async (made: Promise<{ path: string }>) => basename((await made).path)
 

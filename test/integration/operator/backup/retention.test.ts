@@ -33,8 +33,8 @@ const signers = SIGNERS.slice(0, 1)
 const config = makeConfig(signers)
 
 /** A lone validator's ledger, which costs only one signature. */
-function nextOf(last: LedgerLink): Ledger {
-  const ledger = makeLedger(last)
+function nextOf(last: LedgerLink, timeMs?: number): Ledger {
+  const ledger = makeLedger(last, timeMs === undefined ? {} : { timeMs })
   const header = { ...ledger.header, support: 1, proposals: ledger.header.proposals.slice(0, 1) }
   return { ...ledger, header, hash: ledgerHashOf(header) }
 }
@@ -128,10 +128,11 @@ class Site {
   }
   list = (place = this.place) => fs.readdirSync(place).sort()
 
-  async grow(count: number): Promise<void> {
+  /** The ledgers are the same each time, unless `lateMs` makes them those of another chain. */
+  async grow(count: number, lateMs?: number): Promise<void> {
     let last = this.ledgers.tipLink()
     const run = Array.from({ length: count }, () => {
-      const ledger = nextOf(last)
+      const ledger = nextOf(last, lateMs && last.header.timeMs + lateMs)
       last = ledger
       return { ledger, certificate: certify(ledger, signers) }
     })
@@ -193,6 +194,7 @@ class Site {
     if (kind === 'folder') return write()
     const steps: CopySteps = {
       write,
+      findLedger: async (seq) => (await this.ledgers.rangeOf(seq)).link(seq),
       untilSignal: (work) => {
         this.beforeCopy = this.list(folder)
         return work(new AbortController().signal)
@@ -224,8 +226,9 @@ class Site {
 
 /** Returns the outcomes that the rule allows, if the node's next backup and the last `count` of `before` are the newest. */
 function predict(site: Site, before: string[], count: number): string[][] {
-  const newest = before.slice(Math.max(0, before.length - count))
-  const seqsOf = (name: string) => [...(site.made.get(name)?.seqs ?? [])]
+  const isAhead = (name: string) => [...(site.made.get(name)?.seqs ?? [])].some((seq) => seq > site.ledgers.tip().seq)
+  const newest = before.filter((name, at) => at >= before.length - count || isAhead(name))
+  const seqsOf = (name: string) => (isAhead(name) ? [] : [...(site.made.get(name)?.seqs ?? [])])
   const { wantedFrom, awaitedBefore } = site
   const spareMore = (kept: string[]): string[][] => {
     const held = new Set([...site.listLedgers(), ...kept.flatMap(seqsOf)])
@@ -313,9 +316,27 @@ it('names a spared backup that leaves no room, and lets it go once the node has 
   await site.beginAnew()
   await site.night(14)
   await site.grow(5)
-  await expect(site.night(14)).rejects.toThrow(`${full} is kept, because it has the ledgers 6 to 20`)
+  await expect(site.night(14)).rejects.toThrow(`${full} is kept, because this node lacks its last ledger`)
   await site.grow(15)
   expect([await site.night(14)]).toEqual(site.list())
+})
+
+it.for(KINDS)('keeps the backups of the chains that restores have abandoned: %s', async (kind) => {
+  const site = await new Site(kind).create()
+  await site.grow(10)
+  const base = await site.night(3)
+  const abandoned: string[] = []
+  for (const count of [30, 20]) {
+    await site.grow(count, count)
+    abandoned.push(await site.night(3))
+    await site.restore(base)
+  }
+  // The new chain ends before both, between them, and after both.
+  for (const count of [5, 20, 20, 20]) {
+    await site.grow(count, 1)
+    expect([...abandoned, await site.night(1)]).toEqual(site.list())
+  }
+  expect(site.notes.join()).toMatch(new RegExp(`${abandoned[0]}.* is kept, because .* abandoned chain`))
 })
 
 it.for(KINDS)('does not rely on a damaged backup for the lacking ledgers: %s', async (kind) => {
@@ -326,6 +347,8 @@ it.for(KINDS)('does not rely on a damaged backup for the lacking ledgers: %s', a
   if (kind !== 'folder')
     for (const lost of [site.folder, contractPaths(site.dir).lastCopy]) fs.rmSync(lost, { recursive: true })
   await site.beginAnew()
+  await site.skip(30)
+  await site.grow(1)
   await site.night(2)
   expect(site.list()[0]).toBe(good)
 })
@@ -354,6 +377,7 @@ it('spares both backups while their ledgers are back, but not their answers', as
   const labels: Record<string, string> = { 'b-from-400': '400to800', a: '1to400' }
   const ledgers = { ranges: [{ first: 1, last: 900 }], prunedBefore: 1, lacksOutputs: true }
   const place = {
+    findLedger: async () => null,
     holdsKey: () => true,
     readLabel: async (name: string) => labels[name] ?? '',
     isGood: async () => true
@@ -379,7 +403,7 @@ it.for(KINDS)('spares the latest ledgers after the loss of the machine: %s', asy
   while (old.length < 3) old.push(await site.grow(10).then(() => site.night(3)))
   await site.restore(old[0] as string)
   if (kind !== 'folder') fs.rmSync(site.folder, { recursive: true })
-  for (let count = 0; count < 2; count++) expect([old[2], await site.night(1)]).toEqual(site.list())
+  for (let count = 0; count < 2; count++) expect([old[1], old[2], await site.night(1)]).toEqual(site.list())
 })
 
 it('deletes a backup in cold storage only if its label is on record', async () => {

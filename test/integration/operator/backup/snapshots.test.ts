@@ -79,7 +79,11 @@ const night = (order?: BackupOrder) =>
   backUpToRepository(
     node.dir,
     { folder, keep: KEEP, open: async () => repository },
-    { write: () => write(order), untilSignal: (work) => work(new AbortController().signal) }
+    {
+      write: () => write(order),
+      findLedger: (seq) => node.ledgers.link(seq),
+      untilSignal: (work) => work(new AbortController().signal)
+    }
   )
 
 it('loses no good snapshot to a bad night, makes up for that night, and reports both', async () => {
