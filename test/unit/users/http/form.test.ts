@@ -15,12 +15,12 @@ const programWith = (text: string, ...results: (string | ReadError)[]) => create
 async function createProgram(settings: string[], text: string, results: (string | ReadError)[]) {
   const dir = await makeTempDir()
   writeTree(join(dir, 'bin'), { program: text })
-  const read = async () => {
+  const readWithSeq = async () => {
     const result = results.shift() ?? new Error('one read too many')
     if (typeof result !== 'string') throw result
-    return [Buffer.from(result)]
+    return { outputs: [Buffer.from(result)] }
   }
-  const parts = { config: { dir, contract: { settings } }, chain: { agreed: {} }, reads: { read } }
+  const parts = { config: { dir, contract: { settings } }, chain: { agreed: {} }, reads: { readWithSeq } }
   const program = new ProgramInForce(parts as unknown as ProgramParts)
   program.use = (work) => work(join(dir, 'bin'), {} as never)
   return program
