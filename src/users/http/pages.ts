@@ -49,10 +49,8 @@ export function createPageFallbacks(find: FindPageFile): { files: HttpFallback; 
     const names = isFetch(exchange) ? namesOf(exchange.path) : null
     const found = names === null ? null : await find(names)
     if (names === null || found === null) return false
-    if (found !== 'folder') {
-      exchange.setHeader('Vary', 'Accept-Encoding')
-      await sendFile(exchange, found, names, compressed)
-    } else if (exchange.path.endsWith('/') || (await find([...names, 'index.html'])) === null) return false
+    if (found !== 'folder') await sendFile(exchange, found, names, compressed)
+    else if (exchange.path.endsWith('/') || (await find([...names, 'index.html'])) === null) return false
     else await redirect(exchange, `./${encodeURIComponent(names.at(-1) as string)}/`)
     return true
   }
@@ -66,10 +64,7 @@ export function createPageFallbacks(find: FindPageFile): { files: HttpFallback; 
     if (found === null || found === 'folder') return false
     // Below /about/, the page's relative addresses would lead elsewhere.
     if (exchange.path.endsWith('/')) await redirect(exchange, `../${encodeURIComponent(last)}`)
-    else {
-      exchange.setHeader('Vary', 'Accept-Encoding')
-      await sendFile(exchange, found, names, compressed, names.join() === '404.html')
-    }
+    else await sendFile(exchange, found, names, compressed, { isNotFound: names.join() === '404.html' })
     return true
   }
   const deepLinks: HttpFallback = async (exchange) => {
@@ -78,8 +73,8 @@ export function createPageFallbacks(find: FindPageFile): { files: HttpFallback; 
     for (const shown of [['200.html'], ['404.html'], ['index.html']]) {
       const found = await find(shown)
       if (found === null || found === 'folder') continue
-      exchange.setHeader('Vary', 'Accept, Accept-Encoding')
-      await sendFile(exchange, found, shown, compressed, shown.join() === '404.html')
+      const isNotFound = shown.join() === '404.html'
+      await sendFile(exchange, found, shown, compressed, { isNotFound, vary: 'Accept, Accept-Encoding' })
       return true
     }
     return false
@@ -110,8 +105,9 @@ async function sendFile(
   plain: PageFile,
   names: string[],
   compressed: CompressedFiles,
-  isNotFound = false
+  { isNotFound = false, vary = 'Accept-Encoding' } = {}
 ): Promise<void> {
+  exchange.setHeader('Vary', vary)
   const type = mediaTypeOf(names.at(-1) as string)
   const isRanged = !isNotFound && exchange.header('range') !== undefined
   const mayPack = !isRanged && isCompressible(type, plain.bytes)

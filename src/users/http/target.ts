@@ -2,13 +2,6 @@
 import type { IncomingMessage } from 'node:http'
 import { badRequest } from './errors.js'
 
-export interface Target {
-  /** As the caller sent it, with its escapes. */
-  path: string
-  /** Without the question mark. */
-  query: string
-}
-
 const ABSOLUTE = /^https?:\/\/[^/?]*/i
 const ESCAPE = /%([0-9a-f]{2})/gi
 /** The characters of a URI's host and port. */
@@ -26,8 +19,8 @@ export function hasOneHost({ headersDistinct: { host = [] } }: IncomingMessage):
   return host.length <= 1 && HOST.test(host[0] ?? '')
 }
 
-/** Splits a request's target. Nothing is normalised, so a path means here what it meant to a proxy. @throws HttpError */
-export function parseTarget(url: string): Target {
+/** Splits a target at its "?". Nothing is normalised, so a path means here what it meant to a proxy. @throws HttpError */
+export function parseTarget(url: string): { path: string; query: string } {
   const [, path = '', query = ''] = /^([^?]*)\??(.*)$/s.exec(url.replace(ABSOLUTE, '')) ?? []
   if (path === '' && ABSOLUTE.test(url)) return { path: '/', query }
   if (!path.startsWith('/')) throw badRequest('the path must begin with a slash')

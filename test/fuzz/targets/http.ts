@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { answerOfRead } from '../../../src/base/codec/frames.js'
 import { encodeRequestBatch } from '../../../src/base/codec/request-batch.js'
 import { toHex, verifySignature } from '../../../src/base/crypto/index.js'
 import { HttpCalls } from '../../../src/users/http/api/calls.js'
@@ -57,7 +56,6 @@ async function openServer(faults: string[]): Promise<UserServer> {
     expiryOf: async () => NOW_MS + 1,
     invitesOneTimeUsers: () => false,
     readsFrames: async () => true,
-    answerOfRead,
     now: () => NOW_MS
   }
   const read = async (offset: number, length: number) => {

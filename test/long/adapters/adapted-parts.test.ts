@@ -56,7 +56,7 @@ async function open(kind: Kind, fileAt = (_: number): [Buffer, string | Date] =>
     expect(typeof result === 'string' || measureOutput(result) <= roomForAnswer()).toBe(true)
     return [typeof result === 'string' ? ownResponse(502, result) : result]
   }
-  const node = { answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
+  const node = {} as ApiNode
   const fallbacks: HttpFallback[] = [
     createAdapterFallback({
       ...adapterParts({ reads: ['/file'] }),

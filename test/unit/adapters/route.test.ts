@@ -21,8 +21,7 @@ const signer = new Signer(createKeyPair())
 const NODE = {
   networkId,
   facts: () => ({}),
-  now: () => 0,
-  answerOfRead: (payload) => ({ kind: 'text', payload })
+  now: () => 0
 } as ApiNode
 
 interface Call {

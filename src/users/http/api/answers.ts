@@ -1,5 +1,6 @@
 /** Turns the contract's answers, and their receipts, into the HTTP responses of `/v1/request` and `/v1/read`. */
 import { isUtf8 } from 'node:buffer'
+import { answerOfRead } from '../../../base/codec/frames.js'
 import { buildReceipts, toReceiptBytes } from '../../../base/codec/receipts/receipt.js'
 import type { AnswerKind, RequestAnswer } from '../../../base/model/index.js'
 import { BEHIND_JOBS } from '../../../base/model/jobs.js'
@@ -7,7 +8,6 @@ import { saysBehindJobs, saysStopped } from '../../../base/model/stop.js'
 import { HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import type { AnsweredBatch } from './calls.js'
-import type { ApiNode } from './types.js'
 
 /** A browser executes none of these content types, so an answer cannot inject a script. */
 const HEADERS_OF_KIND = {
@@ -55,7 +55,7 @@ export function plainAnswer(output: Uint8Array | undefined): RequestAnswer | nul
 }
 
 /** A contract library answers a read with one frame, which names its kind. Any other output is returned whole. */
-export function readAnswerOf(output: Uint8Array, { answerOfRead }: ApiNode): RequestAnswer | null {
+export function readAnswerOf(output: Uint8Array): RequestAnswer | null {
   const { kind, payload } = answerOfRead(output)
   return output[0] === FRAME_START && isAnswerKind(kind) ? { kind, payload } : plainAnswer(output)
 }

@@ -5,13 +5,13 @@
  */
 import { createHash, randomBytes } from 'node:crypto'
 import isFresh from 'fresh'
+import { answerOfRead } from '../../../base/codec/frames.js'
 import { tryParseJson } from '../../../base/util/json.js'
 import { HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { checkIfMatch, findRange } from '../ranges.js'
 import { contractError } from './answers.js'
 import { headersOfFile } from './file-headers.js'
-import type { ApiNode } from './types.js'
 
 /** A download holds this much memory, and each part costs one read. */
 const PART_BYTES = 1024 * 1024
@@ -34,13 +34,13 @@ interface Part {
  * text that users wrote, so an offer alone proves nothing. The contract must also answer a request for a part under a
  * random id, which no user can know.
  */
-export async function sendIfFile(exchange: Exchange, output: Buffer, read: ReadAgain, node: ApiNode): Promise<boolean> {
+export async function sendIfFile(exchange: Exchange, output: Buffer, read: ReadAgain): Promise<boolean> {
   if (!output.subarray(0, OFFER.length).equals(OFFER)) return false
   const ask = async (start: number, length: number): Promise<Part | null> => {
     const id = randomBytes(16).toString('hex')
     const answer = await read(Buffer.from(`\x1e${id} part ${start} ${length} `))
     if (answer.toString('latin1', 0, id.length + 2) !== `\x1e${id} `) return null
-    const { kind, payload } = node.answerOfRead(answer)
+    const { kind, payload } = answerOfRead(answer)
     if (kind === 'error') throw contractError(payload)
     return kind === 'bytes' ? parsePart(payload, start, length) : null
   }

@@ -12,7 +12,7 @@ import { isSwitchedOn } from '../target.js'
 import type { HttpRoute } from '../types.js'
 import { plainAnswer, readAnswerOf, sendAnswer, sendAnswers, sendReadAnswer, sendReceipt } from './answers.js'
 import { ANSWER_WAIT_MS, type HttpCalls } from './calls.js'
-import { type Credentials, parseCredentials, provenReader } from './credentials.js'
+import { parseCredentials, provenReader } from './credentials.js'
 import { sendIfFile } from './file-answer.js'
 import { createRetryKey, parseRetryKey, type RetryKey } from './one-time.js'
 import type { ApiNode } from './types.js'
@@ -21,112 +21,101 @@ const LINE_END = Buffer.from('\n')
 const READ_PARAMETERS = ['message', 'raw', 'after', 'stale', 'user', 'expiry', 'signature']
 
 export function createApiRoutes(node: ApiNode, calls: HttpCalls): HttpRoute[] {
-  const api = new Api(node, calls)
+  let description: Buffer | undefined
+  const describe = (exchange: Exchange): Promise<void> => {
+    description ??= readFileSync(join(PACKAGE_DIR, 'protocols/openapi.json'))
+    return exchange.send(200, { 'Content-Type': 'application/json' }, description)
+  }
+  const request = (exchange: Exchange) => serveRequest(node, calls, exchange)
+  const read = (exchange: Exchange) => serveRead(node, calls, exchange)
   return [
-    { path: '/v1/request', methods: ['POST'], parameters: ['receipt', 'raw'], handle: (each) => api.request(each) },
-    { path: '/v1/read', methods: ['GET', 'POST'], parameters: READ_PARAMETERS, handle: (each) => api.read(each) },
-    { path: '/v1/info', methods: ['GET'], parameters: [], handle: (each) => api.info(each) },
-    { path: '/v1/openapi.json', methods: ['GET'], parameters: [], handle: (each) => api.describe(each) }
+    { path: '/v1/request', methods: ['POST'], parameters: ['receipt', 'raw'], handle: request },
+    { path: '/v1/read', methods: ['GET', 'POST'], parameters: READ_PARAMETERS, handle: read },
+    { path: '/v1/info', methods: ['GET'], parameters: [], handle: (exchange) => sendInfo(node, exchange) },
+    { path: '/v1/openapi.json', methods: ['GET'], parameters: [], handle: describe }
   ]
 }
 
-class Api {
-  #description: Buffer | undefined
-
-  constructor(
-    private readonly node: ApiNode,
-    private readonly calls: HttpCalls
-  ) {}
-
-  async request(exchange: Exchange): Promise<void> {
-    const credentials = parseCredentials((name) => exchange.header(name))
-    const wantsReceipts = isSwitchedOn(exchange.parameters, 'receipt')
-    if (credentials !== null) return await this.#requestSigned(exchange, credentials, wantsReceipts)
-    const key = await this.#chooseKey(exchange)
-    const isRaw = key.isLine || isSwitchedOn(exchange.parameters, 'raw')
-    const body = await exchange.body()
-    if (body.length === 0)
-      throw badRequest("the body is empty: send the message as the body, as in --data-binary 'add 5'")
-    const message = key.isLine && body.at(-1) !== LINE_END[0] ? Buffer.concat([body, LINE_END]) : body
-    const answered = await this.calls.request(exchange, message, { isRaw, wantsReceipts, key })
-    if (wantsReceipts) return await sendReceipt(exchange, answered)
-    const [answer = null] = answered.answers
-    await sendAnswer(exchange, isRaw ? plainAnswer(answer?.payload) : answer)
-  }
-
-  async read(exchange: Exchange): Promise<void> {
-    const isRaw = isSwitchedOn(exchange.parameters, 'raw')
-    const inQuery = exchange.parameters.get('message')
-    const hasOneMessage = exchange.method === 'POST' ? inQuery === undefined : inQuery !== undefined
-    if (!hasOneMessage)
-      throw badRequest('a read needs exactly one message: use GET /v1/read?message=..., or POST it as the body')
-    const message = inQuery ?? (await exchange.body())
-    const user = provenReader(exchange, this.node, message)
-    if (user !== undefined && exchange.integration !== undefined)
-      throw badRequest('a read has one user: send either the token, or a signed link')
-    if (user !== undefined) exchange.shares.countUser(exchange.address, user)
-    const read = async (...input: Uint8Array[]) =>
-      Buffer.concat(await this.calls.read(exchange, Buffer.concat(input), user))
-    if (isRaw) return await sendAnswer(exchange, plainAnswer(await read(message)))
-    const output = await read(message, LINE_END)
-    const isSent = await sendIfFile(exchange, output, (prefix) => read(prefix, message, LINE_END), this.node)
-    if (!isSent) await sendReadAnswer(exchange, readAnswerOf(output, this.node))
-  }
-
-  info(exchange: Exchange): Promise<void> {
-    const { networkId, nodeKey, recoveries, reads, now } = this.node
-    const { inputBytes, ...facts } = this.node.facts()
-    const { messagesPerMinute, connectionsPerUser } = exchange.limits
-    const limits = {
-      batchBytes: inputBytes,
-      batchMessages: REQUEST_BATCH.messages,
-      lifeMs: REQUEST_BATCH.lifeMs,
-      messagesPerMinute,
-      openRequests: connectionsPerUser,
-      waitMs: ANSWER_WAIT_MS
-    }
-    const timeMs = now()
-    const { conditions } = exchange
-    return exchange.sendJson(200, {
-      network: networkId,
-      node: nodeKey,
-      recoveries,
-      timeMs,
-      ...facts,
-      reads: reads.isEnabled,
-      ...(Object.keys(conditions).length > 0 && { conditions }),
-      limits
-    })
-  }
-
-  describe(exchange: Exchange): Promise<void> {
-    this.#description ??= readFileSync(join(PACKAGE_DIR, 'protocols/openapi.json'))
-    return exchange.send(200, { 'Content-Type': 'application/json' }, this.#description)
-  }
-
-  async #requestSigned(exchange: Exchange, credentials: Credentials, wantsReceipts: boolean): Promise<void> {
+async function serveRequest(node: ApiNode, calls: HttpCalls, exchange: Exchange): Promise<void> {
+  const credentials = parseCredentials((name) => exchange.header(name))
+  const wantsReceipts = isSwitchedOn(exchange.parameters, 'receipt')
+  if (credentials !== null) {
     if (exchange.parameters.has('raw'))
       throw badRequest('?raw is only for unsigned requests: leave out ?raw, and set the flag in the signed batch')
-    const answered = await this.calls.requestSigned(exchange, credentials, await exchange.body(), wantsReceipts)
-    await sendAnswers(exchange, answered)
+    const answered = await calls.requestSigned(exchange, credentials, await exchange.body(), wantsReceipts)
+    return await sendAnswers(exchange, answered)
   }
+  const key = await chooseKey(node, exchange)
+  const isRaw = key.isLine || isSwitchedOn(exchange.parameters, 'raw')
+  const body = await exchange.body()
+  if (body.length === 0)
+    throw badRequest("the body is empty: send the message as the body, as in --data-binary 'add 5'")
+  const message = key.isLine && body.at(-1) !== LINE_END[0] ? Buffer.concat([body, LINE_END]) : body
+  const answered = await calls.request(exchange, message, { isRaw, wantsReceipts, key })
+  if (wantsReceipts) return await sendReceipt(exchange, answered)
+  const [answer = null] = answered.answers
+  await sendAnswer(exchange, isRaw ? plainAnswer(answer?.payload) : answer)
+}
 
-  /**
-   * Returns the request's Idempotency-Key, or creates one. A contract without a library gets the message as a plain
-   * line, and any other gets a frame. A deploy between two attempts may change that, so the key records the form: in
-   * another form, a retry would count as a new request and run again.
-   */
-  async #chooseKey(exchange: Exchange): Promise<RetryKey> {
-    const header = exchange.header('idempotency-key')
-    const given = header === undefined ? undefined : parseRetryKey(header)
-    if (given?.isLine) return given
-    const isLine = !exchange.parameters.has('raw') && !(await this.node.readsFrames())
-    if (given === undefined) return createRetryKey(this.node.now(), isLine)
-    if (!isLine) return given
-    // A UUID always gives an idempotent batch, which runs only once even if a retry has the other form.
-    if (given.expiryMs === null) return { ...given, isLine }
-    throw badRequest(
-      'this contract has no library, so it gets plain lines: end a new Idempotency-Key with ".line". To repeat a request to an earlier program, add ?raw=false'
-    )
+async function serveRead(node: ApiNode, calls: HttpCalls, exchange: Exchange): Promise<void> {
+  const isRaw = isSwitchedOn(exchange.parameters, 'raw')
+  const inQuery = exchange.parameters.get('message')
+  const hasOneMessage = exchange.method === 'POST' ? inQuery === undefined : inQuery !== undefined
+  if (!hasOneMessage)
+    throw badRequest('a read needs exactly one message: use GET /v1/read?message=..., or POST it as the body')
+  const message = inQuery ?? (await exchange.body())
+  const user = provenReader(exchange, node, message)
+  if (user !== undefined && exchange.integration !== undefined)
+    throw badRequest('a read has one user: send either the token, or a signed link')
+  if (user !== undefined) exchange.shares.countUser(exchange.address, user)
+  const read = async (...input: Uint8Array[]) => Buffer.concat(await calls.read(exchange, Buffer.concat(input), user))
+  if (isRaw) return await sendAnswer(exchange, plainAnswer(await read(message)))
+  const output = await read(message, LINE_END)
+  const isSent = await sendIfFile(exchange, output, (prefix) => read(prefix, message, LINE_END))
+  if (!isSent) await sendReadAnswer(exchange, readAnswerOf(output))
+}
+
+function sendInfo(node: ApiNode, exchange: Exchange): Promise<void> {
+  const { networkId, nodeKey, recoveries, reads, now } = node
+  const { inputBytes, ...facts } = node.facts()
+  const { messagesPerMinute, connectionsPerUser } = exchange.limits
+  const limits = {
+    batchBytes: inputBytes,
+    batchMessages: REQUEST_BATCH.messages,
+    lifeMs: REQUEST_BATCH.lifeMs,
+    messagesPerMinute,
+    openRequests: connectionsPerUser,
+    waitMs: ANSWER_WAIT_MS
   }
+  const timeMs = now()
+  const { conditions } = exchange
+  return exchange.sendJson(200, {
+    network: networkId,
+    node: nodeKey,
+    recoveries,
+    timeMs,
+    ...facts,
+    reads: reads.isEnabled,
+    ...(Object.keys(conditions).length > 0 && { conditions }),
+    limits
+  })
+}
+
+/**
+ * Returns the request's Idempotency-Key, or creates one. A contract without a library gets the message as a plain
+ * line, and any other gets a frame. A deploy between two attempts may change that, so the key records the form: in
+ * another form, a retry would count as a new request and run again.
+ */
+async function chooseKey(node: ApiNode, exchange: Exchange): Promise<RetryKey> {
+  const header = exchange.header('idempotency-key')
+  const given = header === undefined ? undefined : parseRetryKey(header)
+  if (given?.isLine) return given
+  const isLine = !exchange.parameters.has('raw') && !(await node.readsFrames())
+  if (given === undefined) return createRetryKey(node.now(), isLine)
+  if (!isLine) return given
+  // A UUID always gives an idempotent batch, which runs only once even if a retry has the other form.
+  if (given.expiryMs === null) return { ...given, isLine }
+  throw badRequest(
+    'this contract has no library, so it gets plain lines: end a new Idempotency-Key with ".line". To repeat a request to an earlier program, add ?raw=false'
+  )
 }

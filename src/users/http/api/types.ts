@@ -27,8 +27,6 @@ export interface ApiNode {
   invitesOneTimeUsers(): boolean
   /** True if the program in force reads frames, as the contract libraries do. Rejects with an HttpError. */
   readsFrames(): Promise<boolean>
-  /** Finds the answer in a read's output. */
-  answerOfRead(output: Uint8Array): { kind: string; payload: Uint8Array }
   /** The expiry for the one-time user of a key that has no time. Rejects with an HttpError. */
   expiryOf(user: PublicKey): Promise<number>
   /** The likely time of the next ledger, from which expiries count, ms. */

@@ -8,7 +8,6 @@
 
 import type { Logger } from 'pino'
 import type { Header } from '../../../adapters/http/message.js'
-import { answerOfRead } from '../../../base/codec/frames.js'
 import type { Signer } from '../../../base/crypto/index.js'
 import type { Hash } from '../../../base/model/index.js'
 import { wireOf } from '../../../base/model/wire.js'
@@ -76,7 +75,6 @@ export function createHttpService(
     }),
     invitesOneTimeUsers: () => parts.programs.settingsOr(config.contract.settings).includes('onetimeusers=true'),
     readsFrames: () => program.readsFrames(),
-    answerOfRead,
     expiryOf: (user) => undatedKeys.expiryOf(user),
     now: () => engine.status.nextLedgerTimeMs,
     ownNow: () => Math.max(ledgers.tipLink().header.timeMs + 1, Date.now())

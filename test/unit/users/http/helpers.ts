@@ -3,7 +3,6 @@ import { type IncomingHttpHeaders, type OutgoingHttpHeaders, request } from 'nod
 import { request as requestTls } from 'node:https'
 import { connect } from 'node:net'
 import { onTestFinished } from 'vitest'
-import { answerOfRead } from '../../../../src/base/codec/frames.js'
 import { decodeRequestBatch, encodeRequestBatch } from '../../../../src/base/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../../../src/base/crypto/index.js'
 import { toAbortSignal } from '../../../../src/base/util/light-signal.js'
@@ -40,7 +39,6 @@ export class FakeNode implements ApiNode {
   readers: { user: string; input: string }[] = []
   hasLibrary = true
   changedFacts: Partial<NetworkFacts> = {}
-  answerOfRead = answerOfRead
   now = () => NOW_MS
   expiryOf = async (_user: string) => NOW_MS + 1
   decide = async ({ content }: Submission): Promise<Outcome> => {

@@ -1,6 +1,6 @@
 /** Sends a request for an adapted server through a ledger, as one message. */
 
-import { CodecError } from '../../../../base/codec/error.js'
+import { unlessMalformed } from '../../../../base/codec/error.js'
 import { decodeRequestBatch } from '../../../../base/codec/request-batch.js'
 import type { RequestAnswer } from '../../../../base/model/index.js'
 import type { RequestOptions } from '../../api/calls.js'
@@ -48,12 +48,8 @@ export async function requestSigned(
 }
 
 function onlyMessageOf(body: Buffer): Uint8Array {
-  try {
-    const { messages, isRaw } = decodeRequestBatch(body)
-    if (messages[0] !== undefined && messages.length === 1 && !isRaw) return messages[0]
-  } catch (error) {
-    if (!(error instanceof CodecError)) throw error
-  }
+  const batch = unlessMalformed(() => decodeRequestBatch(body))
+  if (batch?.messages[0] !== undefined && batch.messages.length === 1 && !batch.isRaw) return batch.messages[0]
   throw badRequest(
     'a signed batch for this path must have one message, and must not be raw: send other batches to /v1/request'
   )
