@@ -9,23 +9,23 @@
  * Invariant: a cursor is adopted only from a node that has delivered all of this node's topics up to it, or whose
  * operator has since chosen other topics or another cursor.
  */
+import * as v from 'valibot'
 import { type Cursor, isBefore, parseCursor } from '../../base/codec/events/cursor.js'
-import type { Progress } from './types.js'
-
-export const ROLES = ['standby', 'claiming', 'active'] as const
-export type Role = (typeof ROLES)[number]
+import { PROGRESS } from './types.js'
 
 /** What a node tells its partner about a shared webhook. */
-export interface HookReport {
-  role: Role
+export const HOOK_REPORT = v.object({
+  role: v.picklist(['standby', 'claiming', 'active']),
   /** The node could deliver: it follows its network, and is not stopped at a gap. */
-  isReady: boolean
+  isReady: v.boolean(),
   /** When the operator last changed the integration. */
-  changedMs: number
+  changedMs: v.number(),
   /** A hash of the topics. */
-  topics: string
-  progress: Progress
-}
+  topics: v.string(),
+  progress: PROGRESS
+})
+export type HookReport = v.InferOutput<typeof HOOK_REPORT>
+export type Role = HookReport['role']
 
 /**
  * @param theirs undefined if the partner is lost, or has no such webhook

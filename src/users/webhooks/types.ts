@@ -1,5 +1,7 @@
 /** The interfaces between a webhook's sender, its receiver, and the node. See protocols/webhooks.md. */
-import type { PublicCall, WEBHOOK_STOPS } from '../../base/model/webhook.js'
+import * as v from 'valibot'
+import { parseCursor } from '../../base/codec/events/cursor.js'
+import { WEBHOOK_STOPS } from '../../base/model/webhook.js'
 
 export interface WebhookEvent {
   /** The same at every attempt and at every node. */
@@ -26,12 +28,22 @@ export interface WebhookResponse {
   effect?: 'unknown' | undefined
 }
 
+const CURSOR = v.pipe(
+  v.string(),
+  v.check((text) => parseCursor(text) !== null)
+)
+
 /** A final response whose reply has yet to run. It holds no more than that reply will put into the ledgers. */
-export interface OwedReply extends Pick<WebhookResponse, 'status' | 'omitted' | 'error' | 'effect'> {
+const OWED_REPLY = v.object({
   /** The cursor after its event. */
-  cursor: string
-  base64: string
-}
+  cursor: CURSOR,
+  status: v.pipe(v.number(), v.integer()),
+  base64: v.string(),
+  omitted: v.optional(v.picklist(['too_large', 'secret'])),
+  error: v.optional(v.string()),
+  effect: v.optional(v.literal('unknown'))
+})
+export type OwedReply = v.InferOutput<typeof OWED_REPLY>
 
 /** An attempt has failed. The message is shown to the operator, and must hold no secret. */
 export class DeliveryError extends Error {
@@ -45,30 +57,33 @@ export class DeliveryError extends Error {
 }
 
 /** What a node remembers of a webhook across restarts. */
-export interface Progress {
+export const PROGRESS = v.object({
   /** Every matching event up to this cursor is delivered, or was skipped by the operator. */
-  cursor: string
+  cursor: CURSOR,
   /** Set until a new webhook's first ledger is found: the time of its `add`. The cursor may lie before that. */
-  sinceMs?: number | undefined
+  sinceMs: v.optional(v.number()),
   /** The `addedMs` of the webhook for which this was stored. */
-  addedMs?: number | undefined
+  addedMs: v.optional(v.number()),
   /** Why nothing is sent until the operator resumes. */
-  stop?: (typeof WEBHOOK_STOPS)[number] | undefined
+  stop: v.optional(v.picklist(WEBHOOK_STOPS)),
   /** Since when the webhook has lagged without a break. */
-  lagsSinceMs?: number | undefined
+  lagsSinceMs: v.optional(v.number()),
   /** When the operator last chose the cursor. Between two nodes, the later choice wins, even if it goes back. */
-  movedMs?: number | undefined
+  movedMs: v.optional(v.number()),
   /**
    * From this time on, only addressed events make API calls. Release 0.12 also called for other events, and drops this
    * key. A call that it has left waiting may have been begun, so that must be made, and not be reported as never made.
    */
-  addressedSinceMs?: number | undefined
-  publicCalls?: PublicCall[] | undefined
+  addressedSinceMs: v.optional(v.number()),
+  publicCalls: v.optional(
+    v.array(v.object({ topic: v.pipe(v.string(), v.regex(/^[!-~]{1,1000}$/)), atMs: v.number() }))
+  ),
   /** When a call was given up, if the service has given no final response since. It may be down as a whole. */
-  givenUpMs?: number | undefined
+  givenUpMs: v.optional(v.number()),
   /** Kept when the sender halts, so that the call is not made again. */
-  owed?: OwedReply | undefined
-}
+  owed: v.optional(OWED_REPLY)
+})
+export type Progress = v.InferOutput<typeof PROGRESS>
 
 export interface Replier {
   /** True if this node's ledgers hold a reply to the event that has taken effect. @throws DeliveryError */

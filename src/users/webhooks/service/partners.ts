@@ -3,13 +3,11 @@
  * hears of progress at once, and knows how old each report can be. The connection proves the partner's key.
  */
 import * as v from 'valibot'
-import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { PublicKey } from '../../../base/model/index.js'
-import { WEBHOOK_STOPS } from '../../../base/model/webhook.js'
 import { parseJson } from '../../../base/util/json.js'
 import { pause } from '../../../base/util/pause.js'
 import type { Network } from '../../../network/index.js'
-import { ROLES } from '../failover.js'
+import { HOOK_REPORT } from '../failover.js'
 
 const SERVICE = 'integrations'
 export const REPORT_BYTES = 1024 * 1024
@@ -25,42 +23,9 @@ export const FAILOVER = {
   lostMs: 15_000
 }
 
-const CURSOR = v.pipe(
-  v.string(),
-  v.check((text) => parseCursor(text) !== null)
-)
-const OWED_REPLY = v.object({
-  cursor: CURSOR,
-  status: v.pipe(v.number(), v.integer()),
-  base64: v.string(),
-  omitted: v.optional(v.picklist(['too_large', 'secret'])),
-  error: v.optional(v.string()),
-  effect: v.optional(v.literal('unknown'))
-})
-export const PROGRESS = v.object({
-  cursor: CURSOR,
-  stop: v.optional(v.picklist(WEBHOOK_STOPS)),
-  sinceMs: v.optional(v.number()),
-  addedMs: v.optional(v.number()),
-  lagsSinceMs: v.optional(v.number()),
-  movedMs: v.optional(v.number()),
-  givenUpMs: v.optional(v.number()),
-  addressedSinceMs: v.optional(v.number()),
-  owed: v.optional(OWED_REPLY),
-  publicCalls: v.optional(
-    v.array(v.object({ topic: v.pipe(v.string(), v.regex(/^[!-~]{1,1000}$/)), atMs: v.number() }))
-  )
-})
-const HOOK = v.object({
-  role: v.picklist(ROLES),
-  isReady: v.boolean(),
-  changedMs: v.number(),
-  topics: v.string(),
-  progress: PROGRESS
-})
 const REPORT = v.object({
   version: v.number(),
-  shared: v.record(v.string(), v.object({ digest: v.string(), hook: v.optional(HOOK) }))
+  shared: v.record(v.string(), v.object({ digest: v.string(), hook: v.optional(HOOK_REPORT) }))
 })
 
 /** The integrations that a node shares with the asker, by public key. */

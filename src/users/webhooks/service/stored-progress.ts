@@ -4,8 +4,8 @@ import { parseCursor } from '../../../base/codec/events/cursor.js'
 import type { PublicKey } from '../../../base/model/index.js'
 import { RESTORED_MS_META, WEBHOOKS_META, type WebhookStart } from '../../../base/model/webhook.js'
 import { type MetaStore, readStored, type SharedLedgers, writeStored } from '../../../storage/ledger/index.js'
+import { PROGRESS } from '../types.js'
 import { isLeftOver } from './first-ledger.js'
-import { PROGRESS } from './partners.js'
 
 export const readProgress = (store: MetaStore) => readStored(store, WEBHOOKS_META, v.record(v.string(), PROGRESS))
 
