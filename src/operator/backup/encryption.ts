@@ -34,13 +34,9 @@ export function readEncryptionMark(head: Buffer): { holdsKeys: boolean } | null 
   return found === null ? null : { holdsKeys: found[1] === 'keys' }
 }
 
-export interface Cipher {
-  /** Returns what has been encrypted since the last call. That lags behind by a few chunks at most. */
-  update(bytes: Uint8Array): Promise<Buffer>
-  final(): Promise<Buffer>
-}
+export type Cipher = Awaited<ReturnType<typeof createCipher>>
 
-export async function createCipher({ recipients, holdsKeys, label }: Encryption): Promise<Cipher> {
+export async function createCipher({ recipients, holdsKeys, label }: Encryption) {
   const { Encrypter, Stanza } = await loadAge()
   const encrypter = new Encrypter()
   const mark = new Stanza([STANZA, holdsKeys ? 'keys' : 'no-keys'], new Uint8Array())
@@ -54,11 +50,12 @@ export async function createCipher({ recipients, holdsKeys, label }: Encryption)
   // An error also rejects the next write.
   drained.catch(() => {})
   return {
-    async update(bytes) {
+    /** Returns what has been encrypted since the last call. That lags behind by a few chunks at most. */
+    async update(bytes: Uint8Array): Promise<Buffer> {
       await input.write(bytes)
       return Buffer.concat(ready.splice(0))
     },
-    async final() {
+    async final(): Promise<Buffer> {
       await input.close()
       await drained
       return Buffer.concat(ready.splice(0))

@@ -13,7 +13,6 @@ import {
   inRuns,
   type LedgerStore,
   orNull,
-  type Recovery,
   type SharedLedgers
 } from '../../storage/ledger/index.js'
 import type { ExportRequest, ExportView } from '../admin-api/operations.js'
@@ -31,7 +30,6 @@ import {
   FrameQueue,
   LedgerFrames,
   type LedgerProgress,
-  type LedgerRange,
   ledgerFrameBytes,
   type ReadLedger,
   writeLedgerFrames
@@ -75,20 +73,7 @@ export async function exportLedgers(
   }
 }
 
-export interface ExportReport extends LedgerRange {
-  networkId: Hash
-  /** Also names the validators after the last ledger. */
-  fullNetworkId: string
-  bytes: number
-  /** The hash of the last ledger. */
-  lastHash: Hash
-  /** Executions whose outputs are in the file. */
-  outputs: number
-  /** Ledgers that changed the config, also those before the first. */
-  milestones: number
-  /** The recoveries among them; absent if there are none. */
-  recoveries?: Recovery[]
-}
+export type ExportReport = ReturnType<LedgerFrames['report']>
 
 export interface ReadOptions extends LedgerProgress {
   /** The recoveries that the operator has named. Default: none. */
@@ -110,33 +95,26 @@ export async function readExportedLedgers(
   options: ReadOptions,
   take: (read: ReadLedger, genesis: Genesis) => void
 ): Promise<ExportReport> {
-  return await readExport(source, options, async (frames, archive) => {
-    let outputs = 0
+  return await readExport(source, options, async (frames) => {
     for await (const _ of frames.start());
     for await (const read of frames.ledgers()) {
       options.signal?.throwIfAborted()
-      if (read.outputsBefore !== null) outputs += 1
       take(read, frames.genesis)
       options.onProgress?.(read.ledger.header.seq, null, frames.share)
     }
-    const { header, hash } = frames.link
-    const { milestones, first, recoveries } = frames
-    const networkId = networkIdOf(frames.genesis)
-    const ids = { networkId, fullNetworkId: frames.fullNetworkId }
-    const report = { ...ids, bytes: archive.bytes, first, last: header.seq, lastHash: hash, outputs, milestones }
-    return recoveries.length === 0 ? report : { ...report, recoveries }
+    return frames.report()
   })
 }
 
 async function readExport<T>(
   source: ArchiveSource,
   { signal, recoveries }: ReadOptions,
-  read: (frames: LedgerFrames, archive: ArchiveReader) => Promise<T>
+  read: (frames: LedgerFrames) => Promise<T>
 ): Promise<T> {
   const archive = await ArchiveReader.open(source, 'ledgers', signal)
   const queue = new FrameQueue(archive.frames(ledgerFrameBytes))
   try {
-    const result = await read(await LedgerFrames.open(archive, queue, recoveries), archive)
+    const result = await read(await LedgerFrames.open(archive, queue, recoveries))
     const left = await queue.peek()
     if (left !== null) throw archive.damaged(`a part of type ${left.type} is out of order`)
     await archive.checkRest()

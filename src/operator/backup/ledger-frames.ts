@@ -15,6 +15,7 @@ import {
   encodeOutputList,
   genesisLedger,
   LIMITS,
+  networkIdOf,
   outputsRootOf,
   type ParsedRecord,
   parseLedgerRecord
@@ -30,10 +31,10 @@ import {
   inRuns,
   isDamage,
   type KeptLedgers,
+  type KeptRange,
   type LedgerEntry,
   type LedgerLink,
   LINK_RECORD_BYTES,
-  type Recovery,
   TrustChain,
   verifyAhead,
   verifyChain
@@ -59,12 +60,6 @@ const MAX_BYTES = new Map<number, number>([
 /** Returns the size limit of a chain's frame, or undefined for other frame types. */
 export const ledgerFrameBytes = (type: number): number | undefined => MAX_BYTES.get(type)
 
-export interface LedgerRange {
-  /** The first and the last ledger; first is last + 1 when there is none. */
-  first: number
-  last: number
-}
-
 export interface LedgerProgress {
   /** Called after each ledger. A file does not name its last ledger, so its reader tells the share of its bytes. */
   onProgress?: ((seq: number, last: number | null, share?: number) => void) | undefined
@@ -73,15 +68,15 @@ export interface LedgerProgress {
 }
 
 /**
- * Writes the ledgers first..last. The store may stay in use meanwhile. Hashes catch any damage, so no signature
- * is verified again.
+ * Writes the ledgers first..last, or none if `first` is `last` + 1. The store may stay in use meanwhile. Hashes catch
+ * any damage, so no signature is verified again.
  *
  * @throws ArchiveError 'missing' when they are not all kept
  */
 export async function writeLedgerFrames(
   archive: Pick<ArchiveWriter, 'write'>,
   store: KeptLedgers,
-  { first, last }: LedgerRange,
+  { first, last }: KeptRange,
   { onProgress, signal }: LedgerProgress = {}
 ): Promise<void> {
   const unpin = await store.pin()
@@ -178,6 +173,7 @@ export class LedgerFrames {
   readonly #accepted: AcceptedRecoveries | undefined
   #previous: LedgerLink
   #ledgerBytes = 0
+  #outputs = 0
 
   private constructor(
     archive: ArchiveReader,
@@ -224,24 +220,30 @@ export class LedgerFrames {
     return this.#trust.config
   }
 
-  /** The network id that names the validators after the last ledger read. */
-  get fullNetworkId(): string {
-    return this.#dates.fullIdOf(this.#previous.header.networkId)
-  }
-
   /** The number of the archive's first ledger. */
   get first(): number {
     return (this.#baseEntry?.header.seq ?? 0) + 1
   }
 
-  /** The number of config changes that were read so far. */
-  get milestones(): number {
-    return this.#trust.milestones
-  }
-
-  /** The recoveries that were read so far. */
-  get recoveries(): Recovery[] {
-    return this.#trust.recoveries
+  /** Describes the ledgers that were read so far. */
+  report() {
+    const { header, hash } = this.#previous
+    const { milestones, recoveries } = this.#trust
+    return {
+      networkId: networkIdOf(this.genesis),
+      /** Also names the validators after the last ledger. */
+      fullNetworkId: this.#dates.fullIdOf(header.networkId),
+      bytes: this.#archive.bytes,
+      first: this.first,
+      last: header.seq,
+      lastHash: hash,
+      /** Executions whose outputs are in the file. */
+      outputs: this.#outputs,
+      /** Ledgers that changed the config, also those before the first. */
+      milestones,
+      /** The recoveries among them; absent if there are none. */
+      ...(recoveries.length > 0 && { recoveries })
+    }
   }
 
   /** Reads the link records of the config changes before the base, and then verifies the base. */
@@ -297,6 +299,7 @@ export class LedgerFrames {
     if (ledger.config !== null) this.#advance(ledger, certificate)
     this.#previous = { header: ledger.header, hash: ledger.hash }
     this.#ledgerBytes += size
+    if (outputsBefore !== null) this.#outputs++
     return { ledger, certificate, outputsBefore, size }
   }
 

@@ -5,16 +5,7 @@ import { ArchiveError } from './errors.js'
 import { CopyToolError, collect, streamTool } from './tool.js'
 
 /** A folder elsewhere. Each call throws ArchiveError 'not-copied' if it fails. */
-export interface Destination {
-  /** It has no credentials, so it may be shown and recorded. */
-  name: string
-  /** A folder that does not exist yet is empty. */
-  list(): Promise<{ name: string; bytes: number }[]>
-  put(path: string, name: string): Promise<void>
-  /** @param bytes only so many are needed */
-  read(name: string, bytes?: number): AsyncIterable<Uint8Array>
-  remove(name: string): Promise<void>
-}
+export type Destination = ReturnType<typeof openDestination>
 
 /** rclone's exit code for "directory not found". */
 const NO_FOLDER = 3
@@ -46,18 +37,20 @@ function explain(complaint: string, parameters: string): string {
   return `${reason}. rclone runs as the node's owner, user ${process.getuid?.()}, and RCLONE_CONFIG can name its configuration`
 }
 
-export function openDestination(text: string, signal?: AbortSignal, note = (_text: string) => {}): Destination {
+export function openDestination(text: string, signal?: AbortSignal, note = (_text: string) => {}) {
   const { remote, parameters, path } = parseDestination(text)
   const placeOf = (name: string) => `${text}${/[:/]$/.test(text) ? '' : '/'}${name}`
 
-  function run(command: string[], places: string[], env: NodeJS.ProcessEnv = {}): AsyncGenerator<Buffer> {
+  function run(command: string[], places: string[], env: NodeJS.ProcessEnv = {}): AsyncIterable<Uint8Array> {
     // A progress bar that the environment has asked for would end up among the output.
     const words = [...command, '--ask-password=false', '--progress=false', '--', ...places]
     return streamTool('rclone', words, { explain: (complaint) => explain(complaint, parameters), signal, env })
   }
 
   return {
+    /** It has no credentials, so it may be shown and recorded. */
     name: `${remote}:${path}`,
+    /** A folder that does not exist yet is empty. */
     async list() {
       const listing = run(['lsjson', '--files-only', '--no-modtime', '--no-mimetype'], [text])
       const json = await collect(listing).catch((error: unknown) => {
@@ -70,7 +63,7 @@ export function openDestination(text: string, signal?: AbortSignal, note = (_tex
         throw new CopyToolError('`rclone lsjson` has printed no list of files')
       }
     },
-    async put(file, name) {
+    async put(file: string, name: string) {
       // A damaged file of the same size and time must be replaced too.
       const copy = (env = {}) => collect(run(['copyto', '--ignore-times'], [file, placeOf(name)], env))
       // rclone otherwise begins by creating the bucket, which most credentials may not do, even if it exists.
@@ -85,7 +78,9 @@ export function openDestination(text: string, signal?: AbortSignal, note = (_tex
         note(`the bucket of ${remote}:${path} did not exist, and has been created: check that its name is right`)
       }
     },
-    read: (name, bytes) => run(['cat', ...(bytes === undefined ? [] : [`--head=${bytes}`])], [placeOf(name)]),
-    remove: async (name) => void (await collect(run(['deletefile'], [placeOf(name)])))
+    /** @param bytes only so many are needed */
+    read: (name: string, bytes?: number) =>
+      run(['cat', ...(bytes === undefined ? [] : [`--head=${bytes}`])], [placeOf(name)]),
+    remove: async (name: string): Promise<void> => void (await collect(run(['deletefile'], [placeOf(name)])))
   }
 }

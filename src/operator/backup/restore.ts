@@ -202,16 +202,6 @@ export async function takeManifest(archive: ArchiveReader, frames: FrameQueue): 
   return readJson(archive, frame.payload)
 }
 
-interface RestoredChain {
-  first: number
-  tip: number
-  /** The newest ledger that builds on the saved state. */
-  agreeing: LedgerHeader
-  warnings: string[]
-  /** The first ledger that a quick restore has left in the backup. */
-  skippedFrom: number | undefined
-}
-
 function describeLater(first: number, last: number, isRestored: boolean): string {
   const later = `the backup holds ${first === last ? `ledger ${last}` : `ledgers ${first} to ${last}`} beyond its state`
   return isRestored
@@ -332,10 +322,7 @@ class Restore {
   }
 
   /** The backup's hp.cfg must load. A backup without keys gets the environment's key, or else a new one. */
-  async #restoreConfig({
-    keys,
-    privateFiles
-  }: Manifest): Promise<Pick<RestoreReport, 'publicKey' | 'isNewKey' | 'notes'>> {
+  async #restoreConfig({ keys, privateFiles }: Manifest) {
     const isNewKey = await settleRestoredKey(this.#dir, keys)
     const config = await loadConfig(this.#dir, { checkFiles: false })
     const notes = keys && !privateFiles ? [NO_PRIVATE_FILES] : []
@@ -353,7 +340,11 @@ class Restore {
     return ledgers
   }
 
-  async #restoreLedgers(store: LedgerStore, { networkId, seq, stateRoot }: Manifest): Promise<RestoredChain> {
+  /**
+   * Of the result, `agreeing` is the newest ledger that builds on the saved state, and `skippedFrom` the first that a
+   * quick restore has left in the backup.
+   */
+  async #restoreLedgers(store: LedgerStore, { networkId, seq, stateRoot }: Manifest) {
     const onProgress = (reached: number) => this.#options.onProgress?.(reached, Math.max(reached, seq))
     const options = { ...this.#options, onProgress, isBehindGap: false }
     while ((await this.#frames.take(BACKUP_FRAMES.earlier)) !== null) {
