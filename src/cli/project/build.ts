@@ -10,7 +10,7 @@ import { basename, join } from 'node:path'
 import { wasRoot } from '../../base/system/credentials.js'
 import { exists, makeDirs, removeAll } from '../../base/util/files.js'
 import { PACKAGE_DIR } from '../../base/util/package.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { errorCodeOf, orElse } from '../../base/util/thrown.js'
 import { contractPaths } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { mayAccess } from '../sudo/become.js'
@@ -57,15 +57,7 @@ interface Failure {
   printed: string
 }
 
-function stopGroup(leader: number | undefined): void {
-  try {
-    if (leader !== undefined) process.kill(-leader)
-  } catch {
-    // All of its processes have ended.
-  }
-}
-
-/** Resolves with null after a success. */
+/** Resolves with null after a success, and throws the reason of an abort. */
 function run(
   [tool = '', ...args]: string[],
   cwd: string,
@@ -73,7 +65,8 @@ function run(
   timeoutMs = BUILD_TIMEOUT_MS
 ): Promise<Failure | 'missing' | null> {
   const { signal } = options
-  return new Promise((done) => {
+  signal?.throwIfAborted()
+  return new Promise<Failure | 'missing' | null>((done) => {
     const env = { SOURCE_DATE_EPOCH, ...process.env, ...options.env, PWD: cwd }
     // Through /dev/tty, another user's build could read what root types, and type commands into root's shell.
     const detached = wasRoot()
@@ -81,8 +74,9 @@ function run(
     let printed = ''
     let isLate = false
     const stop = (): void => {
-      // Ctrl-C does not reach what a detached build has started.
-      if (detached) stopGroup(child.pid)
+      const { pid } = child
+      // Ctrl-C does not reach what a detached build has started. All of that may have ended.
+      if (detached && pid !== undefined) orElse(() => process.kill(-pid), false)
       child.kill()
       // A process that the build has started may keep the pipes open.
       child.stdout.destroy()
@@ -110,7 +104,7 @@ function run(
       const late = `it took more than ${timeoutMs / 1000} s: run it once by hand, to fill its caches`
       done(code === 0 ? null : { how: isLate ? late : (killer ?? `exit ${code}`), printed: printed.trim() })
     })
-  })
+  }).finally(() => signal?.throwIfAborted())
 }
 
 const isExample = async (folder: string): Promise<boolean> =>
@@ -170,13 +164,10 @@ export async function buildProject(
   { name, build }: { name: string; build: string[] },
   options: BuildOptions
 ): Promise<string> {
-  const { workDir, show, signal } = options
+  const { workDir, show } = options
   const buildIn = async (place: string) => {
     await makeDirs(join(place, 'bin'))
-    signal?.throwIfAborted()
-    const outcome = await run(build, place, options)
-    signal?.throwIfAborted()
-    return outcome
+    return await run(build, place, options)
   }
   let whyCopied = await reasonToCopy(folder)
   let root = whyCopied === null ? folder : await copyProject(folder, workDir)
@@ -196,9 +187,7 @@ export async function buildProject(
     await options.beforeRetry?.()
     whyCopied = `its node_modules has ${foreign}, which is for another platform, so npm had to install the packages again`
     root = await copyProject(folder, workDir, join(folder, 'node_modules'))
-    signal?.throwIfAborted()
     const installed = await run(INSTALL, root, options, INSTALL_TIMEOUT_MS)
-    signal?.throwIfAborted()
     if (installed !== 'missing') failure = installed ?? (await buildIn(root))
   }
   if (failure === null) return root

@@ -67,22 +67,17 @@ async function findLibraries(project: string): Promise<LibraryName[]> {
   return names
 }
 
-/** The paths of the copies that were written, and whether one has replaced a library that may behave differently. */
-interface Written {
-  files: string[]
-  wasOutdated: boolean
-}
-
 /** Gives a project this release's copies of the libraries that it uses. */
-export async function updateLibraries(project: string): Promise<Written> {
+export async function updateLibraries(project: string) {
   return await writeCopies(project, await renderLibraries(await findLibraries(project)))
 }
 
-export async function writePackage(folder: string): Promise<Written> {
+export async function writePackage(folder: string) {
   return await writeCopies(folder, await renderPackage(''))
 }
 
-async function writeCopies(project: string, files: ProjectFiles): Promise<Written> {
+/** Returns the paths of the copies, and whether one has replaced a library that may behave differently. */
+async function writeCopies(project: string, files: ProjectFiles) {
   let wasOutdated = false
   for (const [path, text] of files) {
     wasOutdated ||= await isOldLibrary(join(project, path))

@@ -11,11 +11,6 @@ import { HOST } from '../devnet/ports.js'
 /** Other host names are refused, as a defence against DNS rebinding. */
 const OWN_HOST = /^(127\.0\.0\.1|localhost)(:\d+)?$/i
 
-export interface PageServer {
-  url: string
-  close(): void
-}
-
 /** Returns null for anything but a visible file within the folder. */
 async function findFile(folder: string, nodeUrls: string[], request: IncomingMessage) {
   if (!OWN_HOST.test(request.headers.host ?? '')) return null
@@ -31,7 +26,7 @@ async function findFile(folder: string, nodeUrls: string[], request: IncomingMes
  * Serves a project's client/ on the loopback, with the nodes' URLs as /nodes.json. Unlike public/, that folder is no part
  * of the program, so no node has it. A taken port is replaced by a free port.
  */
-export async function servePage(folder: string, nodeUrls: string[], port: number): Promise<PageServer> {
+export async function servePage(folder: string, nodeUrls: string[], port: number) {
   const server = createServer(async (request, response) => {
     const file = await findFile(folder, nodeUrls, request).catch(() => null)
     if (file === null) return void response.writeHead(404, { 'content-type': 'text/plain' }).end('not found\n')
