@@ -84,7 +84,8 @@ export class FileFetch {
   async #getFile(file: ContractFile, dir: string): Promise<void> {
     const path = join(dir, file.path)
     if (file.bytes <= PIECE_BYTES || this.#mayMixSources) {
-      if (await writePieces(path, file, (offset) => this.#getPiece(file, offset))) return
+      const getPiece = (offset: number) => this.#get(file.path, (turn) => this.#askForPiece(turn, file, offset))
+      if (await writePieces(path, file, getPiece)) return
       await removeAll(path)
       this.#mayMixSources = false
     }
@@ -109,10 +110,6 @@ export class FileFetch {
       rest = rest.subarray(file.bytes)
     }
     return contents
-  }
-
-  #getPiece(file: ContractFile, offset: number): Promise<Uint8Array> {
-    return this.#get(file.path, (turn) => this.#askForPiece(turn, file, offset))
   }
 
   /**

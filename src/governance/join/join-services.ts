@@ -43,7 +43,7 @@ export async function serveJoining(
   ledgers: SharedLedgers,
   log: Logger
 ): Promise<void> {
-  await serveFiles(network, JOIN_SERVICES.contract, new ContractService(config, log))
+  await serveFiles(network, JOIN_SERVICES.contract, createContractService(config, log))
   const limits = {
     maxRequestBytes: REQUEST_BYTES,
     maxResponseBytes: LINK_RECORD_BYTES,
@@ -91,47 +91,31 @@ export async function serveFiles(network: Network, name: string, service: FileSe
   })
 }
 
-class ContractService implements FileService {
-  readonly #config: NodeConfig
-  readonly #log: Logger
-  #manifest: Promise<Uint8Array> | null = null
+function createContractService(config: NodeConfig, log: Logger): FileService {
+  let cached: Promise<Uint8Array> | null = null
   /** The last warning about withheld files. It is not repeated, so that peers cannot fill the log by asking. */
-  #lastWithheld = ''
-
-  constructor(config: NodeConfig, log: Logger) {
-    this.#config = config
-    this.#log = log
-  }
-
-  piece(_: Uint8Array, paths: string[], offset: number): Promise<Uint8Array> {
-    return readPiece(this.#config, paths, offset)
-  }
-
-  async #read(): Promise<Uint8Array> {
+  let lastWithheld = ''
+  const read = async (): Promise<Uint8Array> => {
     const withheld: string[] = []
-    const manifest = await readManifest(this.#config, (words) => withheld.push(words))
+    const manifest = await readManifest(config, (words) => withheld.push(words))
     const words = withheld.sort().slice(0, WITHHELD_SHOWN).join('; ')
-    if (words !== '' && words !== this.#lastWithheld) this.#log.warn(`new nodes do not get all of bin/: ${words}`)
-    this.#lastWithheld = words
+    if (words !== '' && words !== lastWithheld) log.warn(`new nodes do not get all of bin/: ${words}`)
+    lastWithheld = words
     return encodeManifest(manifest)
   }
-
-  manifest(): Promise<Uint8Array> {
-    if (this.#manifest !== null) return this.#manifest
-    const reading = this.#read()
-    this.#manifest = reading
-    const forget = (): void => {
-      if (this.#manifest === reading) this.#manifest = null
-    }
-    reading.then(
-      () => setTimeout(forget, MANIFEST_KEPT_MS).unref(),
+  const manifest = (): Promise<Uint8Array> => {
+    if (cached !== null) return cached
+    cached = read()
+    cached.then(
+      () => setTimeout(() => (cached = null), MANIFEST_KEPT_MS).unref(),
       (error: unknown) => {
-        this.#log.warn(`the contract cannot be handed to new nodes: ${messageOf(error)}`)
-        forget()
+        log.warn(`the contract cannot be handed to new nodes: ${messageOf(error)}`)
+        cached = null
       }
     )
-    return reading
+    return cached
   }
+  return { manifest, piece: (_, paths, offset) => readPiece(config, paths, offset) }
 }
 
 async function countWanted(ledgers: SharedLedgers, request: Uint8Array): Promise<number> {

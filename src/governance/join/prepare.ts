@@ -194,11 +194,8 @@ async function prepareOnceAdmitted(dir: string, waitingKey: WaitingKey, options:
   return await waitForAdmission(attempt, { key: key.pair.publicKey, keep, signal }, waiting)
 }
 
-async function prepareIn(
-  dir: string,
-  { pair: keyPair, isUnused, isNew }: OwnKey,
-  options: JoinOptions
-): Promise<Joined> {
+async function prepareIn(dir: string, key: OwnKey, options: JoinOptions): Promise<Joined> {
+  const { pair: keyPair } = key
   const { address, invitation, waiting, signal, onStep } = options
   const claim = invitation && createClaim(invitation, invitation.networkId, keyPair.publicKey)
   const asking = { keyPair, knockAs: waiting?.name, timeoutMs: INVITATION_TIMEOUT_MS, signal }
@@ -212,15 +209,11 @@ async function prepareIn(
   }
   return await withPeer(invited, keyPair, genesis, options, async (network) => {
     onStep('found the network')
-    const { peer, relay } = invited
-    const access = await findAccess(network, invited, { isKeyNew: isNew, signal })
+    const access = await findAccess(network, invited, { isKeyNew: key.isNew, signal })
     const isClosed = access !== 'open'
-    const peersHistory = toDuration(network.peer(peer).historyMs ?? 0)
+    const peersHistory = toDuration(network.peer(invited.peer).historyMs ?? 0)
     const history = (options.takesPeersHistory ? peersHistory : null) ?? options.history
-    const fetched = await fetchAll(
-      { network, peer, relay, isClosed, dir, genesis, keyPair, isKeyUnused: isUnused, claim },
-      { ...options, history }
-    )
+    const fetched = await fetchAll({ ...invited, network, isClosed, dir, genesis, key, claim }, { ...options, history })
     if (access === 'unknown') fetched.warnings.push(ASSUMED_CLOSED)
     const { contractId } = genesis
     return { publicKey: keyPair.publicKey, networkId, contractId, isClosed, history, peersHistory, ...fetched }
@@ -252,24 +245,17 @@ async function withPeer<T>(
   })
 }
 
-interface Parts {
+interface Parts extends FirstHop {
   network: Network
-  peer: PublicKey
-  relay: PublicKey | undefined
   isClosed: boolean
   dir: string
   genesis: Genesis
-  keyPair: KeyPair
-  /** The key cannot have signed a vote. */
-  isKeyUnused: boolean
+  key: OwnKey
   claim: Claim | undefined
 }
 
-async function fetchAll(
-  parts: Parts,
-  options: JoinOptions
-): Promise<Pick<Joined, 'contract' | 'contractHash' | 'base' | 'awaitedFrom' | 'roundtimeMs' | 'warnings'>> {
-  const { network, peer, dir, genesis, keyPair } = parts
+async function fetchAll(parts: Parts, options: JoinOptions) {
+  const { network, peer, dir, genesis, key } = parts
   await presentClaim(parts, 'check', options.signal)
   // Nothing proves the manifest, so it must come from the peer that the operator named. Its hashes prove the files.
   const contract = await new FileFetch({ ...options, network, sources: () => [peer] }).manifest()
@@ -281,7 +267,7 @@ async function fetchAll(
       ? { command: contract.binary, warnings: [] }
       : await chooseJoinedCommand(contract)
   await createContractDir(dir, {
-    keys: keyPair,
+    keys: key.pair,
     unl: genesis.config.unl,
     binary: command,
     binargs: contract.args,
@@ -421,10 +407,7 @@ function describeContract({ binary, args, files }: ContractManifest): string {
 }
 
 /** Fetches the starting ledger, verifies it from the genesis on, and stores it. */
-async function storeStart(
-  parts: Parts,
-  options: JoinOptions
-): Promise<Pick<Joined, 'base' | 'awaitedFrom' | 'roundtimeMs'>> {
+async function storeStart(parts: Parts, options: JoinOptions) {
   const { history, recoveries, log, signal, onStep } = options
   const { dir, genesis, network, peer } = parts
   const isCandidate = parts.claim !== undefined && !options.invitation?.isForObserver
@@ -435,7 +418,7 @@ async function storeStart(
       await saveClaim(store, { ...parts.claim, expiresMs: renewExpiry(parts.claim.expiresMs) })
     if (parts.isClosed) await saveInviter(store, parts.peer, parts.network.peer(parts.peer).seq ?? 0, parts.relay)
     // A key that was not made here may have voted before, so its node must count as having lost the journal.
-    if (parts.isKeyUnused) await beginVotes(dir, store, parts.keyPair.publicKey)
+    if (parts.key.isUnused) await beginVotes(dir, store, parts.key.pair.publicKey)
     const wanted = options.isFromGenesis ? { ledgers: Number.POSITIVE_INFINITY } : wantedFor(history)
     const needsAllFirst = options.isFromGenesis || (history === 'full' && !options.takesPeersHistory)
     const mayBeQuick = (isCandidate || options.takesPeersHistory === true) && !needsAllFirst
