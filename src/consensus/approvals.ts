@@ -5,9 +5,9 @@
  * config.
  */
 
+import { CONFIG_NUMBERS } from '../base/codec/approvals.js'
 import { CodecError } from '../base/codec/canonical.js'
 import { checkConsensusConfig } from '../base/codec/genesis.js'
-import { CONFIG_NUMBERS } from '../base/codec/limits.js'
 import { checkKey } from '../base/crypto/index.js'
 import { numberOf, withNumber } from '../base/model/config-numbers.js'
 import type { ApprovalList, ConfigApproval, ConsensusConfig, Hash, Proposal } from '../base/model/index.js'

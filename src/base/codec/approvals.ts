@@ -15,8 +15,14 @@ import {
   KEY_BYTES,
   UINT32_MAX
 } from './canonical.js'
-import { CONFIG_NUMBERS, CONFIG_RANGES } from './limits.js'
+import { CONFIG_RANGES } from './limits.js'
 import type * as pb from './pb/consensus.js'
+import { ConsensusConfig } from './pb/ledger.js'
+
+/** The config's numeric settings, each with its field number in ledger.proto. */
+export const CONFIG_NUMBERS = Object.fromEntries(
+  ConsensusConfig.fields.flatMap(({ name }, index) => (name in CONFIG_RANGES ? [[name, index + 1]] : []))
+) as Record<ConfigNumber, number>
 
 /** The most approvals that one validator may have at a time. */
 export const APPROVALS_MAX = 64

@@ -4,7 +4,7 @@
  * checked here; the receiver verifies the signatures. protocols/consensus.proto defines the messages.
  */
 
-import type { Hash, PublicKey, VoteSet } from '../model/index.js'
+import type { Candidate, Hash, PublicKey, VoteSet } from '../model/index.js'
 import { CodecError, checkLength, decodeCanonical, hashOf, hashToBytes, SIGNATURE_BYTES } from './canonical.js'
 import { LIMITS } from './limits.js'
 import * as pb from './pb/consensus.js'
@@ -28,12 +28,8 @@ export interface VoteMessage {
   proposals: Hash[]
 }
 
-export interface CandidatePayload {
+export interface CandidatePayload extends Pick<Candidate, 'seq' | 'round' | 'hash' | 'proposals'> {
   networkId: Hash
-  seq: number
-  round: number
-  hash: Hash
-  proposals: Hash[]
   /** The round of the attached prevotes, or null without them. */
   validRound: number | null
 }

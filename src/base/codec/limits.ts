@@ -69,20 +69,6 @@ export interface ConfigRange {
   what: string
 }
 
-/** The config's numeric settings, each with its field number in ledger.proto. */
-export const CONFIG_NUMBERS: Record<ConfigNumber, number> = {
-  threshold: 2,
-  roundtimeMs: 3,
-  minRoundtimeMs: 4,
-  ledgerInputBytes: 5,
-  userOutputBytes: 6,
-  ledgerOutputBytes: 7,
-  nplBytes: 8,
-  execTimeoutMs: 9,
-  listeners: 10,
-  strictAnswers: 18
-}
-
 /** Every number of the consensus config: outside its range a config is refused. */
 export const CONFIG_RANGES: Record<ConfigNumber, ConfigRange> = {
   threshold: { min: 67, max: 100, default: 67, what: 'percent of the UNL that closes a ledger' },

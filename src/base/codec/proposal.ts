@@ -6,7 +6,7 @@
  */
 
 import { taggedHash } from '../crypto/index.js'
-import type { ConfigApproval, ExecutionResult, Hash, ProposalUser, PublicKey } from '../model/index.js'
+import type { Hash, Proposal, ProposalUser } from '../model/index.js'
 import { APPROVAL_LIST_BYTES } from './approval-list.js'
 import { decodeApprovals, encodeApprovals } from './approvals.js'
 import { fromPbResult, toPbResult } from './attestation.js'
@@ -60,34 +60,19 @@ const PROPOSAL_HASH_DOMAIN = 'hp-p2p/proposal-hash/1'
 const PART_HASH_DOMAIN = 'hp-p2p/part/1'
 
 /** The payload that a validator signs for one seq. It names the user list and the input list by hash. */
-export interface ProposalPayload {
+export interface ProposalPayload
+  extends Pick<Proposal, 'seq' | 'lcl' | 'timeMs' | 'result' | 'approvals' | 'slow' | 'salt'> {
   networkId: Hash
-  seq: number
-  lcl: Hash
-  timeMs: number
   usersHash: Hash
   inputsHash: Hash
-  result: ExecutionResult
-  approvals: ConfigApproval[]
   /** Hashes of the forwards that it takes up, each once. */
   forwards: Hash[]
-  /** The validators that the proposer finds slow, ascending. Absent if there are none. */
-  slow?: PublicKey[]
   /** Approval lists of other validators, ascending by key. Absent if there are none. */
   approvalLists?: Signed[]
-  /** Keeps users from guessing the proposal's hash. */
-  salt?: Uint8Array
 }
 
-export interface ProposalListInput {
-  /** Index in the user list. */
-  user: number
-  ordinal: number
-  content: Uint8Array
-  signature?: Uint8Array
-  /** The user of a batch of requests, who need not be in the list. Index and ordinal are then 0. */
-  key?: Uint8Array
-}
+/** `user` is an index in the user list. A batch of requests names its user by `key`, with index and ordinal 0. */
+export type ProposalListInput = pb.UserInput
 
 export function partHashOf(part: Uint8Array): Hash {
   return taggedHash(PART_HASH_DOMAIN, part)

@@ -14,7 +14,7 @@ import type {
   VoteSignature
 } from '../model/index.js'
 import { signatureOf } from '../model/inputs/index.js'
-import { carriedIn, type Retry } from '../model/retry.js'
+import { carriedIn } from '../model/retry.js'
 import {
   bytesToHex,
   CodecError,
@@ -40,11 +40,7 @@ import { retryFromPb, retryToPb } from './retry.js'
 import { openBatch } from './signed-batch.js'
 import { openSignedInput } from './signed-input.js'
 
-export interface LedgerBody {
-  users: PublicKey[]
-  inputs: LedgerInput[]
-  retry?: Retry
-}
+export type LedgerBody = Pick<Ledger, 'users' | 'inputs' | 'retry'>
 
 function checkUsers(users: readonly PublicKey[]): void {
   checkCount(users.length, LIMITS.usersPerLedger, 'ledger body: users')

@@ -1,6 +1,6 @@
 /** Defines the bytes that nodes sign: a domain that names the kind of message, and then the payload. */
 
-import type { Hash, VoteKind } from '../model/index.js'
+import type { Hash, Vote, VoteKind } from '../model/index.js'
 import { CodecError, checkInteger, HASH_BYTES, hexToBytes, UINT32_MAX } from './canonical.js'
 import * as pb from './pb/consensus.js'
 
@@ -28,13 +28,7 @@ export function signingBytes(domain: SigningDomain, payload: Uint8Array): Uint8A
 }
 
 /** What a vote says; the validator is known from the key that signs. */
-export interface VoteContent {
-  seq: number
-  round: number
-  kind: VoteKind
-  /** null is a vote for nil. */
-  hash: Hash | null
-}
+export type VoteContent = Pick<Vote, 'seq' | 'round' | 'kind' | 'hash'>
 
 const VOTE_KINDS: Record<VoteKind, number> = { prevote: 1, precommit: 2 }
 

@@ -4,7 +4,8 @@
  */
 
 import * as v from 'valibot'
-import { CONFIG_NUMBERS, LIMITS } from '../../base/codec/limits.js'
+import { CONFIG_NUMBERS } from '../../base/codec/approvals.js'
+import { LIMITS } from '../../base/codec/limits.js'
 import type { ConfigNumber } from '../../base/model/index.js'
 import { AdminError } from './errors.js'
 import { streamFile } from './file-stream.js'
