@@ -10,7 +10,7 @@ const TICK_MS = 100
 const MAX_STEP_MS = 150
 
 let users = 0
-let timer: NodeJS.Timeout | null = null
+let timer: NodeJS.Timeout | undefined
 /** The first start sets both. */
 let tickedMs = 0
 let activeMs = 0
@@ -45,9 +45,7 @@ export function startActiveClock(): () => void {
     if (isOver) return
     isOver = true
     users--
-    if (users > 0 || timer === null) return
-    clearInterval(timer)
-    timer = null
+    if (users === 0) clearInterval(timer)
   }
 }
 

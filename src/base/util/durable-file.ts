@@ -7,11 +7,15 @@ import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import { lstat, open, readdir, readlink, realpath, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { withOpen } from './files.js'
 import { NodeError } from './node-error.js'
-import { errorCodeOf } from './thrown.js'
+import { errorCodeOf, nullOn } from './thrown.js'
 
 /** Syncs that run together share a commit of the file system's journal. */
 const SYNCS_AT_ONCE = 16
+
+/** An entry that has vanished, or that this user may not read, such as lost+found, is not the caller's own work. */
+const skipForeign = nullOn('ENOENT', 'EACCES', 'EPERM')
 
 export interface ReplaceOptions {
   /** Set to false for a cache, which need not survive a power cut. */
@@ -30,13 +34,10 @@ export async function replaceFile(
 ): Promise<void> {
   const temporary = concurrent ? `${path}.${randomUUID()}.tmp` : `${path}.tmp`
   try {
-    const file = await open(temporary, concurrent ? 'wx' : 'w', mode)
-    try {
+    await withOpen(open(temporary, concurrent ? 'wx' : 'w', mode), async (file) => {
       await file.writeFile(content)
       if (durable) await file.sync()
-    } finally {
-      await file.close()
-    }
+    })
     fs.renameSync(temporary, path)
   } catch (error) {
     // On a full disk, the space is needed elsewhere.
@@ -78,8 +79,7 @@ export function isReadOnly(error: unknown): boolean {
  */
 async function overwriteJson(path: string, content: string): Promise<void> {
   const bytes = Buffer.from(content)
-  const file = await open(path, 'r+')
-  try {
+  await withOpen(open(path, 'r+'), async (file) => {
     const { size } = await file.stat()
     const padded = Buffer.alloc(Math.max(size, bytes.length), ' ')
     for (let at = size; at < padded.length;) at += (await file.write(padded, at, padded.length - at, at)).bytesWritten
@@ -88,9 +88,7 @@ async function overwriteJson(path: string, content: string): Promise<void> {
     await file.writeFile(padded)
     await file.sync()
     await file.truncate(bytes.length)
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 /** Words a failed write to the target of a link. */
@@ -104,8 +102,7 @@ export function explainLinked(path: string, target: string, error: unknown): unk
 
 /** Makes the names in a directory survive a power cut. Syncing a file covers only its content. */
 export async function syncDir(path: string): Promise<void> {
-  const dir = await open(path, 'r')
-  await dir.sync().finally(() => dir.close())
+  await withOpen(open(path, 'r'), (dir) => dir.sync())
 }
 
 /**
@@ -159,10 +156,4 @@ async function syncEntry(path: string): Promise<void> {
   } finally {
     await entry?.close()
   }
-}
-
-/** An entry that has vanished, or that this user may not read, such as lost+found, is not the caller's own work. */
-function skipForeign(error: unknown): null {
-  if (['ENOENT', 'EACCES', 'EPERM'].includes(errorCodeOf(error) ?? '')) return null
-  throw error
 }

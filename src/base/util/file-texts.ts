@@ -1,15 +1,12 @@
 /** Searches a program's files for fixed texts, whatever their size and kind. */
 import { open, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCodeOf } from './thrown.js'
+import { nullOn } from './thrown.js'
 
 const PIECE_BYTES = 1024 * 1024
 
 /** A switch of programs removes files, and a link may lead nowhere. Any other error is passed on. */
-function ignoreGone(error: unknown): null {
-  if (errorCodeOf(error) === 'ENOENT' || errorCodeOf(error) === 'ELOOP') return null
-  throw error
-}
+const ignoreGone = nullOn('ENOENT', 'ELOOP')
 
 /** Returns those of `texts` that occur in the file. The pieces overlap, so that no text is missed at a boundary. */
 export async function findTexts(file: string, texts: readonly string[]): Promise<Set<string>> {

@@ -2,7 +2,7 @@
 import fs, { type Stats } from 'node:fs'
 import { type FileHandle, lchown, lstat, mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { errorCodeOf } from './thrown.js'
+import { errorCodeOf, nullOn } from './thrown.js'
 import { makeUniqueDir } from './unique-dir.js'
 
 /** Runs `use` on a file, a store or an archive, and closes it afterwards. */
@@ -91,11 +91,8 @@ export async function isFile(path: string): Promise<boolean> {
 }
 
 /** Lists a directory. A missing directory counts as empty. */
-export function listIfThere(dir: string): Promise<string[]> {
-  return readdir(dir).catch((error: unknown) => {
-    if (errorCodeOf(error) === 'ENOENT') return []
-    throw error
-  })
+export async function listIfThere(dir: string): Promise<string[]> {
+  return (await readdir(dir).catch(nullOn('ENOENT'))) ?? []
 }
 
 /** Reads up to `length` bytes from `position`. */

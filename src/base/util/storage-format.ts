@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile } from './durable-file.js'
-import { errorCodeOf } from './thrown.js'
+import { nullOn } from './thrown.js'
 
 /** Release 0.1 wrote format 1, and release 0.2 format 2. Both marked theirs as 1. */
 export const STORAGE_FORMAT = 6
@@ -33,13 +33,8 @@ export function checkFormat(hist: string, format: number | null): string | null 
 }
 
 /** Returns null if the file is missing or damaged. The mark in the ledger store decides then. */
-export async function readFormatFile(hist: string): Promise<number | null> {
-  try {
-    return parseFormat(await readFile(fileIn(hist), 'latin1'))
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR', 'EIO'].includes(errorCodeOf(error) ?? '')) return null
-    throw error
-  }
+export function readFormatFile(hist: string): Promise<number | null> {
+  return readFile(fileIn(hist), 'latin1').then(parseFormat, nullOn('ENOENT', 'ENOTDIR', 'EIO'))
 }
 
 export async function writeFormatFile(hist: string): Promise<void> {

@@ -58,6 +58,14 @@ export function errorCodeOf(thrown: unknown): ErrorCode | undefined {
   return typeof code === 'string' ? (recoverName(thrown as object) ?? (code as ErrorCode)) : undefined
 }
 
+/** Returns a handler for `catch`, which turns the errors with these codes into null and lets all others pass. */
+export function nullOn(...codes: ErrorCode[]): (error: unknown) => null {
+  return (error) => {
+    if (codes.includes(errorCodeOf(error) as ErrorCode)) return null
+    throw error
+  }
+}
+
 /** Names the positive error number of a C function, which differs between systems. */
 export function errnoName(errno: number): ErrorCode {
   const numbers = process.getBuiltinModule('node:os').constants.errno
