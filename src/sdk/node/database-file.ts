@@ -69,7 +69,7 @@ export class DatabaseFile {
   constructor() {
     const exists = isThere(FILE)
     this.#header = exists ? readHeader(FILE) : Buffer.alloc(100)
-    this.#hasLog = beginLog(FILE) !== null
+    this.#hasLog = exists && beginLog(FILE, this.#header)
     this.found = exists ? this.#identify(false) : ''
   }
 

@@ -4,6 +4,7 @@
  * protocols/files.md has the format.
  */
 import { toJson } from './exact-json.js'
+import type { FileAnswer } from './file-answer.js'
 import { contents, type FileContent } from './file-content.js'
 import { encode } from './framing.js'
 
@@ -25,14 +26,7 @@ export function openPartQuestion(input: string): [PartQuestion | null, string] {
   return [{ id, start: Number(start), length: Math.min(Number(length), PART_BYTES_MAX) }, input.slice(head.length)]
 }
 
-interface Readable {
-  name: string
-  type: string
-  size: number
-  read(start: number, end: number): Buffer
-}
-
-export function encodeFileOfRead(file: Readable, question: PartQuestion | null): string {
+export function encodeFileOfRead(file: FileAnswer, question: PartQuestion | null): string {
   const about = { name: String(file.name), type: String(file.type), size: file.size }
   if (question === null) return encode('file', about, false)
   const { id, start, length } = question

@@ -54,28 +54,24 @@ class Marks {
   onProgress: (stuckMs: number) => void = () => {}
   /** The message that was marked last. */
   current = { user: '', index: 0 }
+  facts: BudgetFacts = {}
   readonly #mark = Buffer.alloc(12)
-  #facts: BudgetFacts = {}
   #kind = 0
   #waits = 0
 
   /** A request that runs for this long logs its stack, because the node would kill it without any trace. */
   get stuckMs(): number {
-    const { budget } = this.#facts
+    const { budget } = this.facts
     return budget === undefined ? STUCK_MS : Math.min(STUCK_MS, 0.5 * budget)
   }
 
   /** The budget of a job. */
   get budgetMs(): number {
-    return this.#facts.budget ?? USUAL_BUDGET_MS
-  }
-
-  get facts(): BudgetFacts {
-    return this.#facts
+    return this.facts.budget ?? USUAL_BUDGET_MS
   }
 
   begin(facts: BudgetFacts): void {
-    this.#facts = facts
+    this.facts = facts
     this.#kind = 0
     this.#waits = 0
   }
@@ -91,7 +87,7 @@ class Marks {
     this.#mark.writeUInt32BE(index, 4)
     this.#mark.writeUInt32BE(this.proposedMs, 8)
     this.#write(KINDS.request)
-    return this.#facts.stopped?.find((each) => each.user === user && each.first <= index && index <= each.last)?.reason
+    return this.facts.stopped?.find((each) => each.user === user && each.first <= index && index <= each.last)?.reason
   }
 
   /** Marks a job's run as a message of the user at `place`. The nodes retry a ledger only for a user with input. */
@@ -104,7 +100,7 @@ class Marks {
 
   /** Returns the cause if the nodes have agreed that this run must not happen. */
   stopOfJob(run: JobRun): 'time' | 'crash' | 'differed' | undefined {
-    const find = (start: number) => this.#facts.stopped?.find(({ last }) => last === start + numberOfRun(run))
+    const find = (start: number) => this.facts.stopped?.find(({ last }) => last === start + numberOfRun(run))
     if (find(JOB_INDEXES.differed) !== undefined) return 'differed'
     const stop = find(JOB_INDEXES.run)
     return stop && (stop.reason.includes('budget') ? 'time' : 'crash')
@@ -112,7 +108,7 @@ class Marks {
 
   /** The most jobs that this execution may run, while the nodes look for one that has spoilt an earlier execution. */
   get jobLimit(): number | undefined {
-    const all = (this.#facts.stopped ?? []).map(({ last }) => last - JOB_INDEXES.limit)
+    const all = (this.facts.stopped ?? []).map(({ last }) => last - JOB_INDEXES.limit)
     const least = Math.min(...all.filter((limit) => limit > 0 && limit < JOB_RANGE))
     return Number.isFinite(least) ? least : undefined
   }
@@ -139,11 +135,11 @@ class Marks {
 
   /** Writes a mark that belongs to no request. */
   #tell(kind: number, value: number): void {
-    if (this.#facts.marks === undefined) return
+    if (this.facts.marks === undefined) return
     const mark = Buffer.alloc(this.#mark.length)
     mark.writeUInt16BE(kind, 0)
     mark.writeUInt32BE(value, 4)
-    fs.writeSync(this.#facts.marks, mark)
+    fs.writeSync(this.facts.marks, mark)
   }
 
   /** The time until `waiting` settles does not count against the request's budget. */
@@ -171,10 +167,10 @@ class Marks {
   }
 
   #write(kind: number): void {
-    if (this.#facts.marks === undefined) return
+    if (this.facts.marks === undefined) return
     this.#kind = kind
     this.#mark.writeUInt16BE(kind, 0)
-    fs.writeSync(this.#facts.marks, this.#mark)
+    fs.writeSync(this.facts.marks, this.#mark)
     this.onProgress(kind === KINDS.request ? this.stuckMs : kind === KINDS.wait ? 0 : STUCK_MS)
   }
 }

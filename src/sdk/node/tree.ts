@@ -120,13 +120,17 @@ export class Tree {
     }
   }
 
-  /** The lists that may hold keys from `key` on, and the key from which on other lists are needed, if any. */
-  listsAt(key: string): { lists: string[][]; end: string | undefined } {
+  /**
+   * The lists that may hold keys from `key` on, and the key from which on other lists are needed, if any. `innerEnd` is
+   * that key for all lists but the leaf's, which is the last.
+   */
+  listsAt(key: string): { lists: string[][]; end: string | undefined; innerEnd: string } {
     const lists: string[][] = []
     let end: string | undefined
-    for (let node = this.#getRoot(); ;) {
+    for (let node = this.#getRoot(), innerEnd = ''; ;) {
       lists.push(node.lines)
-      if (node.children.length === 0) return { lists, end }
+      if (node.children.length === 0) return { lists, end, innerEnd }
+      innerEnd = end ?? ''
       const index = childAt(node, key)
       const next = node.children[index + 1]
       if (next !== undefined) end = keyOfLine(next)
@@ -160,16 +164,8 @@ export class Tree {
 
   /** Purges the keys from `from` to the end of the lowest inner node. Returns that end, which is empty after the last. */
   #purgeFrom(from: string): string {
-    const lists: string[][] = []
-    let [end, endOfChild] = ['', '']
-    for (let node = this.#getRoot(); node.children.length > 0;) {
-      lists.push(node.lines)
-      end = endOfChild
-      const index = childAt(node, from)
-      const next = node.children[index + 1]
-      if (next !== undefined) endOfChild = keyOfLine(next)
-      node = this.#load(node.children[index] as string)
-    }
+    const { lists, innerEnd: end } = this.listsAt(from)
+    lists.pop()
     const due = lists.flatMap((lines) => lines.slice(bisect(lines, from), end === '' ? undefined : bisect(lines, end)))
     if (due.length > 0) this.#write([], due.sort())
     return end

@@ -35,16 +35,14 @@ export function readHeader(file: string): Buffer {
 export const isInWalMode = (header: Buffer): boolean => header[18] === 2
 
 /**
- * SQLite uses a log that it finds, whatever the header says, so the file at rest needs no WAL mode.
- *
- * @returns the file's header, or null if the database does without a log
+ * SQLite uses a log that it finds, whatever the header says, so the file at rest needs no WAL mode. Returns false if the
+ * database does without a log.
  */
-export function beginLog(file: string): Buffer | null {
-  if ((fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0) < FILE_BYTES_MIN) return null
-  const header = readHeader(file)
-  if (isInWalMode(header) || fs.existsSync(`${file}-wal`) || fs.existsSync(`${file}-journal`)) return null
+export function beginLog(file: string, header: Buffer): boolean {
+  if (fs.statSync(file).size < FILE_BYTES_MIN) return false
+  if (isInWalMode(header) || fs.existsSync(`${file}-wal`) || fs.existsSync(`${file}-journal`)) return false
   fs.writeFileSync(`${file}-wal`, Buffer.alloc(LOG_HEAD_BYTES))
-  return header
+  return true
 }
 
 /**

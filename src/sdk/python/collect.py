@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from .agreement import _Agreement
 from .limits import Limits, Refusal
-from .values import _from_json, _is_too_deep, _is_well_formed
+from .values import _from_json, _is_too_deep, _is_well_formed, _sha256
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -119,9 +119,7 @@ class _Collect(_Agreement):
 
     def _keep(self, text: str) -> str:
         """Stores a value, and returns its hash."""
-        import hashlib
-
-        hash_ = hashlib.sha256(text.encode()).hexdigest()
+        hash_ = _sha256(text.encode())
         self._texts[hash_] = text
         return hash_
 

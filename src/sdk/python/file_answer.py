@@ -10,16 +10,10 @@ import re
 from collections.abc import Callable
 
 from .framing import _encode
-from .values import _to_json
+from .values import _sha256, _to_json
 
 # The most that one read gives of a file.
 _PART_BYTES_MAX = 4 << 20
-
-
-def _sha256(data: bytes) -> str:
-    import hashlib
-
-    return hashlib.sha256(data).hexdigest()
 
 
 class FileAnswer:

@@ -27,7 +27,7 @@ from .state_files import _count_migrations
 from .transaction import _Transaction
 from .tree import _Tree
 from .uploads import _UPLOAD_MARK, _Uploads
-from .values import _refuse_coroutine
+from .values import _refuse_coroutine, _sha256
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -89,11 +89,9 @@ class Ledger:
 
     def random(self) -> float:
         """Returns a number from 0 to below 1, which is the same on all nodes. Validators can foresee and bias it."""
-        import hashlib
-
-        digest = hashlib.sha256(f"{self.hash}:{self._draws}".encode()).digest()
+        digest = _sha256(f"{self.hash}:{self._draws}".encode())
         self._draws += 1
-        return (int.from_bytes(digest[:8], "big") >> 11) / 2**53
+        return (int(digest[:16], 16) >> 11) / 2**53
 
     def send(self, user: str, value: object) -> bool:
         """Sends text, bytes or a JSON value to a user. A request that fails sends nothing.

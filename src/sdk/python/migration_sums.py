@@ -21,6 +21,7 @@ from collections.abc import Sequence
 
 from .state_files import _count_migrations, _is_there, _read_file
 from .step_text import _find_entries_of_list, _list_captured_strings, _read_sql_files, _text_of_step
+from .values import _sha256
 
 _SUMS_FILE = b"state/migrations.sums"
 _FINGERPRINTS_FILE = b"state/migrations.fingerprints"
@@ -33,9 +34,7 @@ _SAME_STEP, _SAME_TEXT, _OTHER_STEP = range(3)
 
 
 def _sum_of_text(text: bytes | None) -> bytes:
-    import hashlib
-
-    return _UNKNOWN_SUM if text is None else hashlib.sha256(text.translate(None, b" \t\r\n")).hexdigest()[:16].encode()
+    return _UNKNOWN_SUM if text is None else _sha256(text.translate(None, b" \t\r\n"))[:16].encode()
 
 
 class _StepList:

@@ -103,17 +103,17 @@ class _Tree:
                 return b""
             children, lines = self._load(children[bisect_left(children, key + b"~", 1) - 1])
 
-    def lists_at(self, key: bytes) -> tuple[list[list[bytes]], bytes | None]:
-        """The lists that may hold keys from `key` on, and the key from which on other lists are needed, if any."""
+    def lists_at(self, key: bytes) -> tuple[list[list[bytes]], bytes | None, bytes | None]:
+        """The lists that may hold keys from `key` on, and where the leaf and the lowest inner node end, if they do."""
         children, lines = self._root or self._read_root()
-        lists, end = [lines], None
+        lists, end, inner_end = [lines], None, None
         while children:
-            index = bisect_left(children, key + b"~", 1)
+            inner_end, index = end, bisect_left(children, key + b"~", 1)
             if index < len(children):
                 end = _key_of_line(children[index])
             children, lines = self._load(children[index - 1])
             lists.append(lines)
-        return lists, end
+        return lists, end, inner_end
 
     def apply(self, changes: list[bytes], now: int) -> None:
         """Writes sorted changes to the files, and goes on with a purge. `now` is the ledger's time in seconds."""
@@ -142,18 +142,11 @@ class _Tree:
 
     def _purge_from(self, start: bytes) -> bytes:
         """Purges the keys from `start` to the end of the lowest inner node. Returns that end, which is empty after the last."""
-        children, lines = self._root or self._read_root()
-        lists, end, end_of_child = [], b"", b""
-        while children:
-            lists.append(lines)
-            end, index = end_of_child, bisect_left(children, start + b"~", 1)
-            if index < len(children):
-                end_of_child = _key_of_line(children[index])
-            children, lines = self._load(children[index - 1])
+        (*lists, _leaf), _, end = self.lists_at(start)
         due = [line for each in lists for line in each[bisect_left(each, start) : bisect_left(each, end) if end else None]]
         if due:
             self._write([], sorted(due))
-        return end
+        return end or b""
 
     def _write(self, changes: list[bytes], due: list[bytes]) -> None:
         os.makedirs(self._folder, exist_ok=True)

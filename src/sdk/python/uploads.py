@@ -10,11 +10,10 @@ import json
 import re
 from collections.abc import Callable
 
-from .file_answer import _sha256
 from .files import Files, _FileDisk
 from .limits import Limits, Refusal
 from .request import _is_utf8
-from .values import _to_json
+from .values import _sha256, _to_json
 
 # No text begins like this, because UTF-8 lacks the byte FF.
 _UPLOAD_MARK = b"\xffhp-upload/1 "

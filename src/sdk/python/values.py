@@ -83,6 +83,12 @@ def _is_well_formed(text: str) -> bool:
     return text.isascii() or text.encode(errors="replace").decode() == text
 
 
+def _sha256(data: bytes) -> str:
+    import hashlib
+
+    return hashlib.sha256(data).hexdigest()
+
+
 def _refuse_coroutine(result: object) -> object:
     if hasattr(result, "__await__"):
         raise TypeError("nothing awaits this function: define it without `async`, and use asyncio.run inside")
