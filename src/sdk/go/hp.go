@@ -54,6 +54,13 @@ func check(err error) {
 	}
 }
 
+func lesser[T ~int | ~int64](a, b T) T {
+	if a < b {
+		return a
+	}
+	return b
+}
+
 func must[T any](value T, err error) T {
 	check(err)
 	return value

@@ -80,13 +80,6 @@ func (p *jobPace) estimateOf(kind string) jobEstimate {
 	return lowest
 }
 
-func lesser(a, b int64) int64 {
-	if a < b {
-		return a
-	}
-	return b
-}
-
 // countFault pauses a function whose failures have cost two budgets.
 func (j *jobs) countFault(job scheduled, isStop bool, p *jobPace) {
 	var known [3]int64

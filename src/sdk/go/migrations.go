@@ -80,10 +80,7 @@ func sumMigrations(migrations []func(*Ledger) error) (sums []string) {
 // readRanSums returns the checksums of the steps that have run. Older libraries have kept none.
 func readRanSums(done int) []string {
 	ran := readLines(migrationSumsFile)
-	if len(ran) > done {
-		return ran[:done]
-	}
-	return ran
+	return ran[:lesser(len(ran), done)]
 }
 
 func earlierLine(place int, sum string) string { return fmt.Sprint(place+1, " ", sum, " -") }

@@ -46,10 +46,7 @@ const (
 // reading to the next, so whoever waits must read it at every tick.
 func (p *PartyLine) now() time.Time {
 	readAt := time.Now()
-	step := readAt.Sub(p.readAt)
-	if step > clockStepMax {
-		step = clockStepMax
-	}
+	step := lesser(readAt.Sub(p.readAt), clockStepMax)
 	p.clock, p.readAt = p.clock.Add(step), readAt
 	return p.clock
 }
@@ -173,10 +170,7 @@ func (p *PartyLine) next(topic string, end time.Time) *PartyMessage {
 		defer p.marks.write(markRequest)
 	}
 	for len(p.inbox[topic]) == 0 {
-		wait := end.Sub(p.now())
-		if wait > clockTick {
-			wait = clockTick
-		}
+		wait := lesser(end.Sub(p.now()), clockTick)
 		select {
 		case message := <-p.line.arrivals():
 			p.take(message)

@@ -207,10 +207,8 @@ func (t *tree) withMarks(lines []string) (changes []string) {
 	for _, line := range lines {
 		if !strings.HasSuffix(line, "\t") {
 			changes = append(changes, line)
-		} else if size := len(t.get(line)); size > bufferBytes*bytesPerMark {
-			changes = append(changes, line+strings.Repeat("\t", bufferBytes))
-		} else if size > 0 {
-			changes = append(changes, line+strings.Repeat("\t", size/bytesPerMark))
+		} else if size := len(t.get(line)); size > 0 {
+			changes = append(changes, line+strings.Repeat("\t", lesser(size/bytesPerMark, bufferBytes)))
 		}
 	}
 	return changes
