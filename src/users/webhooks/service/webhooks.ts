@@ -217,14 +217,14 @@ export class Webhooks {
    */
   resume(name: string, from?: number): Promise<{ from: number }> {
     return this.#mutex.run(async () => {
-      const { ledgers, log } = this.options
+      const { ledgers, log, restoredMs } = this.options
       const sender = this.#find(name)
       const [first, next] = [Math.max(1, ledgers.older.awaited?.first ?? ledgers.first()), ledgers.tip().seq + 1]
       if (from === undefined && (sender.stop === 'pruned' || sender.stop === 'forked')) throw this.#cannotPass(sender)
       if (from !== undefined && (from < first || from > next))
         throw new IntegrationError(`--from must be a ledger from ${first}, the oldest here, to ${next}, the next one.`)
       if (from === undefined) this.#requireActive(sender)
-      const movedMs = Math.max(Date.now(), (sender.progress.movedMs ?? 0) + 1)
+      const movedMs = Math.max(Date.now(), restoredMs, (sender.progress.movedMs ?? 0) + 1)
       const place = from ?? sender.status().seq + 1
       const move = from === undefined ? {} : { cursor: String(from - 1), movedMs, sinceMs: undefined }
       await this.#restart(sender, sender.isInDoubt ? { ...move, movedMs } : move)

@@ -383,6 +383,17 @@ it('makes the calls of events after the first start of a restored node, also aft
   expect(made().slice(4)).toEqual([205])
 })
 
+it('resumes a held call although the clock was ahead at the first start', async () => {
+  const { start, clock, made } = await restoreAfterCalls({ reply: false })
+  clock.now = () => Date.now() + 3_600_000
+  const { webhooks, reaches } = await start()
+  clock.now = Date.now
+  await reaches({ state: 'failing' })
+  await webhooks.resume('erp')
+  await reaches({ seq: 3 })
+  expect(made().slice(4)).toEqual([202, 203, 204])
+})
+
 it('with replies, goes on after a restore by itself', async () => {
   const { start, made } = await restoreAfterCalls({})
   await (await start()).reaches({ seq: 3, state: 'ok' })
