@@ -8,7 +8,6 @@
 import { findEditionIn } from '../base/compat/edition.js'
 import type { Hash, PublicKey } from '../base/model/index.js'
 import { describeProgramFault } from '../base/model/program-fault.js'
-import { describeLacks } from '../base/system/libc.js'
 import { BoundedMap } from '../base/util/collections/index.js'
 import { ContractError } from './errors.js'
 import { runFdList } from './fdlist/run.js'
@@ -119,12 +118,11 @@ export class ContractRunner {
   }
 
   get capabilities(): RunnerCapabilities {
-    const { libc, sandbox, group, portable } = this.#tools
+    const { sandbox, group, portable } = this.#tools
     return {
       sandbox: sandbox.fact.active ? 'bubblewrap' : 'none',
       processBound: group !== null ? 'cgroup' : sandbox.limitsTasks ? 'rlimit' : 'watch',
-      portable: portable?.lack ?? null,
-      lacks: describeLacks(libc, portable !== undefined)
+      portable: portable?.lack ?? null
     }
   }
 
@@ -190,8 +188,8 @@ export class ContractRunner {
       this.#options.log.warn('Killed the contract that an earlier run of this node left behind.')
     }
     await this.#tools.portable?.probe()
-    const { portable, lacks } = this.capabilities
-    for (const lack of portable === null ? lacks : [portable, ...lacks]) this.#options.log.warn(lack)
+    const { portable } = this.capabilities
+    if (portable !== null) this.#options.log.warn(portable)
     await this.#probe()
   }
 

@@ -3,7 +3,7 @@ import { accessSync, closeSync, constants, fstatSync, openSync, unlinkSync, writ
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { measureDisk, measureSizedDisk } from '../base/system/disk-room.js'
-import { type BoundLibc, hasCalls, type Libc } from '../base/system/libc.js'
+import { hasCalls, type Libc } from '../base/system/libc.js'
 import { readAtSync } from '../base/util/file-io.js'
 import { withFd } from '../base/util/files.js'
 import { errorCodeOf } from '../base/util/thrown.js'
@@ -20,7 +20,7 @@ export class TempFiles {
   /** Whether O_TMPFILE works here. Otherwise a named file is created and immediately unlinked. */
   #nameless: boolean
 
-  constructor(dir: string, libc: BoundLibc = {}, nameless = process.platform === 'linux') {
+  constructor(dir: string, libc: Partial<Libc> = {}, nameless = process.platform === 'linux') {
     this.dir = dir
     this.#memory = hasCalls(libc, 'createFile', 'seal') ? libc : null
     this.#nameless = nameless

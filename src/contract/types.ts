@@ -215,8 +215,6 @@ export interface RunnerCapabilities {
   processBound: ProcessBound
   /** What the POSIX fallback lacks, in one sentence. Null if the node uses Linux's features. */
   portable: string | null
-  /** A sentence for each feature that is off because the C library lacks a function. */
-  lacks: string[]
 }
 
 export interface ReadRoom {

@@ -1,4 +1,6 @@
-import { type BoundLibc, loadLibc, REQUIRED } from '../../src/base/system/libc.js'
+import { type BoundLibc, loadLibc } from '../../src/base/system/libc.js'
 
-/** A C library with only the required calls, so that a runner takes every fallback. */
-export const MINIMAL_LIBC: BoundLibc = Object.fromEntries(REQUIRED.calls.map((name) => [name, loadLibc()[name]]))
+/** Only the calls that every system has, so that a runner takes every fallback. */
+export const MINIMAL_LIBC = Object.fromEntries(
+  Object.entries(loadLibc()).filter(([name]) => name in loadLibc(true))
+) as BoundLibc

@@ -9,7 +9,6 @@
 import { constants, fstatSync, openSync } from 'node:fs'
 import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../base/codec/events/list.js'
 import type { UserOutput } from '../../base/model/index.js'
-import { assertRequiredCalls } from '../../base/system/libc.js'
 import { MessageChannel } from '../party-line/message-channel.js'
 import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.js'
 import type { Channels } from '../run/supervisor.js'
@@ -55,7 +54,6 @@ export class FdListChannels implements Channels {
     const { options, execution, spec, clock } = this.#context
     const { libc, files, stdout, stderr } = this.#context.tools
     const isRead = options.readOnly !== undefined
-    assertRequiredCalls(libc)
     if (!isRead) {
       this.#writing = new MessageChannel(libc.openChannel('one-way'), spec.limits.nplMessageBytes)
       this.#reading = new ReadingEnd(libc)

@@ -4,7 +4,6 @@
  * this class as the process starts, runs and exits.
  */
 
-import { assertRequiredCalls, describeLacks, HOTPOCKET, hasCalls } from '../../base/system/libc.js'
 import { NPL_MESSAGE_BYTES_MAX } from '../limits.js'
 import { MessageChannel } from '../party-line/message-channel.js'
 import type { Channels } from '../run/supervisor.js'
@@ -40,8 +39,6 @@ export class HotPocketChannels implements Channels {
   constructor(context: RunContext, { stdin, inputs, users }: EncodedExecution) {
     const { libc, files, stdout, stderr } = context.tools
     const { limits } = context.spec
-    assertRequiredCalls(libc)
-    if (!hasCalls(libc, ...HOTPOCKET.calls)) throw new Error(describeLacks(libc)[0])
     this.#context = context
     this.outputs = new OutputStreams(libc, limits)
     this.#control = new MessageChannel(libc.openChannel('two-way'), NPL_MESSAGE_BYTES_MAX)

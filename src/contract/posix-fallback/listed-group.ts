@@ -65,7 +65,7 @@ export class ListedGroup implements Processes {
 
   /** A node that is process 1 of its container has to reap the orphans itself. */
   #killGroup(): boolean {
-    this.#libc.waitForGroup?.(this.#leader)
+    this.#libc.waitForGroup(this.#leader)
     return this.kill()
   }
 

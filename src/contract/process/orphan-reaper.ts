@@ -25,7 +25,7 @@ export class OrphanReaper {
   /** Makes this process a subreaper, and starts polling. Idempotent. */
   start(): void {
     // Orphans go to the main thread, and only that thread knows which children it awaits itself.
-    if (!isMainThread || this.#timer !== null || !hasCalls(this.#libc, 'adoptOrphans', 'wait')) return
+    if (!isMainThread || this.#timer !== null || !hasCalls(this.#libc, 'adoptOrphans')) return
     this.#libc.adoptOrphans(true)
     activeReapers++
     this.#timer = setInterval(() => this.poll(), POLL_EVERY_MS)
@@ -44,7 +44,7 @@ export class OrphanReaper {
       const usage = readUsage(pid)
       // Every contract has a session of its own.
       if (usage?.state !== 'Z' || usage.session === session) continue
-      if (this.#dead.get(pid) === usage.startTicks) this.#libc.wait?.(pid)
+      if (this.#dead.get(pid) === usage.startTicks) this.#libc.wait(pid)
       else dead.set(pid, usage.startTicks)
     }
     this.#dead = dead

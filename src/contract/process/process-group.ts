@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { BoundLibc } from '../../base/system/libc.js'
+import type { Libc } from '../../base/system/libc.js'
 import { type ControlGroup, taskLimit } from './control-group.js'
 import { GONE_WAIT_MS, sendKill } from './kill.js'
 import { listDescendants, listGroup, type ProcessTotals, readUsage, sumUsage } from './process-tree.js'
@@ -32,12 +32,12 @@ export class ProcessGroup implements Processes {
   /** Descendants that left the process group, by pid. Their start time guards against pid reuse. */
   readonly #escaped = new Map<number, number>()
   readonly #group: ControlGroup | null
-  readonly #libc: BoundLibc
+  readonly #libc: Partial<Libc>
   readonly #launcher: number | undefined
   #polls = 0
 
   /** @param launcher shares the control group, but does not count as a process of the contract */
-  constructor(leader: number, group: ControlGroup | null = null, libc: BoundLibc = {}, launcher?: number) {
+  constructor(leader: number, group: ControlGroup | null = null, libc: Partial<Libc> = {}, launcher?: number) {
     this.#launcher = launcher
     this.leader = leader
     this.#group = group

@@ -1,7 +1,7 @@
 /** Spawns a child process without Node.js's child_process, waits for its exit, and decodes exit statuses. */
 
 import { constants } from 'node:os'
-import { assertRequiredCalls, type BoundLibc, type Libc } from '../../base/system/libc.js'
+import type { BoundLibc, Libc } from '../../base/system/libc.js'
 import type { Command } from './command.js'
 
 export interface Exit {
@@ -46,7 +46,6 @@ export const isAwaited = (pid: number): boolean => awaited.has(pid)
  * node of 150 MB that costs more than most contracts.
  */
 export function startProcess({ command, dir, env, stdio, libc }: StartOptions): StartedProcess {
-  assertRequiredCalls(libc)
   libc.protectDescriptors?.()
   const pid = libc.spawn(command.file, command.args, env, dir, stdio)
   awaited.add(pid)

@@ -11,7 +11,6 @@
 import { fstatSync, ftruncateSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { assertRequiredCalls } from '../../base/system/libc.js'
 import { toError } from '../../base/util/thrown.js'
 import { startError } from '../errors.js'
 import { Lifeline } from '../posix-fallback/lifeline.js'
@@ -106,7 +105,6 @@ export class ResidentProcess {
     const own: number[] = []
     const logs: LogPipe[] = []
     try {
-      assertRequiredCalls(libc)
       for (const [at, log] of [stdout, stderr].entries())
         logs.push(new LogPipe(libc, log.open(), spec.limits.logBytes, times[at]))
       given.push(files.openContent([STANDARD_INPUT]))

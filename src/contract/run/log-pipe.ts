@@ -1,6 +1,6 @@
 import { readSync, writeSync } from 'node:fs'
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net'
-import { assertRequiredCalls, type BoundLibc } from '../../base/system/libc.js'
+import type { BoundLibc } from '../../base/system/libc.js'
 import type { LogTimes } from '../log-times.js'
 import { closeQuietly } from '../temp-files.js'
 
@@ -36,7 +36,6 @@ export class LogPipe {
    * @param maxBytes of what the program prints beyond this, only the end is logged
    */
   constructor(libc: BoundLibc, log: number, maxBytes: number, times?: LogTimes) {
-    assertRequiredCalls(libc)
     this.#libc = libc
     this.#times = times
     this.#log = log
@@ -87,7 +86,7 @@ export class LogPipe {
   /** A process that has escaped the node may write for ever, so this reads one pipe's worth at most. */
   #drain(): void {
     // An empty pipe is an error to Node.js, which costs many times the call.
-    if (this.#libc.listReadable?.([this.#readEnd]).length === 0) return
+    if (this.#libc.listReadable([this.#readEnd]).length === 0) return
     try {
       for (let left = PIPE_BYTES, size = 1; left > 0 && size > 0; left -= size) {
         size = readSync(this.#readEnd, chunk)

@@ -93,7 +93,7 @@ export class SandboxProcesses implements Processes {
     }
     // The outer bwrap does not reap the init process, so the node has adopted it.
     const orphan = this.#first?.pid ?? this.#firstPid()
-    if (orphan !== null) this.#libc.wait?.(orphan)
+    if (orphan !== null) this.#libc.wait(orphan)
     await this.#group?.clear()
     return hadSome
   }

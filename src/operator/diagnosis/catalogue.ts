@@ -332,8 +332,6 @@ const MACHINE = {
     'raise it before the node starts: `ulimit -n 65536`, or LimitNOFILE= in a systemd unit'),
   'unsupported-runtime': problem('Node.js', 'this Node.js or operating system is not supported',
     'use Node.js 24 or later, on Linux or macOS'),
-  'old-c-library': warning('C library', 'the C library lacks functions that the node uses',
-    'update the operating system, or use one whose C library has these functions'),
   'slow-hashing': warning('hashing', 'the native hash library is missing',
     'reinstall hp-p2p, and restart the node'),
   'unexpected-error': warning('errors', 'the node has survived an unexpected error within a day',

@@ -10,15 +10,14 @@ import { check, raise } from './check.js'
 /** Reports how the contract is isolated, which features the machine lacks, and what an adapter cannot keep safe. */
 export function examineSurroundings(contract: ContractStatus): DoctorCheck[] {
   const { sandbox, capabilities, worldLack, lateWrite, lostWrite } = contract
-  const { processBound, portable, lacks } = capabilities
+  const { processBound, portable } = capabilities
   return [
     ...(portable === null
       ? [examineSandbox(sandbox), examineProcessBound(processBound)]
       : [examinePosixFallback(portable, sandbox)]),
     ...(worldLack ? [raise('no-agreed-world', worldLack.found, worldLack.remedy)] : []),
     ...(lateWrite ? [raise('late-save', lateWrite, LATE_WRITE_REMEDY)] : []),
-    ...(lostWrite ? [raise('lost-write', lostWrite, LOST_WRITE_REMEDY)] : []),
-    ...lacks.map((lack) => raise('old-c-library', lack))
+    ...(lostWrite ? [raise('lost-write', lostWrite, LOST_WRITE_REMEDY)] : [])
   ]
 }
 

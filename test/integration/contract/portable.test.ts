@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { acquireNodeLock, findNodeProcess } from '../../../src/base/system/directory-lock.js'
 import { CONSTANTS, POSIX, type SystemName } from '../../../src/base/system/libc/constants.js'
-import { bindLibc, describeLacks } from '../../../src/base/system/libc.js'
+import { bindLibc } from '../../../src/base/system/libc.js'
 import { listProcesses, parseProcesses } from '../../../src/contract/posix-fallback/ps.js'
 import { modelMacLibrary } from '../../helpers/macos-libc.js'
 import { NEEDS_CC, NEEDS_LINUX, needs } from '../../helpers/needs.js'
@@ -93,9 +93,8 @@ describe('the POSIX fallback', () => {
 })
 
 describe('on a model of macOS', NEEDS_LINUX, () => {
-  it('nothing is lacking, and the party line carries the largest message and ends', async () => {
+  it('the party line carries the largest message and ends', async () => {
     const libc = bindLibc(modelMacLibrary(), true)
-    expect(describeLacks(libc, true)).toEqual([])
     const args = ['-c', 'dd if=/dev/zero bs=131072 count=1 >&4; exec 4>&-; cat <&3 >&6']
     const outcome = await makeRunner('/bin/sh', {
       args,

@@ -108,7 +108,7 @@ it('a list of users that could not be written leaves the descriptors of others a
     throw new Error('ENOSPC: no space left on device')
   }
   const files = new TempFiles(makeDir(), { ...(loadLibc() as Libc), seal: full })
-  const outputs = new OutputFiles(files, {})
+  const outputs = new OutputFiles(files, loadLibc())
   const tools = { libc: loadLibc(), files, outputs, stdout: { open: () => 1 }, stderr: { open: () => 2 } }
   const context = {
     options: { publicKey: NODE },

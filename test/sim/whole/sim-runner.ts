@@ -38,7 +38,7 @@ export const SPOKEN = 'spoken'
 
 /** What stands for the runner of contracts in one process: the contract is another process on the same machine. */
 export class SimRunner {
-  readonly capabilities = { sandbox: 'none', processBound: 'watch', lacks: [] }
+  readonly capabilities = { sandbox: 'none', processBound: 'watch' }
   readonly sandbox = { active: false }
   readonly diskBytes = null
   onNpl = (): void => {}

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import type { BoundLibc } from '../../../src/base/system/libc.js'
+import { type BoundLibc, loadLibc } from '../../../src/base/system/libc.js'
 import { findPlaces, type Place } from '../../../src/contract/process/control-group-places.js'
 import { needs } from '../../helpers/needs.js'
 import { makeDir } from './helpers.js'
@@ -33,6 +33,7 @@ function find(own: string, given: string | null): Found {
   writeFileSync(ownPath, `0::${own}\n`)
   writeFileSync(mountsPath, `30 23 0:26 / ${mount} rw,nosuid shared:9 - cgroup2 cgroup2 rw,nsdelegate\n`)
   const libc: BoundLibc = {
+    ...loadLibc(),
     readAttribute: (path, name) => (name === 'user.delegate' && path === join(mount, given ?? '?') ? '1' : null)
   }
   const read = (path: string) => {

@@ -92,12 +92,16 @@ export const files: Pick<
 
   // statx(2) costs a tenth of what fs.fstat does.
   lookAt: (c) => {
-    const statx = c.func('int statx(int dir, const void *path, int flags, unsigned int mask, _Out_ uint8_t *facts)')
+    // musl has it only since 1.2.5.
+    const statx = orElse(
+      () => c.func('int statx(int dir, const void *path, int flags, unsigned mask, _Out_ uint8_t *facts)'),
+      null
+    )
     const facts = Buffer.alloc(256)
     const noPath = Buffer.alloc(1)
     const readNumber = (offset: number) => facts.readUInt32LE(offset) + facts.readUInt32LE(offset + 4) * 2 ** 32
     return (fd) => {
-      if (statx(fd, noPath, AT_EMPTY_PATH, STATX_WANTED, facts) !== 0) return null
+      if (statx?.(fd, noPath, AT_EMPTY_PATH, STATX_WANTED, facts) !== 0) return null
       const size = readNumber(40)
       const blocks = readNumber(48)
       const mode = facts.readUInt16LE(28)

@@ -84,5 +84,14 @@ export interface Libc {
   waitForGroup(group: number): void
 }
 
-/** The calls that this machine has. A missing call affects only the feature that needs it. */
-export type BoundLibc = Partial<Libc>
+type PortableCall =
+  | `open${'Channel' | 'Pipe' | 'StreamSockets'}`
+  | 'listReadable'
+  | 'receive'
+  | 'spawn'
+  | 'wait'
+  | 'waitForGroup'
+  | 'readHardLimit'
+
+/** The POSIX fallback lacks the calls that only Linux has. */
+export type BoundLibc = Pick<Libc, PortableCall> & Partial<Libc>
