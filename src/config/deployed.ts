@@ -4,18 +4,12 @@
  */
 
 import { access } from 'node:fs/promises'
-import { errorCodeOf } from '../base/util/thrown.js'
+import { nullOn } from '../base/util/thrown.js'
 import { contractPaths } from './paths.js'
 
 /** True while bin/ belongs to a deployed program, and not to the original program that hp.cfg names. */
 export async function isDeployed(dir: string): Promise<boolean> {
-  try {
-    await access(contractPaths(dir).deployedMark)
-    return true
-  } catch (error) {
-    if (errorCodeOf(error) === 'ENOENT') return false
-    throw error
-  }
+  return (await access(contractPaths(dir).deployedMark).catch(nullOn('ENOENT'))) !== null
 }
 
 /** Returns the folder whose bin/ holds the original program. */

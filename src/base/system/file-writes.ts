@@ -7,6 +7,7 @@
 import fs, { type BigIntStats } from 'node:fs'
 import { setImmediate as yieldToEvents } from 'node:timers/promises'
 import { findDifferingRanges } from '../util/differing-ranges.js'
+import { withFd } from '../util/files.js'
 import { errorCodeOf, orElse } from '../util/thrown.js'
 import { usesLinux } from './platform.js'
 
@@ -68,14 +69,11 @@ function readOld(fd: number, into: Uint8Array, position: number): number {
 
 /** A sandboxed program may replace the file or `dir` itself by a symlink at any moment, so neither is looked up twice. */
 function openWithin(dir: string, name: string): number {
-  const parent = fs.openSync(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
-  try {
-    // The POSIX fallback has neither such a path nor a sandbox.
-    const within = usesLinux() ? `/proc/self/fd/${parent}` : dir
-    return openForWriting(`${within}/${name}`)
-  } finally {
-    fs.closeSync(parent)
-  }
+  // The POSIX fallback has neither such a path nor a sandbox.
+  const pathOf = (parent: number) => (usesLinux() ? `/proc/self/fd/${parent}` : dir)
+  return withFd(fs.openSync(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW), (parent) =>
+    openForWriting(`${pathOf(parent)}/${name}`)
+  )
 }
 
 /** Reading only spares work, so an execution's result must not depend on whether the file's mode allows it. */

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { link, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile, syncDir } from '../../base/util/durable-file.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { errorCodeOf, nullOn } from '../../base/util/thrown.js'
 import { toText } from '../named-file.js'
 
 /** Every change is durable once it resolves. Whatever keeps a method from knowing the answer is an error. */
@@ -32,12 +32,8 @@ class FileEntry implements Entry {
   constructor(readonly place: string) {}
 
   async read(): Promise<string | null> {
-    try {
-      return toText(await readFile(this.place), this.place)
-    } catch (error) {
-      if (errorCodeOf(error) === 'ENOENT') return null
-      throw error
-    }
+    const bytes = await readFile(this.place).catch(nullOn('ENOENT'))
+    return bytes && toText(bytes, this.place)
   }
 
   /** A link cannot replace a file, and never shows half of one. */

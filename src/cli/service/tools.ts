@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { stat } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
 import { asUser, becomeUser, ROOT, type User } from '../../base/system/credentials.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { nullOn } from '../../base/util/thrown.js'
 import { CliError } from '../errors.js'
 
 /** The PATH that systemd gives a service. */
@@ -63,9 +63,7 @@ export async function findAccount(key: string | number): Promise<Account | null>
 
 /** A user may have no account, as in a container, and a system may have no `getent`. */
 export async function accountOf(uid: number): Promise<Account> {
-  const account = await findAccount(uid).catch((error: unknown) => {
-    if (errorCodeOf(error) !== 'ENOENT') throw error
-  })
+  const account = await findAccount(uid).catch(nullOn('ENOENT'))
   return account ?? { uid, gid: uid === 0 ? 0 : NO_GROUP, home: '/nonexistent' }
 }
 

@@ -11,6 +11,7 @@ import { CONFIG_RANGES, LIMITS } from '../../base/codec/limits.js'
 import type { ConsensusConfig } from '../../base/model/index.js'
 import { WIRE, wireOf } from '../../base/model/wire.js'
 import { type JsonBounds, parseJson } from '../../base/util/json.js'
+import { orElse } from '../../base/util/thrown.js'
 import { type ContractLimits, LIMIT_RANGES } from '../limits.js'
 import { type Mode, PatchError, PatchFields } from './patch-fields.js'
 import { SMALL_FILE_BYTES } from './small-files.js'
@@ -76,11 +77,7 @@ export const PATCH_BOUNDS: JsonBounds = { structure: SMALL_FILE_BYTES, depth: SM
 
 /** Consensus does not check `patch`, so a foreign genesis may hold anything there. The defaults then apply. */
 export function settingsOf({ patch = '{}' }: ConsensusConfig): PatchSettings {
-  try {
-    return readSettings(new PatchFields(parseJson(patch, PATCH_BOUNDS)), DEFAULT_SETTINGS)
-  } catch {
-    return DEFAULT_SETTINGS
-  }
+  return orElse(() => readSettings(new PatchFields(parseJson(patch, PATCH_BOUNDS)), DEFAULT_SETTINGS), DEFAULT_SETTINGS)
 }
 
 /**

@@ -11,7 +11,7 @@ import type { Hash } from '../../../base/model/index.js'
 import { type DiskUse, requireSpare, temporaryUse } from '../../../base/system/disk-reserve.js'
 import { isReachable, makeDirs } from '../../../base/util/files.js'
 import { removeTree } from '../../../base/util/remove-tree.js'
-import { errorCodeOf } from '../../../base/util/thrown.js'
+import { nullOn } from '../../../base/util/thrown.js'
 import { contractPaths, type NodeConfig } from '../../../config/index.js'
 import { adapterOf } from '../../../contract/run/agreed-world.js'
 import { listOwnFiles } from '../../../contract/run/own-files.js'
@@ -158,10 +158,8 @@ export class DirectoryCopy {
 
   async #copy(source: string, target: string): Promise<void> {
     const options = { recursive: true, verbatimSymlinks: true, mode: constants.COPYFILE_FICLONE }
-    await cp(source, target, { ...options, filter: (path) => this.#isCopied(path) }).catch((error: unknown) => {
-      // A running node removes files meanwhile. A state that lacks any is detected by its root.
-      if (errorCodeOf(error) !== 'ENOENT') throw error
-    })
+    // A running node removes files meanwhile. A state that lacks any is detected by its root.
+    await cp(source, target, { ...options, filter: (path) => this.#isCopied(path) }).catch(nullOn('ENOENT'))
   }
 
   /** The sandbox hides the TLS key only at its own path, so the copy must not have it. */

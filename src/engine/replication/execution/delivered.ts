@@ -5,7 +5,7 @@ import type { Hash } from '../../../base/model/index.js'
 import type { FileLoss } from '../../../base/system/watched-file.js'
 import { readRange, withOpen } from '../../../base/util/files.js'
 import type { SetAside } from '../../../base/util/set-aside.js'
-import { errorCodeOf } from '../../../base/util/thrown.js'
+import { nullOn } from '../../../base/util/thrown.js'
 
 /** A time of 16 digits, a space, a checksum over it and the network id. */
 const BYTES = 16 + 1 + 64
@@ -78,13 +78,9 @@ function encode(timeMs: number, networkId: Hash): string {
 
 /** Returns 0 for an empty file, and null for one that cannot be read. */
 async function readTime(path: string, networkId: Hash): Promise<number | null> {
-  let text: string
-  try {
-    text = (await withOpen(open(path, 'r'), (file) => readRange(file, 0, BYTES))).toString('latin1')
-  } catch (error) {
-    if (errorCodeOf(error) === 'EIO') return null
-    throw error
-  }
+  const bytes = await withOpen(open(path, 'r'), (file) => readRange(file, 0, BYTES)).catch(nullOn('EIO'))
+  if (bytes === null) return null
+  const text = bytes.toString('latin1')
   if (text === '') return 0
   const timeMs = Number(text.slice(0, 16))
   // Without the checksum one flipped digit could mark all future ledgers.

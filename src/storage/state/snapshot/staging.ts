@@ -10,7 +10,7 @@ import { promisify } from 'node:util'
 import { blake3 } from '../../../base/crypto/index.js'
 import { Pacer } from '../../../base/util/pacer.js'
 import { removeTree } from '../../../base/util/remove-tree.js'
-import { errorCodeOf } from '../../../base/util/thrown.js'
+import { nullOn } from '../../../base/util/thrown.js'
 import { StateError, toStateError } from '../disk/errors.js'
 import { syncPath, syncPaths } from '../disk/files.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
@@ -239,12 +239,7 @@ export class StagingArea {
 
 /** Hashes a staged file. Returns undefined if the disk cannot read it. */
 async function readNode(file: string, name: string, pacer: Pacer): Promise<FileNode | undefined> {
-  try {
-    return (await hashFile(file, name, pacer)).node
-  } catch (error) {
-    if (errorCodeOf(error) === 'EIO') return undefined
-    throw error
-  }
+  return (await hashFile(file, name, pacer).catch(nullOn('EIO')))?.node
 }
 
 /** Keys a staged file by path instead of content, so that a copy of a newer state can reuse it. */
