@@ -94,7 +94,7 @@ export const files: Pick<
   lookAt: (c) => {
     // musl has it only since 1.2.5.
     const statx = orElse(
-      () => c.func('int statx(int dir, const void *path, int flags, unsigned mask, _Out_ uint8_t *facts)'),
+      () => c.func('int statx(int dir, const void *path, int flags, unsigned int mask, _Out_ uint8_t *facts)'),
       null
     )
     const facts = Buffer.alloc(256)
