@@ -6,15 +6,9 @@
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { BoundLibc } from '../../base/system/libc.js'
+import { type CgroupFiles, findOwnCgroup } from '../../base/util/own-cgroups.js'
 import { errorCodeOf, orElse } from '../../base/util/thrown.js'
 import { withSpareDescriptor } from './spare-descriptor.js'
-
-export interface ControlGroupRoots {
-  /** Replaces /proc/self/cgroup. */
-  ownPath?: string
-  /** Replaces /proc/self/mountinfo. */
-  mountsPath?: string
-}
 
 export interface Place {
   version: 1 | 2
@@ -31,27 +25,15 @@ const CONTROLLERS = ['cpu', 'memory', 'pids']
  * Lists where a group could be created, best first. Every place lies below the group in which the node started, so the
  * limits of its systemd unit or container cover the contract too.
  */
-export function findPlaces(
-  libc: BoundLibc,
-  { ownPath = '/proc/self/cgroup', mountsPath = '/proc/self/mountinfo' }: ControlGroupRoots
-): Place[] {
+export function findPlaces(libc: BoundLibc, files: CgroupFiles): Place[] {
   if (process.platform !== 'linux') return []
-  const mounts = readLines(mountsPath).flatMap(parseMount)
-  const own = readLines(ownPath).flatMap((line) => {
-    const match = /^\d+:([^:]*):(\/.*)$/.exec(line)
-    return match === null ? [] : [{ controllers: (match[1] as string).split(','), path: match[2] as string }]
-  })
   const places: Place[] = []
-  const unified = mounts.find(({ type }) => type === 'cgroup2')
-  const ownUnified = own.find(({ controllers }) => controllers[0] === '')
-  if (unified !== undefined && ownUnified !== undefined) {
-    const parent = findUnifiedParent(libc, unified.path, ownUnified.path)
-    if (parent !== null) places.push({ version: 2, parents: [parent] })
-  }
+  const unified = findOwnCgroup('', files)
+  const parent = unified && findUnifiedParent(libc, unified.mount, unified.group)
+  if (parent !== null) places.push({ version: 2, parents: [parent] })
   const dirOf = (controller: string): string[] => {
-    const mount = mounts.find(({ type, options }) => type === 'cgroup' && options.includes(controller))
-    const group = own.find(({ controllers }) => controllers.includes(controller))
-    return mount === undefined || group === undefined ? [] : [join(mount.path, group.path)]
+    const own = findOwnCgroup(controller, files)
+    return own === null ? [] : [join(own.mount, own.group)]
   }
   const pids = dirOf('pids')
   if (pids.length > 0) places.push({ version: 1, parents: [...new Set([...pids, ...dirOf('cpu')])] })
@@ -102,15 +84,6 @@ function handOn(dir: string): boolean {
   if (!makeDir(node)) return false
   for (const pid of readLines(join(dir, 'cgroup.procs'))) tryWrite(join(node, 'cgroup.procs'), pid)
   return CONTROLLERS.map((name) => tryWrite(join(dir, 'cgroup.subtree_control'), `+${name}`)).at(-1) === true
-}
-
-/** proc(5): ... mount point, options, optional fields, "-", type, source, options of the file system. */
-function parseMount(line: string): { path: string; type: string; options: string[] }[] {
-  const [before, after] = line.split(' - ')
-  const path = before?.split(' ')[4]
-  const [type, , options] = after?.split(' ') ?? []
-  if (path === undefined || type === undefined || options === undefined) return []
-  return [{ path, type, options: options.split(',') }]
 }
 
 export function tryWrite(path: string, text: string): boolean {

@@ -3,8 +3,9 @@ import { accessSync, constants, existsSync, rmdirSync, writeFileSync } from 'nod
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { BoundLibc } from '../../base/system/libc.js'
+import type { CgroupFiles } from '../../base/util/own-cgroups.js'
 import type { ContractLimits } from '../limits.js'
-import { type ControlGroupRoots, findPlaces, makeDir, readLines, tryWrite } from './control-group-places.js'
+import { findPlaces, makeDir, readLines, tryWrite } from './control-group-places.js'
 import { GONE_WAIT_MS, sendKill } from './kill.js'
 import { withSpareDescriptor } from './spare-descriptor.js'
 
@@ -45,7 +46,7 @@ export class ControlGroup {
    * Returns null if this process cannot create a group that counts tasks. The name derives from `ownDir`, so it
    * survives restarts. The first `setLimits` creates the group.
    */
-  static open(ownDir: string, libc: BoundLibc, roots: ControlGroupRoots = {}): ControlGroup | null {
+  static open(ownDir: string, libc: BoundLibc, roots: CgroupFiles = {}): ControlGroup | null {
     const name = `hp-p2p-${createHash('sha256').update(ownDir).digest('hex').slice(0, 16)}`
     for (const { version, parents } of findPlaces(libc, roots)) {
       const dirs = parents.map((parent) => join(parent, name)).filter(makeDir)
