@@ -14,7 +14,7 @@ export {
 } from './create.js'
 export { findOriginalRoot, isDeployed } from './deployed.js'
 export { ConfigError, type ConfigErrorCode, type ConfigProblem, variableOf } from './errors.js'
-export { findJsonProblem, parseJsonObject } from './json.js'
+export { parseJsonObject } from './json.js'
 export { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from './key-groups.js'
 export {
   CONFIG_KEY_NAMES,

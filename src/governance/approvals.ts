@@ -16,22 +16,11 @@ import type { Logger } from 'pino'
 import { APPROVALS_MAX, decodeApprovals, encodeApprovals } from '../base/codec/index.js'
 import * as pb from '../base/codec/pb/consensus.js'
 import { targetOfApproval } from '../base/model/approval-target.js'
-import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PublicKey } from '../base/model/index.js'
+import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PendingChange, PublicKey } from '../base/model/index.js'
 import { Mutex } from '../base/util/mutex.js'
 import { applyApprovals, compareApprovals, isFulfilled } from '../consensus/approvals.js'
 import { isOnTrial } from '../consensus/trial.js'
 import type { MetaStore } from '../storage/ledger/index.js'
-
-/** A change of the config that at least one node approves, and that is not in force yet. */
-export interface PendingChange {
-  wish: ConfigApproval
-  /** The current validators whose last proposal carried the approval, ascending. */
-  supporters: PublicKey[]
-  /** This node's operator approves it. */
-  own: boolean
-  /** Why this node does not propose it now. */
-  heldBack?: string
-}
 
 /** A component that derives approvals from a current condition, for each proposal. They are never stored. */
 export interface ApprovalSource {

@@ -7,6 +7,7 @@
 import type { Logger } from 'pino'
 import type { KeyPair } from '../base/crypto/index.js'
 import type { Hash, PublicKey } from '../base/model/index.js'
+import type { PeerFacts } from '../base/model/peer.js'
 import type { FailedDial } from './dial-outcome.js'
 import type { NetworkLimits } from './limits.js'
 import type { NonVotingReason } from './non-voting-reasons.js'
@@ -95,39 +96,17 @@ export interface PeerStatus {
 
 export type TransportName = 'tcp' | 'ws' | 'wss' | 'webrtc'
 
-export interface PeerInfo {
+export interface PeerInfo extends PeerFacts {
   publicKey: PublicKey
-  peerId: string
   /** In the current UNL of this node. */
   inUnl: boolean
-  connected: boolean
   /** True if it is connected and has sent something in the last seconds. */
   isResponsive: boolean
-  /** The open connections. There is more than one only after simultaneous dials, or while a relayed link is replaced. */
-  connections: number
-  /** The name in its last hello, if it had one. */
-  claimedName?: string
-  /** When an absent validator or configured peer was last heard, in ms since the epoch. */
-  lastSeenMs?: number
   /** The role that the peer claims. */
   role: Role | null
-  /** Remote address while connected, else the address that would be dialled first. */
-  address: string | null
-  /** All known addresses of the peer, best first. */
-  addresses: string[]
-  /** All bytes go through a relay; null while not connected. */
-  relayed: boolean | null
-  /** The relay that they go through. */
-  relay: PublicKey | null
   transport: TransportName | null
-  direction: 'inbound' | 'outbound' | null
-  /** Round trip. */
-  latencyMs: number | null
   /** The shortest round trip on the connection in use, once one is measured. */
   minLatencyMs?: number
-  /** The peer's clock minus ours, as of its hello, good to about half a round trip. */
-  clockOffsetMs: number | null
-  agent: string | null
   /** The newest wire version that the peer speaks; null while not connected. */
   wireVersion: number | null
   /** The same in its last hello, even a refused one; null if there was none. */
@@ -140,23 +119,11 @@ export interface PeerInfo {
   lacksWorld?: true
   /** The age at which it says that it erases data, or 0 for none; absent unless it is connected and says so. */
   historyMs?: number
-  seq: number | null
-  lcl: Hash | null
-  /** True if the peer offers to relay for other nodes. */
-  offersRelay: boolean | null
-  /** Members of the UNL that it says it cannot reach. */
-  unreached: PublicKey[]
   /** The relays of its links to validators; absent unless it is connected and has said. */
   relays?: RelayUse[]
-  /** A well-behaved peer has 0. At -100 it is disconnected and banned. */
-  score: number
-  /** Gossip and requests, without what libp2p itself sends; since the start of this node. */
-  bytesIn: number
-  bytesOut: number
   /** ms since the epoch. */
   connectedSince: number | null
-  /** Why it is not connected, and the time of that error in ms since the epoch. */
-  lastError: string | null
+  /** The time of `lastError`, in ms since the epoch. */
   lastErrorAt: number | null
   /** While it is not connected: the addresses that have failed since it last was. */
   failedDials?: FailedDial[]
@@ -164,7 +131,6 @@ export interface PeerInfo {
   refusal?: Refusal
   /** ms since the epoch; null when it is not banned. */
   bannedUntil: number | null
-  banReason: string | null
 }
 
 export interface RelayInfo {

@@ -5,7 +5,7 @@
 import { toHex } from '../crypto/hex.js'
 import { taggedHash } from '../crypto/index.js'
 import type { Hash, LedgerInput, PublicKey } from '../model/index.js'
-import type { BatchSignature } from '../model/inputs/index.js'
+import type { BatchSignature } from '../model/inputs/batch.js'
 import { checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
 import { scanRequestBatch } from './request-batch.js'
 

@@ -71,3 +71,14 @@ export interface Genesis {
   /** Root of the state that every member starts with. */
   stateRoot: Hash
 }
+
+/** A change of the config that at least one node approves, and that is not in force yet. */
+export interface PendingChange {
+  wish: ConfigApproval
+  /** The current validators whose last proposal carried the approval, ascending. */
+  supporters: PublicKey[]
+  /** This node's operator approves it. */
+  own: boolean
+  /** Why this node does not propose it now. */
+  heldBack?: string
+}

@@ -13,3 +13,29 @@ export interface DifferenceStatus {
   /** What differs, in words. */
   lines: string[]
 }
+
+/**
+ * - `added`: only the other state has the entry.
+ * - `removed`: only our state has it.
+ * - `changed`: a file's content or a symlink's target differs.
+ * - `mode`: only the executable bit differs.
+ * - `kind`: the entries have different types, such as file and directory.
+ *
+ * A directory that only one side has is reported without its children.
+ */
+export type DifferenceKind = 'added' | 'removed' | 'changed' | 'mode' | 'kind'
+
+/** A short description of an entry. */
+export interface EntrySummary {
+  kind: 'file' | 'executable' | 'dir' | 'link'
+  /** The bytes of a file, the number of a directory's direct children, or the bytes of a symlink's target. */
+  size: number
+}
+
+export interface StateDifference {
+  /** The path inside the state, which the admin API truncates if it is very long. It may contain control characters, so quote it before showing it. */
+  path: string
+  kind: DifferenceKind
+  local: EntrySummary | null
+  remote: EntrySummary | null
+}

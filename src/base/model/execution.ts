@@ -5,6 +5,7 @@
 
 import type { ConsensusConfig } from './config.js'
 import type { Hash, PublicKey } from './ids.js'
+import type { ProgramFault } from './program-fault.js'
 import type { RequestReport } from './stop.js'
 
 /** Result of one execution as its node sees it. A failed execution keeps the state root before it and has no output. */
@@ -36,4 +37,17 @@ export interface AgreedResult {
 export interface UserOutput {
   user: PublicKey
   content: Uint8Array
+}
+
+/** What this node saw of its newest execution. */
+export interface LastExecution {
+  seq: number
+  status: 'ok' | 'failed'
+  /** Why it failed, in words. */
+  reason: string | null
+  durationMs: number
+  /** Present if it succeeded although a job or `onLedger` failed, or the migrations do not fit the state. */
+  faults?: ProgramFault[]
+  /** When the next scheduled job is due after it, in ms since the epoch. Absent if the program has named none. */
+  nextJobMs?: number
 }

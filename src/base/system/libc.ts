@@ -13,7 +13,7 @@ import { sockets } from './libc/sockets.js'
 import type { BoundLibc, Libc } from './libc/types.js'
 import { usesLinux } from './platform.js'
 
-export type { BoundLibc, Directions, FileFacts, Libc, MessageSocket, Received, Resource, Sent } from './libc/types.js'
+export type { BoundLibc, FileFacts, Libc, MessageSocket, Received, Resource, Sent } from './libc/types.js'
 
 const { adoptOrphans: _, ...posixProcesses } = processes
 const LINUX_CALLS: Binders = { ...posixSockets, ...sockets, ...files, ...processes }

@@ -2,18 +2,13 @@
  * `hp-p2p state hash` and `state diff` help to diagnose a diverged node. The first prints the root hash of the
  * contract's state and the ledger that agreed on it. The second lists the files in which a peer's state differs.
  */
+
 import { join } from 'node:path'
 import type { Command } from 'commander'
+import type { EntrySummary, StateDifference } from '../../base/model/differences.js'
 import { exists } from '../../base/util/files.js'
 import { contractPaths, isContractDir } from '../../config/index.js'
-import {
-  adminPost,
-  adminRequest,
-  type StateDifferenceView,
-  type StateDiffView,
-  type StateEntryView,
-  type StateRootView
-} from '../../operator/admin-api/index.js'
+import { adminPost, adminRequest, type StateDiffView, type StateRootView } from '../../operator/admin-api/index.js'
 import { CliError } from '../errors.js'
 import { noteIfCutOff } from '../operator/data-age.js'
 import { orOffline, withLedgers } from '../operator/node-api.js'
@@ -93,7 +88,7 @@ async function runHash(dir: string, options: { files?: boolean; json?: boolean }
   if (!found.isIntact) printNote('The node\u2019s copy of the agreed state is damaged: it copies it from its peers.')
 }
 
-const WORDS: Record<StateDifferenceView['kind'], string> = {
+const WORDS: Record<StateDifference['kind'], string> = {
   added: 'only there',
   removed: 'only here',
   changed: 'differs',
@@ -101,7 +96,7 @@ const WORDS: Record<StateDifferenceView['kind'], string> = {
   kind: 'of another kind'
 }
 
-function describeEntry(entry: StateEntryView | null): string {
+function describeEntry(entry: EntrySummary | null): string {
   if (entry === null) return '-'
   const unit = entry.kind === 'dir' ? 'entries' : 'bytes'
   return `${entry.kind}, ${entry.size} ${unit}`

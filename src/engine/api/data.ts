@@ -7,21 +7,6 @@ import type { InputSource } from '../mempool/types.js'
 
 // Inputs
 
-export interface BatchOffer {
-  user: PublicKey
-  content: Uint8Array
-  signature: Uint8Array
-  /** The client's network address. */
-  origin: string
-  /**
-   * The node signed the batch with a one-time key, for an unsigned HTTP request. Such keys cost the caller nothing, so
-   * the batch counts against its address's share of a proposal.
-   */
-  isOneTime?: boolean
-  /** This node has already made or verified the signature. */
-  isVerified?: boolean
-}
-
 export type OfferResult =
   /** One of the three events will follow. A batch that is offered again while it waits is not queued twice. */
   | ({ status: 'queued' } & Offered)

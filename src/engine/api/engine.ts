@@ -16,6 +16,7 @@
 import type { Logger } from 'pino'
 import type { Signer } from '../../base/crypto/index.js'
 import type {
+  BatchOffer,
   Certificate,
   ConfigApproval,
   ConsensusConfig,
@@ -36,7 +37,6 @@ import type { RecordedAnswers } from '../run/ledger-requests.js'
 import type { Run } from '../run/run.js'
 import type {
   BatchEvents,
-  BatchOffer,
   BatchStatus,
   ConnectedUsers,
   HotPocketInput,

@@ -5,9 +5,8 @@
 
 import type { Equivocation } from '../../base/codec/equivocation.js'
 import type { Agreement, DifferenceStatus } from '../../base/model/differences.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
+import type { Hash, LastExecution, PublicKey } from '../../base/model/index.js'
 import type { LagStatus } from '../../base/model/lag.js'
-import type { ProgramFault } from '../../base/model/program-fault.js'
 import type { FileLoss } from '../../base/system/watched-file.js'
 import type { AbstentionReason } from '../../consensus/abstention.js'
 import type { ContractRunner } from '../../contract/index.js'
@@ -179,15 +178,6 @@ export interface FilesStatus {
   rescued: readonly (FileLoss & { atMs: number })[]
   failures: ReadonlyMap<string, string>
   lostTables: readonly string[]
-}
-
-export interface LastExecution {
-  seq: number
-  status: 'ok' | 'failed'
-  reason: string | null
-  durationMs: number
-  faults?: ProgramFault[]
-  nextJobMs?: number
 }
 
 /** The failed and void executions since the contract last worked. */

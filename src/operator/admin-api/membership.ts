@@ -3,21 +3,13 @@
  * a quorum of approvals. The field `wish` holds an approval.
  */
 
-import type { ConfigApproval, ConsensusConfig, Hash, PublicKey } from '../../base/model/index.js'
+import type { ConsensusConfig, Hash, PendingChange, PublicKey } from '../../base/model/index.js'
 
-/** A change of the config that is approved and not in force. */
-export interface PendingChangeView {
-  wish: ConfigApproval
-  /** Validators whose last proposal carried the approval, ascending. */
-  supporters: PublicKey[]
-  /** The other validators, ascending. */
+export interface PendingChangeView extends PendingChange {
+  /** The validators that are no supporters, ascending. */
   missing: PublicKey[]
   /** The number of supporters that puts the change in force. */
   needed: number
-  /** This node's operator approves it. */
-  own: boolean
-  /** Why this node does not propose its operator's approval now. It is absent if it does. */
-  heldBack?: string
 }
 
 export interface UnlRow {

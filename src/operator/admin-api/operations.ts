@@ -3,6 +3,7 @@
  * them.
  */
 
+import type { StateDifference } from '../../base/model/differences.js'
 import type { ConfigApproval, Hash, PublicKey } from '../../base/model/index.js'
 import type { Send } from '../../base/util/send.js'
 import type { PendingChangeView } from './membership.js'
@@ -163,21 +164,6 @@ export interface StateDiffRequest {
   files?: boolean | undefined
 }
 
-/** `size` counts the bytes of a file or link target, or the direct entries of a directory. */
-export interface StateEntryView {
-  kind: 'file' | 'executable' | 'dir' | 'link'
-  size: number
-}
-
-export interface StateDifferenceView {
-  /** The path inside the state. A very long path is truncated. */
-  path: string
-  /** added: only the peer has it; removed: only this node has it; mode: only the executable bit differs. */
-  kind: 'added' | 'removed' | 'changed' | 'mode' | 'kind'
-  local: StateEntryView | null
-  remote: StateEntryView | null
-}
-
 /** The differences between this node's state and a peer's agreed state. */
 export interface StateDiffView {
   peer: PublicKey
@@ -187,7 +173,7 @@ export interface StateDiffView {
   remote: StateRootView
   isEqual: boolean
   /** The list may be truncated. `total` counts all differences. */
-  differences: StateDifferenceView[]
+  differences: StateDifference[]
   total: number
   fetchedBytes: number
 }

@@ -4,9 +4,10 @@
  */
 
 import type { Agreement, DifferenceStatus } from '../../base/model/differences.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
+import type { VerifyResult } from '../../base/model/history.js'
+import type { Hash, LastExecution, PublicKey } from '../../base/model/index.js'
 import type { LagStatus } from '../../base/model/lag.js'
-import type { ProgramFault } from '../../base/model/program-fault.js'
+import type { PeerFacts } from '../../base/model/peer.js'
 import type { SkippedEvent, WebhookStatus } from '../../base/model/webhook.js'
 import type { ContentView, LedgerSummary, LedgerView } from '../../storage/ledger/views.js'
 import type { Condition, Severity } from './conditions.js'
@@ -95,18 +96,9 @@ export interface PaceStatus {
   ledgersPerMinute: number
 }
 
-export interface ExecutionStatus {
-  seq: number
-  status: 'ok' | 'failed'
-  /** Why it failed, in words. */
-  reason: string | null
-  durationMs: number
+export interface ExecutionStatus extends LastExecution {
   /** What the next ledger has said about this result. It is absent until that ledger has closed. */
   agreement?: Agreement
-  /** Present if it succeeded although a job or `onLedger` failed, or the migrations do not fit the state. */
-  faults?: ProgramFault[]
-  /** When the next scheduled job is due after it, in ms since the epoch. Absent if the program has named none. */
-  nextJobMs?: number
 }
 
 export interface NodeStatus extends Omit<NodeId, 'multiaddrs'> {
@@ -166,56 +158,19 @@ export interface NodeStatus extends Omit<NodeId, 'multiaddrs'> {
   conditions: Condition[]
 }
 
-export interface PeerRow {
+export interface PeerRow extends PeerFacts {
   publicKey: PublicKey | null
-  peerId: string
-  /** What the peer calls itself. Nothing proves it, and several peers may claim one name. */
-  claimedName?: string
   /** Set for a stranger that has knocked at this closed node, and waits to be admitted. */
   waitingSinceMs?: number
-  /** When an absent peer was last heard, if that is known. */
-  lastSeenMs?: number
   role: NodeRole | 'unknown'
-  connected: boolean
-  /** Open connections. */
-  connections: number
-  /** The remote address, or the first address to dial if the peer is not connected. */
-  address: string | null
-  /** Every address known, the best first. */
-  addresses: string[]
-  /** All bytes go through a relay; null while not connected. */
-  relayed: boolean | null
-  /** The relay that carries the connection. */
-  relay: PublicKey | null
   transport: string | null
-  direction: 'inbound' | 'outbound' | null
-  /** The round-trip time. */
-  latencyMs: number | null
-  /** The peer's clock minus ours. */
-  clockOffsetMs: number | null
-  agent: string | null
-  /** The last ledger that the peer has reported. */
-  seq: number | null
-  lcl: Hash | null
   synced: boolean | null
-  /** True if the peer offers to relay for other nodes. */
-  offersRelay: boolean | null
-  /** The validators that the peer reports as unreachable. */
-  unreached: PublicKey[]
-  /** A good peer has 0. At -100 the peer is disconnected and banned. */
-  score: number
-  /** Gossip and requests, without what libp2p itself sends. */
-  bytesIn: number
-  bytesOut: number
   connectedSinceMs: number | null
-  /** The reason why the peer is not connected. */
-  lastError: string | null
   lastErrorAtMs: number | null
   /** Set while the peer is not connected. */
   diagnosis?: PeerDiagnosis
   /** Null when it is not banned. */
   bannedUntilMs: number | null
-  banReason: string | null
 }
 
 /** Why a peer is not connected. */
@@ -288,27 +243,7 @@ export interface DoctorReport {
   checks: DoctorCheck[]
 }
 
-export type { ContentView, LedgerSummary, LedgerView }
-
-export interface VerifyResult {
-  ok: boolean
-  /** Ledgers that were found sound. */
-  checked: number
-  /** The oldest ledger that is kept. */
-  firstSeq: number
-  /** Verified ledgers that changed the config, including pruned ledgers. */
-  milestones: number
-  /** The recoveries among them; absent if there are none. */
-  recoveries?: { seq: number; hash: string }[]
-  /** The sound ledgers before gaps, which the other fields do not count; absent if there are none. */
-  earlier?: { first: number; last: number }[]
-  /** `count` ledgers in this range lack their answers and events; absent if none does. */
-  incomplete?: { first: number; last: number; count: number }
-  /** The node has yet to fetch the ledgers before this one. */
-  awaitedBefore?: number
-  /** The first ledger at fault and what is wrong with it. */
-  problem: { seq: number; what: string } | null
-}
+export type { ContentView, LedgerSummary, LedgerView, VerifyResult }
 
 export type LedgerRef = number | Hash | 'latest'
 

@@ -22,6 +22,7 @@ import {
 } from '../../base/codec/index.js'
 import type { Verify } from '../../base/crypto/keys.js'
 import type { Certificate, ConsensusConfig, Genesis, Ledger, LedgerHeader, UserOutput } from '../../base/model/index.js'
+import type { ClosedLedger } from '../../storage/ledger/index.js'
 import {
   type AcceptedRecoveries,
   ConfigDates,
@@ -153,12 +154,7 @@ interface Unverified extends ParsedRecord {
   size: number
 }
 
-export interface ReadLedger {
-  ledger: Ledger
-  certificate: Certificate
-  /** The outputs of the previous ledger's execution, or null if the archive has none. */
-  outputsBefore: UserOutput[] | null
-}
+export type ReadLedger = Required<ClosedLedger>
 
 /** Reads a chain's frames. Hashes, links, configs and certificates are verified before a ledger is returned. */
 export class LedgerFrames {

@@ -4,10 +4,10 @@
  */
 
 import { EventEmitter } from 'node:events'
-import type { Certificate, Ledger, PublicKey } from '../../base/model/index.js'
+import type { Certificate, LastExecution, Ledger, PublicKey } from '../../base/model/index.js'
 import { BoundedMap } from '../../base/util/collections/index.js'
 import type { LedgerListener } from '../../engine/api/engine.js'
-import type { EngineObserver, LastExecution } from '../../engine/api/status.js'
+import type { EngineObserver } from '../../engine/api/status.js'
 import { orNull } from '../../storage/ledger/index.js'
 import { missingValidators, type NodeView } from '../node-view.js'
 import type { LedgerRow, Participation } from '../web-console/index.js'

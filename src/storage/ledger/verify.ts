@@ -7,6 +7,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CodecError, EMPTY_OUTPUTS_ROOT } from '../../base/codec/index.js'
 import type { Verify } from '../../base/crypto/keys.js'
+import type { VerifyResult } from '../../base/model/history.js'
 import type { Genesis, LedgerHeader } from '../../base/model/index.js'
 import { messageOf } from '../../base/util/thrown.js'
 import { BLOCK_LEDGERS, type Hole, spanOf } from './activity.js'
@@ -17,7 +18,6 @@ import { InputAudit } from './input-audit.js'
 import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
 import type { KeptRange } from './ranges.js'
 import { FEW_TO_SCAN } from './reader.js'
-import type { Recovery } from './recovery.js'
 import { followVotes, LEDGERS_PER_TURN, userSignaturesOf, verifyAhead } from './runs.js'
 import type { ScannedLedger } from './scan.js'
 import type { SharedLedgers } from './store.js'
@@ -45,25 +45,12 @@ export interface LedgerProblem {
   what: string
 }
 
-export interface VerifyReport {
-  ok: boolean
-  /** The number of valid ledgers. */
-  checked: number
-  /** The range asked for, within what is kept. */
-  firstSeq: number
+/** Only `verifyKept` sets `incomplete` and `awaitedBefore`. */
+export interface VerifyReport extends VerifyResult {
+  /** The end of the range asked for, within what is kept. */
   lastSeq: number
   /** Executions whose agreed outputs are not stored here. That is not damage: the node may have skipped them. */
   outputsMissing: number
-  /** Where outputs are missing, also before gaps. Only `verifyKept` sets this, and only if some are. */
-  incomplete?: Hole
-  /** The ledgers before this one are still to come. Only `verifyKept` sets this. */
-  awaitedBefore?: number
-  /** The number of valid milestones, including pruned ledgers. */
-  milestones: number
-  /** The recoveries among them; absent if there are none. */
-  recoveries?: Recovery[]
-  /** The sound ledgers before gaps, which the other fields do not count; absent if there are none. */
-  earlier?: KeptRange[]
   problem: LedgerProblem | null
 }
 

@@ -3,25 +3,15 @@
  * outcomes that a batch can have. `src/users/requests/service` implements it.
  */
 
-import type { BatchProof, PublicKey, RequestAnswer } from '../../base/model/index.js'
+import type { BatchOffer, BatchProof, RequestAnswer } from '../../base/model/index.js'
 import type { NoEffectProof } from '../../base/model/no-effect-proof.js'
 import type { Signal } from '../../base/util/light-signal.js'
 
 /** A batch of signed requests, as a transport has received it. */
-export interface Submission {
-  user: PublicKey
-  /** The exact bytes that the user signed. They must not change afterwards. */
-  content: Uint8Array
-  signature: Uint8Array
+export interface Submission extends BatchOffer {
   wantsReceipts: boolean
   /** Asks for validators' signatures that prove the outcome `not_executed`. */
   wantsNoEffectProof?: boolean
-  /** The address that the batch came from. The node shares its room fairly among origins. */
-  origin: string
-  /** The node made the user's key for this batch. The one-time users of an origin have one user's share of a proposal. */
-  isOneTime?: boolean
-  /** The transport has itself made or verified the signature, so it is not verified again. */
-  isVerified?: boolean
   /** Ends the wait, with the outcome `unknown`. The batch may still run. */
   signal: Signal
 }

@@ -1,4 +1,4 @@
-import type { Hash } from '../ids.js'
+import type { Hash, PublicKey } from '../ids.js'
 import type { InputBase, InputRules } from './rules.js'
 
 /** A user's signature over a batch of requests, and what the batch says. */
@@ -31,4 +31,21 @@ export const BATCH_RULES: InputRules<BatchInput> = {
   hashedBytesOf: ({ batch }) => batch.signature,
   requestsIn: ({ batch }) => batch.requests,
   featureOf: ({ batch }) => (batch.claim === undefined ? 'requestBatches' : 'idempotentBatches')
+}
+
+/** A batch that a user has handed to this node. */
+export interface BatchOffer {
+  user: PublicKey
+  /** The exact bytes that the user signed. They must not change afterwards. */
+  content: Uint8Array
+  signature: Uint8Array
+  /** The client's network address. The node shares its room fairly among origins. */
+  origin: string
+  /**
+   * The node signed the batch with a one-time key, for an unsigned HTTP request. Such keys cost the caller nothing, so
+   * the batch counts against its address's share of a proposal.
+   */
+  isOneTime?: boolean
+  /** This node has already made or verified the signature. */
+  isVerified?: boolean
 }

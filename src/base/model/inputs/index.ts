@@ -4,8 +4,7 @@ import type { InputRules } from './rules.js'
 import { SIGNED_RULES, type SignedInput } from './signed.js'
 import { UNSIGNED_RULES, type UnsignedInput } from './unsigned.js'
 
-export type { BatchSignature } from './batch.js'
-export type { InputSignature } from './signed.js'
+export type { BatchOffer } from './batch.js'
 
 interface Inputs {
   unsigned: UnsignedInput

@@ -9,11 +9,11 @@
  */
 
 import { hasWork } from '../../../base/codec/index.js'
-import type { ConsensusConfig, Hash, Ledger, LedgerHeader } from '../../../base/model/index.js'
+import type { ConsensusConfig, Hash, LastExecution, Ledger, LedgerHeader } from '../../../base/model/index.js'
 import { ContractError, type ExecutionOutcome } from '../../../contract/index.js'
 import { ATTEMPTS_MAX, readConfig } from '../../../storage/ledger/index.js'
 import { isStateError } from '../../../storage/state/index.js'
-import type { EngineObserver, LastExecution } from '../../api/status.js'
+import type { EngineObserver } from '../../api/status.js'
 import type { CoordinatedRestart } from '../../run/coordinated-restart.js'
 import { completedRun, executionOf, failedRun, isSkipped, type Run, skippedRun, withReport } from '../../run/run.js'
 import { contractLimits } from '../../run/runner.js'

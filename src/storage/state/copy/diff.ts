@@ -3,6 +3,7 @@
  * two Merkle trees and fetches only the listings of directories whose hashes differ, never file content.
  */
 
+import type { DifferenceKind, EntrySummary, StateDifference } from '../../../base/model/differences.js'
 import type { Hash } from '../../../base/model/index.js'
 import { Pacer } from '../../../base/util/pacer.js'
 import type { StateError } from '../disk/errors.js'
@@ -11,38 +12,12 @@ import { type DirNode, type FileNode, rootOf, sameNode, type TreeNode } from '..
 import { type FetchChunks, fetchAll } from './fetcher.js'
 import { fetchTree } from './target-tree.js'
 
-/**
- * - `added`: only the other state has the entry.
- * - `removed`: only our state has it.
- * - `changed`: a file's content or a symlink's target differs.
- * - `mode`: only the executable bit differs.
- * - `kind`: the entries have different types, such as file and directory.
- *
- * A directory that only one side has is reported without its children.
- */
-export type DifferenceKind = 'added' | 'removed' | 'changed' | 'mode' | 'kind'
-
-/** A short description of an entry. */
-export interface EntrySummary {
-  kind: 'file' | 'executable' | 'dir' | 'link'
-  /** The bytes of a file, the number of a directory's direct children, or the bytes of a symlink's target. */
-  size: number
-}
-
-export interface Difference {
-  /** The path inside the state. It may contain control characters, so quote it before showing it. */
-  path: string
-  kind: DifferenceKind
-  local: EntrySummary | null
-  remote: EntrySummary | null
-}
-
 export interface StateDiff {
   localRoot: Hash
   remoteRoot: Hash
   isEqual: boolean
   /** The first `maxDifferences` differences, in depth-first order. */
-  differences: Difference[]
+  differences: StateDifference[]
   /** The number of differences, including those that are not listed. */
   total: number
   /** The bytes fetched for the comparison, which needs only the listings of differing directories. */
@@ -119,7 +94,7 @@ async function compareDirs(
   remote: DirNode,
   at: string,
   pacer: Pacer,
-  report: (difference: Difference) => void
+  report: (difference: StateDifference) => void
 ): Promise<void> {
   const names = new Set([...local.children.keys(), ...remote.children.keys()])
   for (const name of names) {
