@@ -88,15 +88,17 @@ function formatWithCare(value: unknown, mark: string): string {
 /** Writes a bigint with all its digits. Throws for a value of which JSON would lose a part. */
 export const toJson = (value: unknown): string => formatQuickly(value) ?? formatWithCare(value, '')
 
-function refuseOtherTypes(value: unknown): void {
-  if (value === undefined) throw new TypeError('the state cannot hold undefined: store null instead')
-  if (!isObject(value) || isBuffer(value)) return
-  if (isInstance(value) || typeof value.toJSON === 'function')
-    throw new TypeError(
-      `the state cannot hold a ${value.constructor?.name}: make a plain object, a number or text of it`
-    )
-  if (Array.isArray(value)) for (const item of value) refuseOtherTypes(item)
-  else for (const member of Object.values(value)) refuseOtherTypes(member ?? null)
+/** It does not recurse, because the depth at which the stack ends differs between a fresh process and a warm one. */
+function refuseOtherTypes(whole: unknown): void {
+  const parts = [whole]
+  for (const part of parts) {
+    if (part === undefined) throw new TypeError('the state cannot hold undefined: store null instead')
+    if (!isObject(part) || isBuffer(part)) continue
+    const kind = isInstance(part) ? part.constructor?.name : typeof part.toJSON === 'function' ? 'toJSON method' : null
+    if (kind !== null) throw new TypeError(`the state cannot hold a ${kind}: store a plain object, a number or text`)
+    if (Array.isArray(part)) for (const item of part) parts.push(item)
+    else for (const member of Object.values(part)) if (isObject(member)) parts.push(member)
+  }
 }
 
 /** The same for the state. It also throws for a part that `parseStored` would give back as another type, such as a Date. */

@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream'
 import { expect, it } from 'vitest'
 import type { FrameKind } from '../../../src/base/codec/frames.js'
+import { orElse } from '../../../src/base/util/thrown.js'
 import { readLines } from '../../../src/cli/terminal/lines.js'
 import { answerOf } from '../../../src/cli/user/session.js'
 import { formatEvent } from '../../../src/cli/user/subscribe.js'
@@ -83,6 +84,14 @@ it.each([
 it('the state refuses undefined where it would come back as null', () => {
   for (const value of [undefined, { list: [undefined] }, Array(1)]) expect(() => toStored(value)).toThrow('cannot hold')
   expect(toStored({ missing: undefined, row: Object.create(null) })).toBe('{"row":{}}')
+})
+
+it('the state takes a value as deep as an answer may be, also in a process that has not warmed up', () => {
+  let value: object = {}
+  for (let depth = 0; depth < 20_000; depth++) value = { a: value }
+  // Before Node.js 25, JSON.stringify itself recurses.
+  const answer = orElse(() => toJson(value), null)
+  expect(orElse(() => toStored(value), null)).toBe(answer)
 })
 
 it('gives a contract the very integer of a message, also where a number only prints alike', () => {
