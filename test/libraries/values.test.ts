@@ -71,8 +71,9 @@ for (const library of LIBRARIES) {
           JSON.stringify(['price', `[{"Amount":"${amount}"}]`])
         )
         const named = JSON.stringify(['price', '[{"Amount":"2","Name":"Nan"}]'])
+        const hooked = JSON.stringify(['hooked', '{"Name":"Nan"}'])
         const refused = Array(5).fill('! the message has a value of the wrong type')
-        expect(await say(await start(), ...prices, named)).toEqual([...refused, '[{1.5 }]', '[{2 Nan}]'])
+        expect(await say(await start(), ...prices, named, hooked)).toEqual([...refused, '[{1.5 }]', '[{2 Nan}]', 'Nan'])
       })
 
     it('takes JSON with a byte order mark, and refuses other encodings', async () => {

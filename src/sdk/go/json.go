@@ -183,7 +183,10 @@ func fromJSON(data []byte, target any) (err error) {
 	}
 	// A float with the option `string` takes "NaN" and "-Inf", also with escaped letters. Marshal refuses them.
 	if err == nil && containsAny(bytes.ToLower(data), `"nan"`, `inf"`, `infinity"`, `\u004`, `\u005`, `\u006`, `\u007`) {
-		_, err = json.Marshal(target)
+		var odd *json.UnsupportedValueError
+		if _, cause := json.Marshal(target); errors.As(cause, &odd) && (odd.Str == "NaN" || strings.HasSuffix(odd.Str, "Inf")) {
+			return cause
+		}
 	}
 	return err
 }
