@@ -5,6 +5,8 @@ import type { StateStore } from '../../../../src/storage/state/index.js'
 import { NEEDS_LINUX } from '../../../helpers/needs.js'
 import { DISK_DIR, makeBytes, Sandbox } from './helpers.js'
 
+vi.mock('../../../../src/base/util/file-io.js', async (original) => ({ ...(await original<object>()) }))
+
 const FILES = 20
 const HOUR_MS = 3_600_000
 
