@@ -2,6 +2,7 @@
 # An empty calendar for the installed khal. Every node needs the same version, such as 0.10.5 from Debian 12.
 # That version keeps an index of the events in ~/.local, which contract.json lists as local.
 set -eu
+command -v khal >/dev/null || { echo 'install khal on every node' >&2; exit 1; }
 [ -e .installed ] && exit
 mkdir -p bin state/calendar
 
