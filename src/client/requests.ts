@@ -137,7 +137,7 @@ export class PendingRequests {
     }
     if (status === 'ok') {
       const remedy = 'use `send` for a contract that has no contract library, or give it an adapter'
-      return new HotPocketClientError('no_answer', `ledger ${seq} gave no answer to the request: ${remedy}`)
+      return new HotPocketClientError('no_answer', `ledger ${seq} executed the request, but gave no answer: ${remedy}`)
     }
     return new HotPocketClientError(
       'no_effect',

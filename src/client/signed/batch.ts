@@ -341,7 +341,7 @@ export function answerOf({ answer, seq, receipt, isNotRun }: Executed): RequestA
   if (isNotRun) throw new HotPocketClientError('no_effect', STOP_REASONS.full, { seq, receipt, retryAfterMs: 0 })
   if (answer !== null) return answer
   const remedy = 'use `requestRaw` or `send` for a contract that has no contract library, or give it an adapter'
-  throw new HotPocketClientError('no_answer', `ledger ${seq} gave no answer to the request: ${remedy}`, {
+  throw new HotPocketClientError('no_answer', `ledger ${seq} executed the request, but gave no answer: ${remedy}`, {
     seq,
     receipt
   })
